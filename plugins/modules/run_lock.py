@@ -116,7 +116,9 @@ def take(path: str, mine: dict[str, str], seconds: int, dead: str = "") -> tuple
         found = holder(path, seconds)
         if found and found["id"] not in (mine["id"], dead):
             return False, found
-        replace_file(path, json.dumps(mine) + "\n", mode=0o600)
+        # The second one stays for holdfast-metrics: a switchover can be over between two scrapes, and would count as a failover.
+        for name in (path, f"{path}.begun"):
+            replace_file(name, json.dumps(mine) + "\n", mode=0o600)
         return not found or found["id"] == dead, {}
     finally:
         os.close(guard)

@@ -16,8 +16,8 @@ MINUTE = 60
 HOUR = 3600
 # Metrics are up to one turn of holdfast-metrics and one scrape old: what two hosts say may lie so far apart.
 TURN = 10
-# While a playbook changes the cluster, and for as long after its end as replicas need to catch up.
-PLANNED = "max by (cluster) (max_over_time(holdfast_operation_running[5m]))"
+# Pipelines run these all day, by file or by name. They take no host away, so they must not hide one that is lost.
+ROUTINE = "(.*[.])?(site|switchover)([.]yml)?"
 
 
 @dataclass(frozen=True)
@@ -39,7 +39,7 @@ class Alert:
     """One alert.
 
     seconds: for how long the expression has to hold; page: of docs/runbooks; quiet: whether planned work may cause it, so that it
-    waits until that is over.
+    waits until that is over; despite: a pattern of playbooks for which it does not wait.
     """
 
     name: str
@@ -49,6 +49,7 @@ class Alert:
     summary: str
     page: str
     quiet: bool = True
+    despite: str = ""
 
 
 def timing_of(timings: Mapping[str, Mapping[str, int]], interval: int) -> Timing:
@@ -140,6 +141,7 @@ def _postgresql(timing: Timing) -> list[Alert]:
             "warning",
             "Patroni of {{ $labels.host }} does not reach etcd",
             "etcd-quorum",
+            despite=ROUTINE,
         ),
         Alert(
             "PatroniPaused",
@@ -156,6 +158,14 @@ def _postgresql(timing: Timing) -> list[Alert]:
             "info",
             "Another member leads, and no playbook asked for that",
             "host-lost",
+        ),
+        Alert(
+            "PostgreSQLRestarted",
+            "changes(patroni_postmaster_start_time[4m]) > 0 and patroni_postgres_running == 1",
+            0,
+            "info",
+            "PostgreSQL of {{ $labels.host }} started anew, and no playbook asked for that",
+            "service-down",
         ),
         Alert("PostgreSQLSlotUnused", found("slot_active", "warning"), 30 * MINUTE, "warning", FOUND, "disk-full"),
         Alert(
@@ -258,6 +268,7 @@ def _etcd(timing: Timing) -> list[Alert]:
             "warning",
             "The member of etcd on {{ $labels.host }} does not take part",
             "etcd-member",
+            despite=ROUTINE,
         ),
         Alert(
             "EtcdElections",
@@ -312,7 +323,7 @@ def _valkey(timing: Timing) -> list[Alert]:
             "holdfast_valkey_up == 0",
             MINUTE,
             "warning",
-            "The Valkey server {{ $labels.port }} of {{ $labels.host }} does not run, or still loads its data",
+            "The Valkey server {{ $labels.port }} of {{ $labels.host }} does not answer, or still loads its data",
             "valkey-instance",
         ),
         Alert(
@@ -405,7 +416,7 @@ def _backups() -> list[Alert]:
 
 
 def _hosts(timing: Timing) -> list[Alert]:
-    disks = 'fstype!~"tmpfs|ramfs|squashfs|nsfs|fuse.*"'
+    disks = 'fstype!~"ramfs|squashfs|nsfs|fuse.*"'
     # A device counts once, wherever else parts of it are mounted.
     device = "min by (cluster, host, device)"
     room = f"{device} (node_filesystem_avail_bytes{{{disks}}} / node_filesystem_size_bytes{{{disks}}})"
@@ -419,6 +430,7 @@ def _hosts(timing: Timing) -> list[Alert]:
             "critical",
             "{{ $labels.host }} does not answer",
             "host-lost",
+            despite=ROUTINE,
         ),
         Alert(
             "ServiceDown",
@@ -427,6 +439,16 @@ def _hosts(timing: Timing) -> list[Alert]:
             "critical",
             "{{ $labels.unit }} of {{ $labels.host }} does not run",
             "service-down",
+        ),
+        Alert(
+            "ServiceRestarted",
+            # systemd counts the starts that it made by itself, and none that somebody asked for.
+            "increase(node_systemd_service_restart_total[4m]) > 0",
+            0,
+            "warning",
+            "{{ $labels.name }} of {{ $labels.host }} died, and systemd started it again",
+            "service-down",
+            despite=ROUTINE,
         ),
         Alert(
             "GuardTookHostOut",
@@ -477,6 +499,25 @@ def _hosts(timing: Timing) -> list[Alert]:
             10 * MINUTE,
             "warning",
             "Nothing keeps the clock of {{ $labels.host }}",
+            "host-short",
+        ),
+        Alert(
+            "HostClockWrong",
+            # Patroni's last contact with etcd can't lie in the future.
+            "max by (cluster, host) (abs(node_time_seconds - timestamp(node_time_seconds)) > 30"
+            " or patroni_dcs_last_seen - timestamp(patroni_dcs_last_seen) > 30)",
+            30,
+            "warning",
+            "The clock of {{ $labels.host }} differs from that of Prometheus by {{ $value | humanizeDuration }}",
+            "host-short",
+            quiet=False,
+        ),
+        Alert(
+            "HostLosesPackets",
+            "rate(node_netstat_Tcp_RetransSegs[2m]) / rate(node_netstat_Tcp_OutSegs[2m]) > 0.03",
+            MINUTE,
+            "warning",
+            "{{ $labels.host }} sends {{ $value | humanizePercentage }} of its packets again",
             "host-short",
         ),
         Alert(
@@ -555,8 +596,19 @@ def rule_file(timing: Timing, runbooks: str) -> dict[str, Any]:
     return {"groups": [{"name": "holdfast", "rules": [_rule(alert, runbooks) for alert in alerts(timing)]}]}
 
 
+def planned(despite: str = "") -> str:
+    """Return the expression that holds while a playbook changes the cluster, and for as long afterwards as replicas need to catch up.
+
+    Parameters: despite, a pattern of playbooks that do not count.
+    """
+    but = f'{{playbook!~"{despite}"}}' if despite else ""
+    return f"max by (cluster) (max_over_time(holdfast_operation_running{but}[5m]))"
+
+
 def _rule(alert: Alert, runbooks: str) -> dict[str, Any]:
-    expression = f"({alert.expression}) unless on (cluster) {PLANNED}" if alert.quiet else alert.expression
+    expression = (
+        f"({alert.expression}) unless on (cluster) {planned(alert.despite)}" if alert.quiet else alert.expression
+    )
     return {
         "alert": alert.name,
         "expr": expression,

@@ -7,6 +7,7 @@ Patroni's leader, etcd's leader, the first Valkey primary that is well. Node exp
 
 from __future__ import annotations
 
+import contextlib
 import json
 import os
 import signal
@@ -78,12 +79,12 @@ def read_json(path: str, otherwise: Any) -> Any:
 
 
 def operation() -> dict[str, str]:
-    """Return the note of the playbook that changes the cluster, empty if none does."""
-    try:
-        valid = abs(time.time() - os.stat(RUN_LOCK).st_mtime) < NOTE_SECONDS
-    except FileNotFoundError:
-        return {}
-    return read_json(RUN_LOCK, {}) if valid else {}
+    """Return the note of the playbook that changes the cluster, or began to within the last minute; empty if there is none."""
+    for path in (RUN_LOCK, f"{RUN_LOCK}.begun"):
+        with contextlib.suppress(FileNotFoundError):
+            if abs(time.time() - os.stat(path).st_mtime) < NOTE_SECONDS:
+                return read_json(path, {})
+    return {}
 
 
 def valkey_servers(answers: Answers) -> list[tuple[int, Any]]:
@@ -215,15 +216,18 @@ class Readers:
         return [to_dict(finding) for finding in etcd.judge(cluster, wish["quota"], ())]
 
     def valkey(self, port: int, path: str) -> tuple[int, Any]:
-        """Return port, and (INFO, state of the cluster, view) of a server of this host, None of one that does not run or still loads."""
+        """Return port, and (INFO, state of the cluster, view) of a server of this host, None of one that is down, silent or loads."""
         try:
             server = LocalServer(path, ASK_SECONDS)
-        except ConnectionRefusedError:
+        except (ConnectionRefusedError, BlockingIOError):
+            # The latter: a server that stands still has let its queue of connections fill.
             return port, None
         try:
             server.login(self._settings["valkey"]["username"], [self._settings["valkey"]["password"]])
             state = parse_info(server.call("CLUSTER", "INFO"))["cluster_state"]
             return port, (parse_info(server.call("INFO")), state, parse_nodes(server.call("CLUSTER", "NODES")))
+        except TimeoutError:
+            return port, None
         except Refusal as error:
             if error.problem.startswith("LOADING"):
                 return port, None

@@ -52,6 +52,7 @@ CAUSES: dict[str, list[Series]] = {
     "PatroniPaused": [("patroni_is_paused", 0, 1)],
     # Each change of the timeline is told for ten minutes.
     "PostgreSQLFailedOver": [("patroni_postgres_timeline", 1, "1+1")],
+    "PostgreSQLRestarted": [("patroni_postmaster_start_time", 1, "1+1"), ("patroni_postgres_running", 1, 1)],
     "PostgreSQLSlotUnused": found("slot_active", "warning"),
     "PostgreSQLSlotKeepsWAL": found("slot_retained_wal"),
     "PostgreSQLArchivingFails": found("archiving"),
@@ -91,6 +92,7 @@ CAUSES: dict[str, list[Series]] = {
     "BackupsUnwatched": [("holdfast_backup_read_timestamp_seconds", NOW, 1800)],
     "HostDown": up("node", "one"),
     "ServiceDown": [('holdfast_unit_active{unit="haproxy.service"}', 1, 0)],
+    "ServiceRestarted": [('node_systemd_service_restart_total{name="etcd.service"}', 0, "1+1")],
     "GuardTookHostOut": [("holdfast_guard_out", 0, 1)],
     "HostVotedSilent": [("holdfast_fencing_silent", 0, 1)],
     "DiskFills": [
@@ -100,6 +102,8 @@ CAUSES: dict[str, list[Series]] = {
     "DiskFull": [("node_filesystem_avail_bytes", 50, 1), ("node_filesystem_size_bytes", 100, 100)],
     "HostMemoryShort": [("node_memory_MemAvailable_bytes", 50, 1), ("node_memory_MemTotal_bytes", 100, 100)],
     "HostClockOff": [("node_timex_sync_status", 1, 0), ("node_timex_maxerror_seconds", 0, 16)],
+    "HostClockWrong": [("node_time_seconds", NOW, 1)],
+    "HostLosesPackets": [("node_netstat_Tcp_RetransSegs", 0, "0+6"), ("node_netstat_Tcp_OutSegs", NOW, NOW)],
     "CertificateEnds": [('holdfast_certificate_end_timestamp_seconds{file="one.pem"}', 90 * DAY, 20 * DAY)],
     "CertificateEndsSoon": [('holdfast_certificate_end_timestamp_seconds{file="one.pem"}', 90 * DAY, 3 * DAY)],
     "MetricsStale": [("holdfast_collected_timestamp_seconds", NOW, 1800)],
@@ -174,6 +178,22 @@ def test_each_fires_for_its_cause_and_ends_with_it(promtool: str, tmp_path: Path
     judge(promtool, tmp_path, test, interval="1m")
 
 
+@pytest.mark.parametrize(
+    ("playbook", "told"),
+    [("site.yml", True), ("holdfast.persistence.site", True), ("switchover.yml", True), ("update.yml", False)],
+)
+def test_only_work_that_takes_hosts_away_hides_a_lost_one(
+    promtool: str, tmp_path: Path, playbook: str, told: bool
+) -> None:
+    cause = [*CAUSES["HostDown"], (f'holdfast_operation_running{{playbook="{playbook}"}}', 1, 1)]
+    test = {
+        "interval": "1m",
+        "input_series": [series_of("HostDown", series) for series in cause],
+        "promql_expr_test": [firing("HostDown", WELL + 3, told)],
+    }
+    judge(promtool, tmp_path, test, interval="1m")
+
+
 def steps(*values: tuple[Any, int]) -> str:
     """Return values, each for so many scrapes."""
     return " ".join(f"{value}x{count - 1}" if value is not None else f"_x{count}" for value, count in values)
@@ -192,6 +212,7 @@ def test_none_speaks_in_a_planned_switchover(promtool: str, tmp_path: Path) -> N
         'holdfast_postgresql_writable{host="old"}': steps((1, before + 2), (0, after - 2)),
         'holdfast_postgresql_writable{host="new"}': steps((0, before), (1, after)),
         'patroni_postgres_timeline{host="new"}': steps((1, before), (2, after)),
+        'patroni_postmaster_start_time{host="old"}': steps((1, before), (0, 2), (1200, after - 2)),
         'patroni_postgres_running{host="old"}': steps((1, before), (0, 2), (1, after - 2)),
         'holdfast_postgresql_standbys_needed{host="new"}': steps((None, before), (1, after)),
         'holdfast_postgresql_standbys_streaming{host="new"}': steps((None, before), (0, 2), (1, after - 2)),

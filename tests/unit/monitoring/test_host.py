@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import importlib.util
 import json
+import os
 import re
 import socket
 import sys
@@ -20,6 +21,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.clust
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql import checking
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.state import Server, WalSender
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.topology import parse_info, parse_nodes
+from ansible_collections.holdfast.persistence.plugins.modules import run_lock
 
 ROOT = Path(__file__).resolve().parents[3]
 MEMBERS = [
@@ -225,3 +227,28 @@ def test_backups_are_judged_where_their_jobs_run(mine: list[str], backup: list[s
         return jinja2.Template(text, autoescape=True).render(known)
 
     assert told("monitoring", "__monitoring_backups") == told("backup", "__backup_here")
+
+
+def test_a_valkey_server_that_stands_still_is_down(
+    program: ModuleType, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(program, "ASK_SECONDS", 0.05)
+    monkeypatch.chdir(tmp_path)
+    readers = program.Readers(settings(tmp_path, valkey={"username": "admin", "password": "secret"}), {})
+    with socket.socket(socket.AF_UNIX) as silent:
+        silent.bind("silent")
+        silent.listen(1)
+        # The first ones wait for an answer, the others find the queue full.
+        assert [readers.valkey(7001, "silent") for _look in range(4)] == [(7001, None)] * 4
+
+
+def test_a_run_between_two_looks_is_told_for_a_minute(
+    program: ModuleType, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    path, note = str(tmp_path / "run.lock"), {"id": "1", "who": "root on desk (switchover.yml, process 47)"}
+    monkeypatch.setattr(program, "RUN_LOCK", path)
+    run_lock.take(path, note, 60)
+    os.unlink(path)
+    assert program.operation() == note
+    os.utime(f"{path}.begun", (0, 0))
+    assert program.operation() == {}
