@@ -211,7 +211,7 @@ renumber: bootstrap ## Give hosts of the running lab other addresses, one and al
 	$(PYTEST) -s molecule/default/journeys/test_renumber.py
 
 .PHONY: monitoring
-monitoring: bootstrap ## Ask, break and switch a running lab that has HOLDFAST_MONITORING=1: targets, strangers, alerts
+monitoring: bootstrap ## Ask and switch a running lab that has HOLDFAST_MONITORING=1: targets, strangers, alerts
 	HOLDFAST_MONITORING=1 $(PYTEST) -s molecule/default/journeys/test_monitoring.py
 
 .PHONY: guard
@@ -285,6 +285,11 @@ test-lab-down:
 .PHONY: faults
 faults: bootstrap ## Break the lab in every way while clients write, and check every write
 	@PYTHONPATH=tests python -m faults.campaign --output .cache/faults/fixed $(FAULTS)
+
+# FAULTS narrows it as above; FAULTS=--missing continues a run that was interrupted.
+.PHONY: alerts
+alerts: bootstrap ## Break a lab that has HOLDFAST_MONITORING=1 in every way, and write which alert named each fault
+	@HOLDFAST_MONITORING=1 PYTHONPATH=.link:tests python -m faults.alerts $(FAULTS)
 
 # Short schedules of faults by chance, the same for the same seed; results are added to those of earlier runs, a seed that has one is left out.
 SEEDS ?= 1-100

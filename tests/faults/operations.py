@@ -178,7 +178,7 @@ def reshard(lab: Lab) -> Wound:
 
     def heal() -> None:
         work.end()
-        _finish("site", "--tags", "valkey")
+        finish("site", "--tags", "valkey")
 
     return Wound(
         wound.target, lambda: wound.happened() or ("" if under_way else "all slots had moved"), heal, time.monotonic()
@@ -212,7 +212,7 @@ def rolling_restart(lab: Lab) -> Wound:
         wound.heal()
         work.end()
         await_true(lambda: lab.sickness(spread=False), 120)
-        _finish("site", "--tags", "valkey")
+        finish("site", "--tags", "valkey")
 
     return Wound(
         wound.target, lambda: wound.happened() or ("" if under_way else "it had ended"), heal, time.monotonic()
@@ -223,7 +223,7 @@ def rolling_update(lab: Lab) -> Wound:
     """Let update.yml restart PostgreSQL for a setting and kill the primary when the first replica is done; the next run continues."""
     more = ("--tags", "patroni", "--extra-vars", json.dumps({"patroni_max_connections": 210, "update_packages": False}))
     less = ("--tags", "patroni", "--extra-vars", json.dumps({"update_packages": False}))
-    _finish("site", *more)
+    finish("site", *more)
     leader = lab.primary()
     first = {machine.name: machine.postmaster() for machine in lab.others(leader)}
     work = playbook("update", *more)
@@ -238,9 +238,9 @@ def rolling_update(lab: Lab) -> Wound:
     def heal() -> None:
         work.end()
         await_true(lambda: lab.sickness(spread=False), 120)
-        _finish("update", *more)
-        _finish("site", *less)
-        _finish("update", *less)
+        finish("update", *more)
+        finish("site", *less)
+        finish("update", *less)
 
     return Wound(wound.target, lambda: wound.happened() or ("" if under_way else "it had ended"), heal, begun)
 
@@ -258,10 +258,10 @@ def etcd_data_lost(lab: Lab) -> Wound:
         said = machine.answers("journalctl --unit etcd --lines 20 --output cat --since -10s")
         return "" if "are lost" in said else f"etcd does not say what it lacks: {said}"
 
-    return Wound(machine.name, happened, lambda: _finish("site", "--tags", "etcd"))
+    return Wound(machine.name, happened, lambda: finish("site", "--tags", "etcd"))
 
 
-def _finish(name: str, *options: str) -> None:
+def finish(name: str, *options: str) -> None:
     """Run a playbook to its end, as an operator would again whose first run was interrupted. Raises LabError."""
     said = playbook(name, *options).end()
     if "failed=0" not in said or "fatal:" in said:

@@ -5,7 +5,14 @@ from __future__ import annotations
 
 import importlib.util
 import sys
+import time
+from collections.abc import Iterator
 from pathlib import Path
+from typing import Any
+
+import pytest
+from faults.lab import Lab as Victims
+from faults.watch import Prometheus
 
 TESTS = Path(__file__).resolve().parents[1] / "tests"
 
@@ -18,3 +25,12 @@ sys.modules["lab_access"] = _module
 _spec.loader.exec_module(_module)
 
 lab = _module.lab
+
+
+@pytest.fixture
+def unalarmed(lab: Any) -> Iterator[None]:
+    """For planned work: if the lab is watched, no alert may begin during the test."""
+    begun = time.monotonic()
+    yield
+    if lab.monitored:
+        assert Prometheus(Victims()).begun(begun) == []

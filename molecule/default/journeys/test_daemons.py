@@ -91,6 +91,7 @@ def applications(lab: Lab, folder: Path, *kinds: tuple[str, str]) -> Iterator[li
             pair.judge()
 
 
+@pytest.mark.usefixtures("unalarmed")
 @pytest.mark.parametrize("lock", LOCKS)
 @pytest.mark.parametrize("way", WAYS)
 def test_switchovers_depose_a_daemon_for_seconds(lab: Lab, tmp_path: Path, way: str, lock: str) -> None:
@@ -103,6 +104,7 @@ def test_switchovers_depose_a_daemon_for_seconds(lab: Lab, tmp_path: Path, way: 
             time.sleep(PACE_SECONDS)
 
 
+@pytest.mark.usefixtures("unalarmed")
 def test_an_update_deposes_daemons_for_seconds(lab: Lab, tmp_path: Path) -> None:
     containers = [host.backend.name for host in (*lab.hosts.values(), lab.backup)]
     newer_packages.offer(containers, UPDATED, f"+holdfast{int(time.time())}")

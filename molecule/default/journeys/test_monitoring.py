@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """The monitoring tier of a lab with HOLDFAST_MONITORING=1: everything is scraped, by Prometheus alone; hosts say what check.yml says;
-a fault raises the alert that names it, and a planned switchover none."""
+a planned switchover raises no alert. What faults raise is the matter of tests/faults/alerts.py."""
 
 from __future__ import annotations
 
@@ -9,22 +9,19 @@ import ssl
 import subprocess
 import time
 import urllib.error
-import urllib.parse
 import urllib.request
 from pathlib import Path
-from typing import Any
 
 import pytest
 from ansible_collections.holdfast.persistence.plugins.module_utils.monitoring.rules import ELSEWHERE
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.dashboards import console
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.dashboards.content import DASHBOARDS
+from faults.lab import Lab as Victims
+from faults.watch import Prometheus
 from lab_access import Lab, ansible_playbook, eventually, failures, patroni_leader, psql
 
 EXPORTERS = [9100, 9187, 27001, 27002]
 SERVERS = [9090, 9093]
-# All hosts of a lab share one machine, whose disk, memory and clock are not the lab's.
-MACHINE = "HostClockOff|HostMemoryShort|DiskFills|DiskFull"
-PEOPLE = f'ALERTS{{alertstate="firing",severity!="none",alertname!~"{MACHINE}"}}'
 # A server that speaks TLS 1.3 may refuse only when the answer is read.
 REFUSED = (urllib.error.URLError, ssl.SSLError, ConnectionError)
 
@@ -51,38 +48,28 @@ def watcher(lab: Lab) -> str:
     return str(lab.backup.check_output("hostname -I")).split()[0]
 
 
-def prometheus(lab: Lab, watcher: str, path: str) -> Any:
-    """Ask Prometheus' API."""
-    return json.loads(open_url(lab, f"https://{watcher}:9090/api/v1/{path}", own(lab)))["data"]
+@pytest.fixture(scope="session")
+def prometheus() -> Prometheus:
+    """Its Prometheus."""
+    return Prometheus(Victims())
 
 
-def series(lab: Lab, watcher: str, question: str) -> list[dict[str, str]]:
-    """Return the labels of what a query finds."""
-    answer = prometheus(lab, watcher, f"query?query={urllib.parse.quote(question)}")
-    return [found["metric"] for found in answer["result"]]
-
-
-def firing(lab: Lab, watcher: str) -> set[str]:
-    """Return the alerts that fire, those for people."""
-    return {found["alertname"] for found in series(lab, watcher, PEOPLE)}
-
-
-def test_every_target_is_up(lab: Lab, watcher: str) -> None:
+def test_every_target_is_up(prometheus: Prometheus) -> None:
     def down() -> list[str]:
-        targets = prometheus(lab, watcher, "targets?state=active")["activeTargets"]
+        targets = prometheus.ask("targets?state=active")["activeTargets"]
         assert len(targets) == 4 + 3 * 4 + 6 + 2
         return [f"{target['scrapeUrl']}: {target['lastError']}" for target in targets if target["health"] != "up"]
 
     assert eventually(down, lambda found: not found, 60) == []
 
 
-def test_every_panel_has_data(lab: Lab, watcher: str) -> None:
+def test_every_panel_has_data(lab: Lab, prometheus: Prometheus) -> None:
     empty = [
         f"{dashboard.name}: {panel.title}"
         for dashboard in DASHBOARDS
         for panel in dashboard.panels
         for query in panel.queries
-        if not series(lab, watcher, query.expression.replace("$cluster", lab.cluster).replace("$window", "1m"))
+        if not prometheus.series(query.expression.replace("$cluster", lab.cluster).replace("$window", "1m"))
     ]
     # Nothing is wrong and nobody works at the moment; in a new lab no job of backups has run.
     idle = {"overview: What is wrong", "overview: Planned work", "hosts: Units that do not run"}
@@ -94,22 +81,24 @@ def test_prometheus_serves_the_dashboards(lab: Lab, watcher: str) -> None:
         assert open_url(lab, f"https://{watcher}:9090/{path}", own(lab)) == content
 
 
-def test_the_exporters_ask_their_servers(lab: Lab, watcher: str) -> None:
+def test_the_exporters_ask_their_servers(prometheus: Prometheus) -> None:
     for question, number in (("pg_up == 1", 3), ("redis_up == 1", 6), ("holdfast_valkey_up == 1", 6)):
-        assert len(series(lab, watcher, question)) == number, question
+        assert len(prometheus.series(question)) == number, question
 
 
 @pytest.mark.parametrize("port", EXPORTERS + SERVERS)
-def test_only_a_certificate_of_the_cluster_opens_a_port(lab: Lab, watcher: str, port: int, tmp_path: Path) -> None:
+def test_only_a_certificate_of_members_opens_a_port(lab: Lab, watcher: str, port: int, tmp_path: Path) -> None:
     words = ["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes"]
     pem = tmp_path / "stranger.pem"
     subprocess.run(
         [*words, "-subj", "/CN=monitoring-backup1", "-keyout", pem, "-out", tmp_path / "one.crt"], check=True
     )
     pem.write_text(pem.read_text() + (tmp_path / "one.crt").read_text())
+    application = tmp_path / "application.pem"
+    application.write_text("".join(path.read_text() for path in lab.client_certificate))
     for address in [watcher] if port in SERVERS else lab.addresses.values():
         assert open_url(lab, f"https://{address}:{port}/metrics", own(lab)).startswith("# HELP")
-        for client in (None, pem):
+        for client in (None, pem, application):
             with pytest.raises(REFUSED):
                 open_url(lab, f"https://{address}:{port}/metrics", client)
         with pytest.raises(REFUSED):
@@ -147,35 +136,10 @@ def test_the_program_is_small(lab: Lab, watcher: str) -> None:
         assert int(resident) < 50 * 1024
 
 
-@pytest.mark.parametrize(
-    ("unit", "alert"),
-    [
-        ("haproxy.service", "RouteDown"),
-        ("valkey-server@7002.service", "ValkeyServerDown"),
-        ("etcd.service", "EtcdMemberDown"),
-    ],
-)
-def test_a_fault_raises_the_alert_that_names_it(lab: Lab, watcher: str, unit: str, alert: str) -> None:
-    assert eventually(lambda: firing(lab, watcher), lambda found: not found, 600) == set()
-    host = lab.hosts[next(name for name in lab.hosts if name != patroni_leader(lab))]
-    begun = time.monotonic()
-    host.check_output(f"systemctl stop {unit}")
-    try:
-        found = eventually(lambda: firing(lab, watcher), lambda found: alert in found, 300)
-        print(f"{unit} stopped: {alert} after {time.monotonic() - begun:.0f} s; firing: {', '.join(sorted(found))}")
-        assert alert in found
-        assert "PostgreSQLNoPrimary" not in found
-    finally:
-        host.check_output(f"systemctl start {unit}")
-
-
+@pytest.mark.usefixtures("unalarmed")
 def test_planned_switchovers_raise_none(lab: Lab, watcher: str) -> None:
-    assert eventually(lambda: firing(lab, watcher), lambda found: not found, 600) == set()
-    begun = time.time()
     for _turn in range(2):
         done = ansible_playbook("playbooks/switchover.yml")
         assert done.returncode == 0, failures(done)
+    # No condition tells that nothing comes.
     time.sleep(120)
-    span = int(time.time() - begun)
-    question = f"max_over_time({PEOPLE}[{span}s])"
-    assert series(lab, watcher, question) == []

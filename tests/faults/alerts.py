@@ -1,0 +1,160 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Break a lab that is watched, and see which alerts reach people.
+
+    python -m faults.alerts [--only NAME …] [--missing]
+
+Each fault lasts until a webhook has the alert that names it. What was seen goes into results/alerts.json and docs/benchmarks/alerts.md.
+Exits 1 if an alert is late, or if a critical one comes that is not declared for its fault.
+"""
+
+from __future__ import annotations
+
+import argparse
+import json
+import socket
+import sys
+import time
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import asdict
+
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.monitoring.alerts import ROUTINE, planned
+
+from faults import signs
+from faults.campaign import chosen
+from faults.catalogue import Fault
+from faults.lab import ROOT, Lab, LabError, await_true
+from faults.operations import finish
+from faults.signs import SIGNS, Seen
+from faults.trials import RECOVERY_LIMIT
+from faults.watch import FOR_PEOPLE, Labels, Prometheus, webhook
+
+RESULTS = ROOT / "tests/faults/results/alerts.json"
+PAGE = ROOT / "docs/benchmarks/alerts.md"
+# Alertmanager's group_interval and group_wait, and room.
+DELIVERY = 150
+# Longer than alerts stay quiet after a playbook.
+CALM = 480
+
+
+def read() -> dict[str, Seen]:
+    """Return what earlier runs saw, by fault."""
+    found = json.loads(RESULTS.read_text(encoding="utf-8")) if RESULTS.exists() else {}
+    return {fault: Seen(**seen) for fault, seen in found.items()}
+
+
+def write(results: dict[str, Seen]) -> None:
+    """Write the results and their page."""
+    data = {fault: asdict(results[fault]) for fault in SIGNS if fault in results}
+    RESULTS.write_text(json.dumps(data, indent=1) + "\n", encoding="utf-8")
+    PAGE.write_text(signs.page(results), encoding="utf-8")
+
+
+def seconds_until(condition: Callable[[], bool], since: float, limit: float) -> int | None:
+    """Return the seconds from a moment until a condition holds; None if it does not within the limit."""
+    while not condition():
+        if time.monotonic() - since > limit:
+            return None
+        time.sleep(1)
+    return round(time.monotonic() - since)
+
+
+class Watched:
+    """A lab, its Prometheus, and what its webhook has received."""
+
+    def __init__(self, lab: Lab, prometheus: Prometheus, received: list[Labels]) -> None:
+        self._lab, self._prometheus, self._received = lab, prometheus, received
+        self._rules = prometheus.rules()
+
+    def in_turn(self, faults: Sequence[Fault]) -> Iterator[Fault]:
+        """Yield each fault when its alert would be news. Those with playbooks come last, as playbooks keep alerts quiet."""
+        for played in (False, True):
+            left = [fault for fault in faults if SIGNS[fault.name].played == played]
+            while left:
+                yield left.pop(left.index(self._next(left)))
+
+    def _next(self, left: Sequence[Fault]) -> Fault:
+        deadline = time.monotonic() + CALM
+        while True:
+            active = self._prometheus.series(f"ALERTS{{{FOR_PEOPLE}}}")
+            calm = not any(one["severity"] == "critical" and one["alertstate"] == "firing" for one in active)
+            quiet = [work for work in (planned(), planned(ROUTINE)) if self._prometheus.series(work)]
+            ready = [fault for fault in left if calm and self._is_news(SIGNS[fault.name], active, quiet)]
+            if ready and ready[0].crowding and self._lab.sickness():
+                ready = [fault for fault in ready if not fault.crowding]
+            if ready:
+                return ready[0]
+            if time.monotonic() > deadline:
+                raise LabError(f"no fault can begin after {CALM} s: {active or self._lab.sickness()}")
+            time.sleep(3)
+
+    def _is_news(self, sign: signs.Sign, active: list[Labels], quiet: list[str]) -> bool:
+        if not sign.alert:
+            return True
+        return not sign.is_in(active) and not any(work in self._rules[sign.alert]["query"] for work in quiet)
+
+    def attempt(self, fault: Fault) -> Seen:
+        """Strike, wait for the alert, heal, wait until all is well. Raises LabError."""
+        sign, seen = SIGNS[fault.name], Seen(time.strftime("%Y-%m-%d"))
+        wound = fault.strike(self._lab)
+        struck = wound.begun or time.monotonic()
+        try:
+            self._knock()
+            await_true(wound.happened, 20)
+            if sign.alert:
+                seen.bound = self._rules[sign.alert]["duration"] + sign.lead + signs.SEEN
+                self._await_alert(sign, seen, struck)
+            else:
+                # No condition tells that nothing comes.
+                time.sleep(signs.SEEN)
+        finally:
+            wound.heal()
+        await_true(lambda: self._lab.sickness(spread=False), RECOVERY_LIMIT, pause=3)
+        seen.others = {one["alertname"]: one["severity"] for one in self._prometheus.begun(struck)}
+        seen.others.pop(sign.alert, None)
+        return seen
+
+    def _knock(self) -> None:
+        """Send a packet as a client would: a cut from the clients shows by what is dropped."""
+        with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as client:
+            client.sendto(b"", (self._lab.environment["PGHOST"], int(self._lab.environment["PGPORT"])))
+
+    def _await_alert(self, sign: signs.Sign, seen: Seen, struck: float) -> None:
+        seen.fired = seconds_until(lambda: sign.is_in(self._prometheus.firing()), struck, seen.bound)
+        if seen.fired is not None:
+            seen.received = seconds_until(lambda: sign.is_in(self._received), struck, seen.fired + DELIVERY)
+
+
+def run(lab: Lab, faults: Sequence[Fault]) -> int:
+    """Strike the faults, and keep what each one raised. Returns the number of problems. Raises LabError."""
+    prometheus, problems = Prometheus(lab), 0
+    with webhook(lab.clients) as (url, received):
+        finish("site", "--tags", "monitoring", "--extra-vars", json.dumps({"monitoring_webhooks": [url]}))
+        try:
+            watched = Watched(lab, prometheus, received)
+            for fault in watched.in_turn(faults):
+                received.clear()
+                seen = watched.attempt(fault)
+                write({**read(), fault.name: seen})
+                found = signs.problems(fault.name, seen)
+                print(time.strftime("%T"), signs.row(fault.name, seen), *found, flush=True)
+                problems += len(found)
+        finally:
+            finish("site", "--tags", "monitoring")
+    return problems
+
+
+def main() -> None:
+    """Run."""
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--only", nargs="*", default=[], help="parts of names of faults")
+    parser.add_argument("--missing", action="store_true", help="only faults that have no good result yet")
+    options = parser.parse_args()
+    done = {fault for fault, seen in read().items() if options.missing and not signs.problems(fault, seen)}
+    try:
+        sys.exit(1 if run(Lab(), [fault for fault in chosen(options) if fault.name not in done]) else 0)
+    except LabError as error:
+        raise SystemExit(f"alerts: {error}") from error
+
+
+if __name__ == "__main__":
+    main()

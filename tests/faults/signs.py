@@ -1,0 +1,171 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The alert that names each fault, the critical ones that may come with it, and the page of what was seen. No I/O."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field, replace
+
+# Until Prometheus has judged a state: three turns of holdfast-metrics with their timeouts, a scrape, an evaluation.
+SEEN = 90
+
+
+@dataclass(frozen=True)
+class Sign:
+    """How a fault shows.
+
+    alert: the one that names it, or empty, and then `why` none does; unit: the beginning of the unit's name that the alert has to carry;
+    critical: other critical alerts that tell the truth then; lead: seconds until the alert's condition holds;
+    played: whether a playbook runs in the fault or its healing, after which most alerts are quiet for five minutes.
+    """
+
+    alert: str = ""
+    unit: str = ""
+    critical: tuple[str, ...] = ()
+    lead: int = 0
+    played: bool = False
+    why: str = ""
+
+    def is_in(self, alerts: list[dict[str, str]]) -> bool:
+        """Return whether one of the alerts, given by their labels, names the fault."""
+        return any(one["alertname"] == self.alert and one.get("name", "").startswith(self.unit) for one in alerts)
+
+
+@dataclass
+class Seen:
+    """What a fault raised.
+
+    bound, fired, received: seconds after the strike within which the alert had to fire, at which it did, and at which the webhook had it;
+    others: severity by name of all other alerts, until the lab was well again.
+    """
+
+    day: str
+    bound: int = 0
+    fired: int | None = None
+    received: int | None = None
+    others: dict[str, str] = field(default_factory=dict)
+
+
+def _died(unit: str) -> Sign:
+    return Sign("ServiceRestarted", unit)
+
+
+# Each shard of the lab has one replica, so a host that stays away leaves shards without.
+_SHORT = ("ValkeyReplicaMissing", "PostgreSQLReplicaBroken")
+_ROUTES = ("RouteDown", "RouteLeadsAstray")
+_LOST = Sign("HostDown", critical=_SHORT)
+# Prometheus still reaches a host that the others don't: its routes lead nowhere, and it may hold the virtual address as well.
+_APART = Sign("PatroniLosesEtcd", critical=(*_SHORT, *_ROUTES, "AddressNotHeld"), lead=55)
+_FULL = Sign("DiskFull", critical=("ServiceDown", "PostgreSQLReplicaBroken"))
+_VALKEY = Sign("ValkeyServerDown", critical=("ServiceDown", "ValkeyReplicaMissing"))
+
+SIGNS = {
+    "postmaster killed": Sign("PostgreSQLFailedOver"),
+    "primary's Patroni killed": _died("patroni.service"),
+    "etcd follower killed": _died("etcd"),
+    "etcd leader killed": _died("etcd"),
+    "PgBouncer killed": _died("pgbouncer.service"),
+    "HAProxy killed": _died("haproxy"),
+    "keepalived killed": _died("keepalived"),
+    "replica killed": Sign("PostgreSQLRestarted"),
+    "Valkey primary killed": _died("valkey-server"),
+    "Valkey primary gone": _VALKEY,
+    "Valkey replica killed": _died("valkey-server"),
+    "postmaster stopped": Sign("GuardTookHostOut"),
+    "primary's Patroni stopped": Sign(
+        "PostgreSQLMemberDown", critical=("PostgreSQLTwoPrimaries", "PostgreSQLCommitsHang", "PostgreSQLReplicaBroken")
+    ),
+    "etcd follower stopped": Sign("EtcdMemberDown"),
+    "etcd leader stopped": Sign("EtcdMemberDown"),
+    "PgBouncer stopped": Sign("RouteDown", critical=_ROUTES),
+    "HAProxy stopped": Sign("RouteDown", critical=_ROUTES),
+    "keepalived stopped": Sign(why="only the parent process stands still; its child goes on holding the address"),
+    "replica stopped": Sign("GuardTookHostOut"),
+    "Valkey primary stopped": _VALKEY,
+    "Valkey replica stopped": _VALKEY,
+    "primary's host killed": _LOST,
+    "replica's host killed": _LOST,
+    "balancer killed": _LOST,
+    "primary's host paused": _LOST,
+    "replica's host paused": _LOST,
+    "primary cut off": _LOST,
+    "primary half cut": _APART,
+    "primary deaf": _APART,
+    "primary mute": _APART,
+    "primary cut from etcd": replace(_APART, critical=("PostgreSQLReplicaBroken",)),
+    "replica cut off": _LOST,
+    "balancer cut from clients": Sign(
+        why="no host of the tier stands where the clients do; probe the virtual address from there"
+    ),
+    "lossy network": Sign("HostLosesPackets", lead=60),
+    "slow network": Sign(why="a tier without clients needs less; under load replicas lag"),
+    "etcd quorum lost": Sign("EtcdNoQuorum", critical=("ServiceDown",)),
+    "etcd member's data lost": Sign("EtcdMemberDown", critical=("ServiceDown",), played=True),
+    "etcd disk full": _FULL,
+    "WAL disk full": _FULL,
+    "data disk full": _FULL,
+    "clock stepped forward": Sign("HostClockWrong"),
+    "clock stepped back": Sign("PatroniLosesEtcd"),
+    "primary and etcd leader killed": _LOST,
+    "replica lost, then primary killed": _LOST,
+    "planned switchover": Sign(why="nothing is broken", played=True),
+    "candidate killed during switchover": replace(_LOST, played=True),
+    "primary killed during switchover": replace(_LOST, played=True),
+    "switchover killed": Sign(why="the hosts finish by themselves", played=True),
+    "primary killed during backup": Sign("PostgreSQLFailedOver"),
+    "Valkey primary killed during reshard": replace(_died("valkey-server"), played=True),
+    "primary killed during rolling update": Sign(
+        why="an update changes the primary, too; the playbook tells its operator", played=True
+    ),
+    "host killed during rolling restart": replace(_LOST, played=True),
+    "power loss": Sign("HostDown", critical=("PostgreSQLNoPrimary", "EtcdNoQuorum")),
+}
+
+
+def problems(fault: str, seen: Seen) -> list[str]:
+    """Return what is not as the fault's sign says."""
+    sign = SIGNS[fault]
+    found = [
+        f"{name} is critical, and not declared"
+        for name, severity in seen.others.items()
+        if severity == "critical" and name not in sign.critical
+    ]
+    if sign.alert and (seen.fired is None or seen.fired > seen.bound):
+        found.append(f"{sign.alert} did not fire within {seen.bound} s")
+    elif sign.alert and seen.received is None:
+        found.append(f"{sign.alert} did not reach the webhook")
+    return found
+
+
+INTRODUCTION = """# Alerts, measured
+
+Which [alert](../monitoring.md#alerts) each [fault](../faults.md) raises, and when. Written by `make alerts`; the last fault was struck on {day}.
+The lab has the timing profile `fast`, a scrape every 15 s, and no clients.
+Each fault lasts until a webhook has its alert, unless the tier heals the fault by itself.
+
+Seconds count from the strike.
+The bound is the time for which the alert's condition has to hold, plus {seen} s until Prometheus has judged a state, plus what the condition itself waits for.
+Alertmanager waits 15 s before it tells people, and up to 2 minutes if it has just told them of an alert of that name.
+Critical alerts in the last column are bold; each is declared for its fault in [signs.py](../../tests/faults/signs.py).
+
+| fault | alert | fired | bound | at the webhook | other alerts until all was well |
+|---|---|---|---|---|---|
+"""
+
+
+def row(fault: str, seen: Seen) -> str:
+    """Return the fault's line of the table."""
+    sign = SIGNS[fault]
+    others = [f"**{name}**" if severity == "critical" else name for name, severity in sorted(seen.others.items())]
+    named = (
+        f"`{sign.alert}` | {seen.fired} | {seen.bound} | {seen.received}" if sign.alert else f"none: {sign.why} | | |"
+    )
+    return f"| {fault} | {named} | {', '.join(others)} |"
+
+
+def page(results: Mapping[str, Seen]) -> str:
+    """Return docs/benchmarks/alerts.md of what was seen, by fault."""
+    text = INTRODUCTION.format(day=max(seen.day for seen in results.values()), seen=SEEN)
+    text += "".join(f"{row(fault, results[fault])}\n" for fault in SIGNS if fault in results)
+    missing = [fault for fault in SIGNS if fault not in results]
+    return text + (f"\nNot run yet: {'; '.join(missing)}.\n" if missing else "")
