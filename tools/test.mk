@@ -79,8 +79,9 @@ daemons: bootstrap ## Let Marten's daemons and actors of Akka.NET live through p
 	PYTHONPATH=tests $(PYTEST) -s molecule/default/journeys/test_daemons.py
 
 .PHONY: event-journeys
-event-journeys: bootstrap ## Leave Azure for the running lab, and take it back to the moment of an archive of events (HOLDFAST_WITNESS; packages from npm)
-	PYTHONPATH=tests:tests/module:tests/witness $(PYTEST) -s molecule/default/journeys/test_leaving_azure.py molecule/default/journeys/test_recovery_point.py
+event-journeys: bootstrap ## Leave Azure for the running lab, export through a failover, and take it back to the moment of an archive of events (HOLDFAST_WITNESS; packages from npm)
+	PYTHONPATH=tests:tests/module:tests/witness $(PYTEST) -s \
+		molecule/default/journeys/test_{leaving_azure,export_failover,recovery_point}.py
 
 .PHONY: driver-packages
 driver-packages:
@@ -91,7 +92,7 @@ driver-packages:
 		/usr/share/doc/unixodbc=unixodbc
 
 .PHONY: drivers
-drivers: bootstrap driver-packages ## Run PostgreSQL's drivers on the pools and write docs/drivers.md (packages from Debian, PyPI and npm)
+drivers: bootstrap driver-packages ## Run PostgreSQL's drivers on the pools and write docs/drivers.md (HOLDFAST_WITNESS; packages from Debian, PyPI and npm)
 	PYTHONPATH=.link:tests:tests/module python -m drivers.report
 	PYTHONPATH=.link:tests:tests/module python -m drivers.switched
 
@@ -312,6 +313,7 @@ bench-valkey: bootstrap ## Measure forming and rebalancing of Valkey clusters ag
 .PHONY: bench-events
 bench-events: bootstrap ## Measure exports and imports of event stores against pg_dump, pg_restore and Marten's own copy, and the way out of Azure (packages from npm)
 	python tests/bench/events.py
+	test -z "$$HOLDFAST_WITNESS" || python tests/bench/events.py --streams 100000
 	python tests/bench/azure.py
 
 .PHONY: bench-backup

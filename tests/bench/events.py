@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """How fast event stores go out and come in: ours, pg_dump and pg_restore, and Marten's own copy.
 
-    tests/bench/events.py [--events 2000000] [--runs 3] [--only append,export] [--before FOLDER]
+    tests/bench/events.py [--events 2000000 | --streams 100000] [--runs 3] [--only append,export] [--before FOLDER]
 
 Works on a PostgreSQL 17 of its own on loopback, whose pg_dump and pg_restore are the judges. Every way is timed in turn in one run, as a
 process from its start to its end; with HOLDFAST_WITNESS also Marten's streaming import (`marten copy`). Processor time, which other work
@@ -20,6 +20,7 @@ import sys
 import tempfile
 import time
 from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -28,7 +29,7 @@ ROOT = Path(__file__).resolve().parents[2]
 for folder in (".link", "tests/module", "tests/bench"):
     sys.path.insert(0, str(ROOT / folder))
 
-from event_stores import DATA, Server, without_rows
+from event_stores import DATA, EVENTS, Server, without_rows
 from machine import here
 from ports import free_ports
 from postgresql.conftest import USER, Database, Programs
@@ -43,8 +44,8 @@ verb, folder, name, database, port, programs = sys.argv[2:8]
 options = dict(word.split("=", 1) for word in sys.argv[8:])
 reach = Reach(programs, "127.0.0.1", int(port), "postgres", database)
 if verb == "export":
-    chosen = ranges.selection(**options)
-    export.export(reach, export.Place(folder), export.Order(name, "events", chosen))
+    rate = int(options.pop("rate", 0))
+    export.export(reach, export.Place(folder), export.Order(name, "events", ranges.selection(**options), rate=rate))
 else:
     archive, path = export.load(folder, export.require(folder, name))
     mode, rebuild = options.get("mode", "preserve"), options.get("rebuild") == "yes"
@@ -52,22 +53,18 @@ else:
 # The largest process of all: this one, psql, zstd.
 print(max(resource.getrusage(who).ru_maxrss for who in (resource.RUSAGE_SELF, resource.RUSAGE_CHILDREN)) // 1024)
 """
-EVENTS = """
-INSERT INTO events.mt_streams (id, type, version, timestamp, created)
-SELECT md5('s' || n)::uuid, 'order', 20, now(), now() FROM generate_series(0, {events} / 20 - 1) n;
-INSERT INTO events.mt_events (seq_id, id, stream_id, version, data, type, timestamp, mt_dotnet_type)
-SELECT n + 1, md5('e' || n)::uuid, md5('s' || n / 20)::uuid, n % 20 + 1,
-  jsonb_build_object('Customer', 'customer-' || n % 977, 'Amount', n % 10000 / 100.0, 'At', '2026-01-02T03:04:05.9793851+02:00',
-    'Lines', (SELECT jsonb_agg(md5((n + k)::text)) FROM generate_series(1, {lines}) k)),
-  (ARRAY['order_placed', 'item_added', 'order_paid'])[n % 3 + 1], '2026-01-01'::timestamptz + n * interval '1 s',
-  'Witness.OrderPlaced, witness'
-FROM generate_series(0, {events} - 1) n;
-SELECT setval('events.mt_events_sequence', {events});
-"""
-
-
 COPY = "Marten's own copy, out and in"
 SETTLED = 0.5
+# An application beside an export: a new stream with one event, so often a second.
+APPEND = """
+WITH stream AS (INSERT INTO events.mt_streams (id, type, version) VALUES (gen_random_uuid(), 'order', 1) RETURNING id)
+INSERT INTO events.mt_events (seq_id, id, stream_id, version, data, type)
+SELECT nextval('events.mt_events_sequence'), gen_random_uuid(), id, 1, '{}', 'order_placed' FROM stream
+"""
+APPENDS = 200
+UNDISTURBED_SECONDS = 10
+# Bytes a second of an export that spares writers.
+RATE = 5_000_000
 
 
 @contextmanager
@@ -97,8 +94,10 @@ def serving() -> Iterator[Server]:
 class Bench:
     """One store, and the ways out of it and in again. tree: the checkout whose export and import are run."""
 
-    def __init__(self, server: Server, folder: Path, events: int) -> None:
-        self.server, self.folder, self.events = server, folder, events
+    def __init__(self, server: Server, folder: Path) -> None:
+        self.server, self.folder = server, folder
+        self.events = 0
+        self.tenth: tuple[str, ...] = ()
         self.programs = server.database.programs
         self.tree = ROOT
         self.memory: dict[str, int] = {}
@@ -132,20 +131,16 @@ class Bench:
         told = self.call(*command, str(self.server.port), str(self.programs.folder), *options)
         self.memory[name] = max(self.memory.get(name, 0), int(told))
 
-    def export(self) -> None:
+    def export(self, *options: str) -> None:
         """Export the whole store with two workers."""
         shutil.rmtree(self.folder / "events", ignore_errors=True)
-        self.ours("export", "export", "all", "store")
+        self.ours("export", "export", "all", "store", *options)
 
     def export_range(self) -> None:
         """Export a tenth of the store, by time."""
         for path in (self.folder / "events").glob("*-tenth"):
             shutil.rmtree(path)
-        begin, end = self.server.query(
-            "store", f"SELECT to_char(min(timestamp) + {self.events} * interval '0.4 s', 'YYYY-MM-DD\"T\"HH24:MI:SS\"+00:00\"'), "
-            f"to_char(min(timestamp) + {self.events} * interval '0.5 s', 'YYYY-MM-DD\"T\"HH24:MI:SS\"+00:00\"') FROM events.mt_events"
-        )[0]  # fmt: skip
-        self.ours("range", "export", "tenth", "store", f"since={begin}", f"until={end}")
+        self.ours("range", "export", "tenth", "store", *self.tenth)
 
     def dump(self) -> None:
         """Dump the store."""
@@ -180,11 +175,65 @@ class Bench:
         text = EVENTS.format(events=self.events // 4, lines=6).replace("'s'", "'t'").replace("'e'", "'f'")
         self.server.run("target", text)
 
+    def marten(self, verb: str, *words: str) -> None:
+        """Let Marten work on the store."""
+        program = os.environ.get("HOLDFAST_WITNESS") or sys.exit("HOLDFAST_WITNESS names no program that uses Marten")
+        self.call(program, "marten", verb, "--connection", self._npgsql("store"), *words)
+
+    def _npgsql(self, database: str) -> str:
+        return f"Host=127.0.0.1;Port={self.server.port};Username=postgres;Password=unused;Database={database}"
+
     def copy(self) -> None:
         """Have Marten copy the store."""
-        text = f"Host=127.0.0.1;Port={self.server.port};Username=postgres;Password=unused;Database="
-        self.call(
-            os.environ["HOLDFAST_WITNESS"], "marten", "copy", "--connection", f"{text}store", "--to", f"{text}target"
+        self.marten("copy", "--to", self._npgsql("target"))
+
+
+def fill(bench: Bench, options: argparse.Namespace) -> None:
+    """Make the store, by Marten or by SQL; note its number of events, and the times of a tenth of them."""
+    server = bench.server
+    if options.streams:
+        server.make("store")
+        bench.marten("bulk", "--streams", str(options.streams))
+    else:
+        server.make("store", "marten-9.58.0/guid", rows=False)
+        server.run("store", EVENTS.format(events=options.events, lines=options.lines))
+    server.run("store", "VACUUM ANALYZE; CHECKPOINT")
+    ((bench.events, (since, until)),) = server.query(
+        "store",
+        "SELECT count(*), percentile_disc(ARRAY[0.4, 0.5]) WITHIN GROUP (ORDER BY timestamp) FROM events.mt_events",
+    )
+    bench.tenth = (f"since={since.isoformat()}", f"until={until.isoformat()}")
+
+
+def writers_wait(bench: Bench, work: Callable[[], None]) -> float:
+    """Return the 99th percentile of the milliseconds that an append to the store takes while some work lasts."""
+    taken = []
+    with bench.server.connect("store") as connection, ThreadPoolExecutor(1) as beside:
+        done = beside.submit(work)
+        while not done.done():
+            begun = time.monotonic()
+            connection.execute(APPEND)
+            taken.append(time.monotonic() - begun)
+            time.sleep(1 / APPENDS)
+        done.result()
+    return 1000 * statistics.quantiles(taken, n=100)[-1]
+
+
+def show_writers(bench: Bench, runs: int) -> None:
+    """Measure what each way out costs a writer, and print the table. The store grows by that."""
+    ways = {
+        "nothing": lambda: time.sleep(UNDISTURBED_SECONDS),
+        "pg_dump, zstd 3": bench.dump,
+        "export": bench.export,
+        f"export at {RATE / 1e6:g} MB/s": lambda: bench.export(f"rate={RATE}"),
+    }
+    turns = [[writers_wait(bench, work) for work in ways.values()] for _run in range(runs)]
+    found = dict(zip(ways, zip(*turns, strict=True), strict=True))
+    print("\n| beside a writer | p99 of an append, ms | from, to | times that beside nothing |\n|---|---|---|---|")
+    for name, waits in found.items():
+        median = statistics.median(waits)
+        print(
+            f"| {name} | {median:.1f} | {min(waits):.1f}, {max(waits):.1f} | {median / statistics.median(found['nothing']):.2f} |"
         )
 
 
@@ -251,7 +300,7 @@ def ways_of(bench: Bench, options: argparse.Namespace) -> list[Way]:
         if options.before:
             found.append(replace(way, name=f"{way.name}, before", tree=options.before))
         found.append(way)
-    if os.environ.get("HOLDFAST_WITNESS") and not options.only:
+    if os.environ.get("HOLDFAST_WITNESS") and (not options.only or "copy" in options.only):
         found.append(Way(COPY, "export and import, keys built again", lambda: bench.empty(schema=False), bench.copy))
     return found
 
@@ -260,17 +309,15 @@ def main() -> None:
     """Run the ways in turn and print the table."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--events", type=int, default=2_000_000)
+    parser.add_argument("--streams", type=int, help="let Marten write a store of so many streams instead")
     parser.add_argument("--runs", type=int, default=3)
     parser.add_argument("--lines", type=int, default=6, help="hashes of 32 letters in each event")
     parser.add_argument("--only", default="", help="words of the ways that are run, with commas between")
     parser.add_argument("--before", type=Path, help="another checkout, whose ways are run in the same turns")
     options = parser.parse_args()
     with serving() as server, tempfile.TemporaryDirectory(prefix="holdfast-bench-", dir="/var/tmp") as folder:
-        bench = Bench(server, Path(folder), options.events)
-        server.make("store")
-        server.run("store", without_rows((DATA / "marten-9.58.0/guid.sql").read_text()))
-        server.run("store", EVENTS.format(events=options.events, lines=options.lines))
-        server.run("store", "VACUUM ANALYZE; CHECKPOINT")
+        bench = Bench(server, Path(folder))
+        fill(bench, options)
         # What goes in must have come out.
         bench.dump()
         bench.export()
@@ -281,6 +328,8 @@ def main() -> None:
             for way in ways:
                 found[way.name].append(timed(bench, way))
         shown(bench, ways, found, options, (load, os.getloadavg()[0]))
+        if not options.only or "writers" in options.only:
+            show_writers(bench, options.runs)
 
 
 def shown(
@@ -296,7 +345,7 @@ def shown(
     version = bench.server.query("store", "SHOW server_version")[0][0].split()[0]
     size = bench.server.query("store", "SELECT pg_size_pretty(pg_total_relation_size('events.mt_events'))")[0][0]
     print(
-        f"{here(f'PostgreSQL {version}')}; {options.events:,} events, {size} with indexes, medians of {options.runs}; "
+        f"{here(f'PostgreSQL {version}')}; {bench.events:,} events, {size} with indexes, medians of {options.runs}; "
         f"load {load[0]:.0f} at the beginning, {load[1]:.0f} at the end.\n"
     )
     print("| way | seconds | from, to | events/s | processor seconds | times as fast as | by processor time | |")
@@ -306,7 +355,7 @@ def shown(
         for times in (medians, used)
     ]
     for way in ways:
-        events = options.events // 10 if "tenth" in way.name else options.events
+        events = bench.events // 10 if "tenth" in way.name else bench.events
         times, name = found[way.name], way.name
         ratios = " | | "
         if name == COPY:

@@ -139,12 +139,13 @@ def problems(fault: str, seen: Seen) -> list[str]:
 
 INTRODUCTION = """# Alerts, measured
 
-Which [alert](../monitoring.md#alerts) each [fault](../faults.md) raises, and when. Written by `make alerts`; the last fault was struck on {day}.
+Which [alert](../monitoring.md#alerts) each [fault](../faults.md) raises, and when.
+Written by `make alerts`; the last fault was struck on {day}.
 The lab has the timing profile `fast`, a scrape every 15 s, and no clients.
 Each fault lasts until a webhook has its alert, unless the tier heals the fault by itself.
 
 Seconds count from the strike.
-The bound is the time for which the alert's condition has to hold, plus {seen} s until Prometheus has judged a state, plus what the condition itself waits for.
+The bound is the time that the alert's condition takes to begin and has to hold, plus {seen} s for looks and scrapes.
 Alertmanager waits 15 s before it tells people, and up to 2 minutes if it has just told them of an alert of that name.
 Critical alerts in the last column are bold; each is declared for its fault in [signs.py](../../tests/faults/signs.py).
 

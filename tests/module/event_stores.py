@@ -24,6 +24,19 @@ JOURNALS = [
 # Tenants that an application has added are part of what it makes before it writes.
 _ROWS = re.compile(r"^COPY (?!events\.mt_tenant_partitions ).*? FROM stdin;\n.*?^\\\.\n", re.MULTILINE | re.DOTALL)
 _NUMBERS = re.compile(r"^SELECT pg_catalog\.setval\(.*$", re.MULTILINE)
+# Fills a store of the shape `guid` with so many events, twenty a stream, each with so many lines of 32 letters.
+EVENTS = """
+INSERT INTO events.mt_streams (id, type, version, timestamp, created)
+SELECT md5('s' || n)::uuid, 'order', 20, now(), now() FROM generate_series(0, {events} / 20 - 1) n;
+INSERT INTO events.mt_events (seq_id, id, stream_id, version, data, type, timestamp, mt_dotnet_type)
+SELECT n + 1, md5('e' || n)::uuid, md5('s' || n / 20)::uuid, n % 20 + 1,
+  jsonb_build_object('Customer', 'customer-' || n % 977, 'Amount', n % 10000 / 100.0, 'At', '2026-01-02T03:04:05.9793851+02:00',
+    'Lines', (SELECT jsonb_agg(md5((n + k)::text)) FROM generate_series(1, {lines}) k)),
+  (ARRAY['order_placed', 'item_added', 'order_paid'])[n % 3 + 1], '2026-01-01'::timestamptz + n * interval '1 s',
+  'Witness.OrderPlaced, witness'
+FROM generate_series(0, {events} - 1) n;
+SELECT setval('events.mt_events_sequence', {events});
+"""
 
 
 def without_rows(text: str) -> str:

@@ -5,12 +5,11 @@ from __future__ import annotations
 
 import json
 import os
-import subprocess
 from pathlib import Path
 
 import azurite
 from event_stores import DATA, without_rows
-from lab_access import Lab, ansible_playbook, changes, failures, last_message, patroni_leader
+from lab_access import Lab, ansible_playbook, changes, failures, last_message, patroni_leader, script
 from witness_program import Application, connection
 
 JOURNAL = "akka-sql-1.5.73/postgresql-prefixes"
@@ -23,13 +22,10 @@ OWNED = (
 
 def make_tables(lab: Lab) -> None:
     """Have the tables of the journal, as the application makes them."""
-    container = lab.hosts[patroni_leader(lab)].backend.name
     text = "DROP SCHEMA IF EXISTS akka_journal, akka_snapshots CASCADE;\n" + without_rows(
         (DATA / f"{JOURNAL}.sql").read_text()
     )
-    command = ["docker", "exec", "-i", container, "psql", "-XAtq", "-v", "ON_ERROR_STOP=1", "-U", "postgres", "orderdb"]
-    done = subprocess.run(command, input=text + OWNED, capture_output=True, text=True, check=False)
-    assert done.returncode == 0, done.stderr
+    script(lab.hosts[patroni_leader(lab)], text + OWNED, "orderdb")
 
 
 def test_actors_leave_azure(lab: Lab, tmp_path: Path) -> None:

@@ -226,6 +226,7 @@ def test_bad_input_is_refused_before_anything_changes(lab: Lab) -> None:
     assert not list(lab.secrets.glob("*.next")) + list(lab.secrets.glob("*.previous"))
 
 
+@pytest.mark.usefixtures("unalarmed")
 def test_certificates_rotate(lab: Lab) -> None:
     before, processes = leaves(lab), started(lab)
     with clients(lab):
@@ -254,6 +255,7 @@ def test_the_authority_is_replaced(lab: Lab, step: str, trusted: int) -> None:
     check("warning" if step == "finish" else "critical")
 
 
+@pytest.mark.usefixtures("unalarmed")
 def test_passwords_rotate(lab: Lab) -> None:
     names = [
         "postgresql_superuser",

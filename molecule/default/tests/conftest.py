@@ -263,6 +263,13 @@ def psql(host: Host, statement: str, database: str = "postgres") -> str:
     return output
 
 
+def script(host: Host, text: str, database: str = "postgres") -> None:
+    """Run a script of psql on a host as the superuser."""
+    command = ["docker", "exec", "-i", host.backend.name, "psql", "-XAtq", "-v", "ON_ERROR_STOP=1", "-U", "postgres"]
+    done = subprocess.run([*command, database], input=text, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stderr
+
+
 def patroni_members(lab: Lab) -> list[dict[str, Any]]:
     """Return what patronictl lists."""
     host = next(iter(lab.hosts.values()))

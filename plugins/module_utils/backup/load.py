@@ -25,7 +25,12 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.backup.dump i
 )
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.wish import Wish
 from ansible_collections.holdfast.persistence.plugins.module_utils.own_users import RESTORER
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.sql import identifier, literal, qualified
+from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.sql import (
+    conninfo,
+    identifier,
+    literal,
+    qualified,
+)
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 
 SWAP_SECONDS = 60
@@ -56,12 +61,12 @@ class Server:
 
     def query(self, sql: str, database: str = "postgres") -> str:
         """Return what SQL prints, fields by |, rows by lines. Raises Refusal."""
-        options = ["--no-psqlrc", "-Atq", "-v", "ON_ERROR_STOP=1", f"--dbname={logical.conninfo(database)}"]
+        options = ["--no-psqlrc", "-Atq", "-v", "ON_ERROR_STOP=1", f"--dbname={conninfo(database)}"]
         return self.run("psql", *options, given=sql, what=f"SQL on {self.host}").strip()
 
     def do(self, sql: str, database: str = "postgres") -> None:
         """Run one statement that can't be part of a transaction. Raises Refusal."""
-        options = ["--no-psqlrc", "-Atq", f"--dbname={logical.conninfo(database)}", "--command", sql]
+        options = ["--no-psqlrc", "-Atq", f"--dbname={conninfo(database)}", "--command", sql]
         self.run("psql", *options, what=f"SQL on {self.host}")
 
 
@@ -121,7 +126,7 @@ def _filled(server: Server, wish: Wish, dump: Dump, into: str) -> Iterator[str]:
     server.do(f"DROP DATABASE IF EXISTS {identifier(name)} WITH (FORCE)")
     server.do(create_statement(name, dump.properties))
     try:
-        options = ["--exit-on-error", f"--jobs={wish.parallel}", f"--dbname={logical.conninfo(name)}"]
+        options = ["--exit-on-error", f"--jobs={wish.parallel}", f"--dbname={conninfo(name)}"]
         server.run("pg_restore", *options, dump.folder)
         found = int(server.query(_COUNT_TABLES, name))
         if found < len(dump.toc.tables):
@@ -173,7 +178,7 @@ def _load_data(server: Server, dump: Dump, into: str, exists: bool, check: bool)
     if used:
         raise Refusal(f"the table {used[0]} of {into} is not empty; nothing was changed. Restore into empty tables")
     if not check:
-        options = ["--data-only", "--disable-triggers", "--single-transaction", f"--dbname={logical.conninfo(into)}"]
+        options = ["--data-only", "--disable-triggers", "--single-transaction", f"--dbname={conninfo(into)}"]
         server.run("pg_restore", *options, dump.folder)
     return {"database": into, "replaces": False, "kept": "", "tables": len(listed)}
 
@@ -204,7 +209,7 @@ def _load_tables(server: Server, wish: Wish, dump: Dump, exists: bool, check: bo
     kept = f"before_{contexts.now():%Y%m%dt%H%M%S}" if there else ""
     with _filled(server, wish, dump, f"{into}_tables") as name:
         selected = [f"--table={qualified(table)}" for table in wish.tables]
-        text = server.run("pg_dump", *selected, f"--dbname={logical.conninfo(name)}")
+        text = server.run("pg_dump", *selected, f"--dbname={conninfo(name)}")
         schemas = sorted({table.partition(".")[0] for table in wish.tables})
         before = [
             f"CREATE SCHEMA IF NOT EXISTS {identifier(schema)} AUTHORIZATION {identifier(_schema_owner(server, name, schema))}"
@@ -218,7 +223,7 @@ def _load_tables(server: Server, wish: Wish, dump: Dump, exists: bool, check: bo
             "-v",
             "ON_ERROR_STOP=1",
             "--single-transaction",
-            f"--dbname={logical.conninfo(into)}",
+            f"--dbname={conninfo(into)}",
         ]
         server.run("psql", *options, given=";\n".join(before) + ";\n" + text, what=f"tables into {into}")
     return {"database": into, "replaces": bool(there), "kept": kept, "tables": len(wish.tables)}

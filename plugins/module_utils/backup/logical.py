@@ -16,6 +16,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.backup.contex
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.jobs import Job
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.manifest import Manifest
 from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.cluster import Member
+from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.sql import conninfo
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 
 ENGINE = "logical"
@@ -189,12 +190,6 @@ def _dump_database(context: Context, member: Member, folder: str, name: str, opt
         what="pg_dump",
     )
     contexts.run([program(context, "pg_restore"), "--list", f"{folder}/{DUMP}"], what="pg_restore --list")
-
-
-def conninfo(database: str) -> str:
-    """Return a connection string with nothing but the database, whatever its name is."""
-    escaped = database.replace("\\", "\\\\").replace("'", "\\'")
-    return f"dbname='{escaped}'"
 
 
 def program(context: Context, name: str) -> str:

@@ -23,7 +23,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.backup.load i
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.wish import Wish
 from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest import recovery
 from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest.repository import Stanza, newest
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.sql import literal
+from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.sql import conninfo, literal
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 
 SCRATCH = "scratch"
@@ -107,7 +107,7 @@ def _physical(context: Context, wish: Wish, server: Server, check: bool) -> dict
                     f"--host={found.folder}",
                     f"--port={found.port}",
                     "--username=postgres",
-                    f"--dbname={logical.conninfo(wish.database)}",
+                    f"--dbname={conninfo(wish.database)}",
                 ],
                 what=f"pg_dump of {plan.backup.label}",
             )

@@ -21,7 +21,7 @@ from dataclasses import dataclass, field, replace
 from types import TracebackType
 from typing import IO, Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.sql import literal
+from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.sql import conninfo, literal
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 
 _BLOCK = 1 << 18
@@ -70,7 +70,6 @@ class Session:
 
     def __enter__(self) -> Session:
         reach = self._reach
-        database = reach.database.replace("\\", "\\\\").replace("'", "\\'")
         role = f" -c role={reach.role}" if reach.role else ""
         # Errors go to a file: a pipe that nobody reads would fill.
         self._errors = tempfile.TemporaryFile("w+", encoding="utf-8", errors="replace")
@@ -80,7 +79,7 @@ class Session:
             f"--host={reach.host}",
             f"--port={reach.port}",
             f"--username={reach.user}",
-            f"--dbname=dbname='{database}'",
+            f"--dbname={conninfo(reach.database)}",
         ]
         try:
             self._process = subprocess.Popen(

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Names and texts as SQL takes them. No I/O."""
+"""Names and texts as SQL and libpq take them. No I/O."""
 
 from __future__ import annotations
 
@@ -23,3 +23,10 @@ def qualified(table: str) -> str:
 def literal(text: str) -> str:
     """Return a text as SQL takes it."""
     return "'" + text.replace("'", "''") + "'"
+
+
+def conninfo(database: str) -> str:
+    """Return libpq's connection string for a database of any name, by which a program gives up on a silent host within half a minute."""
+    escaped = database.replace("\\", "\\\\").replace("'", "\\'")
+    # No variable of the environment sets these.
+    return f"dbname='{escaped}' keepalives_idle=10 keepalives_interval=5 keepalives_count=3"
