@@ -27,6 +27,7 @@
   ansible.builtin.import_playbook: tiers/collect.yml
   vars:
     __rules: true
+    __trends: true
 
 - name: Write the page
   ansible.builtin.import_playbook: parts/screen.yml

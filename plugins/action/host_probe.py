@@ -8,8 +8,10 @@ from __future__ import annotations
 
 import time
 
+from ansible.errors import AnsibleError
 from ansible.plugins.action import ActionBase
 from ansible_collections.holdfast.persistence.plugins.module_utils.preflight import clock
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.roles import HostScope, RoleFiles
 
 
 class ActionModule(ActionBase):
@@ -18,8 +20,13 @@ class ActionModule(ActionBase):
     def run(self, tmp=None, task_vars=None):
         """Run the module and add `clock`; where the controller's own clock was set meanwhile, null."""
         result = super().run(tmp, task_vars)
+        arguments = {"targets": self._targets(task_vars), **self._task.args}
         before = time.time()
-        result.update(self._execute_module(module_name="holdfast.persistence.host_probe", task_vars=task_vars))
+        result.update(
+            self._execute_module(
+                module_name="holdfast.persistence.host_probe", module_args=arguments, task_vars=task_vars
+            )
+        )
         after = time.time()
         if result.get("failed") or "time" not in result:
             return result
@@ -31,6 +38,25 @@ class ActionModule(ActionBase):
         low, high = clock.narrowest(known) if known else (None, None)
         result["clock"] = {"low": low, "high": high} if known else None
         return result
+
+    def _targets(self, task_vars):
+        """Return what Prometheus of this host is to scrape; nothing on other hosts."""
+        if "monitoring" not in task_vars.get("group_names", ()):
+            return []
+        scope = HostScope(
+            self._loader, task_vars["hostvars"], task_vars["inventory_hostname"], RoleFiles(self._loader), ""
+        )
+        try:
+            addresses, jobs = scope.value("cluster_addresses"), scope.value("__monitoring_jobs")
+        except AnsibleError:
+            # The judge names the variable that can't be evaluated, beside all other problems.
+            return []
+        return [
+            {"host": host, "address": str(addresses[host]), "port": port}
+            for job in jobs.values()
+            for host in job["hosts"]
+            for port in job["ports"]
+        ]
 
     def _second_reading(self):
         """Return bounds from one small command; none where the shell's date knows no nanoseconds."""

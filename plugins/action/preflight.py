@@ -149,6 +149,7 @@ def _read_host(name, groups, hostvars, roles, *, loader, arguments):
         secrets=read_names(values.get("cluster_secrets_dir") or ""),
         exposed=read_exposed(values.get("cluster_secrets_dir") or ""),
         tracked=read_tracked(values.get("cluster_secrets_dir") or ""),
+        unwritable=read_unwritable(values.get("monitoring_export_dir")),
         unavailable=_unavailable(scope.given.get(arguments["packages"])),
     )
 
@@ -195,6 +196,19 @@ def read_tracked(folder):
         return ()
     listed = subprocess.run([git, "-C", folder, "ls-files", "-z"], capture_output=True, text=True, check=False)
     return tuple(name for name in listed.stdout.split("\0") if name and name != ".gitignore")
+
+
+def read_unwritable(folder):
+    """Return what keeps this user from writing a folder and its `dashboards`, empty if nothing does."""
+    if not folder or not isinstance(folder, str):
+        return ""
+    for inner in ("", "dashboards"):
+        path = os.path.abspath(os.path.join(os.path.expanduser(folder), inner))
+        while not os.path.lexists(path):
+            path = os.path.dirname(path)
+        if not os.path.isdir(path) or not os.access(path, os.W_OK | os.X_OK):
+            return path
+    return ""
 
 
 def _first_line(error):

@@ -65,6 +65,14 @@ options:
     description: Options of C(initdb) as the role C(patroni) takes them. The host is asked for the locales that they name.
     type: raw
     default: []
+  targets:
+    description:
+      - TCP ports to knock at, each with V(host), V(address) and V(port). A port that refuses the connection counts as reached.
+      - On a host of the group C(monitoring) the action plugin gives what Prometheus is to scrape.
+    type: list
+    elements: dict
+    default: []
+    version_added: 0.2.0
 seealso:
   - module: holdfast.persistence.preflight
 """
@@ -199,6 +207,12 @@ missing_locales:
   elements: str
   returned: always
   sample: [de_DE.UTF-8]
+unreached:
+  description: Those of O(targets) that the host does not reach, each with its V(reason).
+  type: list
+  elements: dict
+  returned: always
+  sample: [{host: node2, address: 192.0.2.12, port: 9100, reason: timed out}]
 secrets:
   description: Names of the secrets with which C(site.yml) has set the cluster up, without their values.
   type: list
@@ -230,12 +244,15 @@ import platform
 import socket
 import struct
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 from ansible.module_utils.basic import AnsibleModule
 from ansible_collections.holdfast.persistence.plugins.module_utils.preflight import parse
 from ansible_collections.holdfast.persistence.plugins.module_utils.tls.authority import digests
 
 _MIB = 1024 * 1024
+KNOCK_SECONDS = 3
+KNOCKS_AT_ONCE = 64
 
 # Where Debian keeps each major version of the server.
 SERVERS = "/usr/lib/postgresql"
@@ -345,6 +362,24 @@ def listeners():
             }
         )
     return found
+
+
+def knock(target):
+    """Return why a port can't be reached, empty if it can. Before an installation nobody listens there."""
+    try:
+        socket.create_connection((target["address"], target["port"]), KNOCK_SECONDS).close()
+    except ConnectionRefusedError:
+        return ""
+    except OSError as error:
+        return error.strerror or str(error)
+    return ""
+
+
+def unreached(targets):
+    """Return the targets that can't be reached, each with its reason."""
+    with ThreadPoolExecutor(KNOCKS_AT_ONCE) as workers:
+        reasons = workers.map(knock, targets)
+    return [{**target, "reason": reason} for target, reason in zip(targets, reasons, strict=True) if reason]
 
 
 def socket_owners(inodes):
@@ -484,6 +519,7 @@ def probe(parameters):
             read_text(os.path.join(parameters["etc"], "holdfast/address")),
             read_text(os.path.join(parameters["etc"], "default/etcd-bootstrap")),
         ),
+        "unreached": unreached(parameters["targets"]),
         "postgresql_version": parse.known_version(read_text(os.path.join(parameters["etc"], "holdfast/cluster.fact"))),
         "postgresql_programs": [name for name in names(SERVERS) if os.path.exists(f"{SERVERS}/{name}/bin/postgres")],
     }
@@ -513,6 +549,7 @@ def main():
             "etc": {"type": "path", "default": "/etc"},
             "tls_dir": {"type": "path", "default": "/etc/ssl/holdfast"},
             "initdb": {"type": "raw", "default": []},
+            "targets": {"type": "list", "elements": "dict", "default": []},
         },
         supports_check_mode=True,
     )

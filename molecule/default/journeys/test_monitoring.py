@@ -14,6 +14,7 @@ from pathlib import Path
 
 import pytest
 from ansible_collections.holdfast.persistence.plugins.module_utils.monitoring.rules import ELSEWHERE
+from ansible_collections.holdfast.persistence.plugins.module_utils.status.trends import SERIES
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.dashboards import console
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.dashboards.content import DASHBOARDS
 from faults.lab import Lab as Victims
@@ -72,7 +73,7 @@ def test_every_panel_has_data(lab: Lab, prometheus: Prometheus) -> None:
         if not prometheus.series(query.expression.replace("$cluster", lab.cluster).replace("$window", "1m"))
     ]
     # Nothing is wrong and nobody works at the moment; in a new lab no job of backups has run.
-    idle = {"overview: What is wrong", "overview: Planned work", "hosts: Units that do not run"}
+    idle = {"overview: What is wrong", "overview: Planned work", "overview: Long work", "hosts: Units that do not run"}
     assert set(empty) <= idle | {"backups: Jobs", "backups: Age of the last proof"}
 
 
@@ -126,6 +127,26 @@ def test_hosts_and_the_check_say_the_same(lab: Lab, watcher: str) -> None:
         assert leader.run("holdfast-check").rc == 1
     finally:
         psql(leader, "SELECT pg_drop_replication_slot('forgotten')")
+
+
+def test_the_report_has_the_series_of_prometheus(watcher: str, tmp_path: Path) -> None:
+    done = ansible_playbook("playbooks/report.yml", "--extra-vars", f"report_file={tmp_path}/report.html")
+    assert done.returncode == 0, failures(done)
+    page = (tmp_path / "report.html").read_text()
+    assert [title for title, _unit, _query in SERIES if f"{title}: up to" not in page] == []
+
+
+def test_preflight_names_a_target_that_is_out_of_reach(lab: Lab, watcher: str) -> None:
+    machine, rule = Victims().machines["node2"], f"INPUT -s {watcher} -p tcp --dport 9187 -j DROP".split()
+    machine.network("iptables", "-I", *rule)
+    try:
+        done = ansible_playbook("playbooks/preflight.yml")
+    finally:
+        machine.network("iptables", "-D", *rule)
+    assert done.returncode == 0, failures(done)
+    assert f"no way to node2 ({machine.address}) on port 9187: timed out" in " ".join(
+        (done.stdout + done.stderr).split()
+    )
 
 
 def test_the_program_is_small(lab: Lab, watcher: str) -> None:

@@ -20,6 +20,11 @@ HOST = {
         "1 for each finding, with the member, slot or unit that it is about.", ("engine", "rule", "severity", "where")
     ),
     "holdfast_operation_running": Family("1 while a playbook changes the cluster.", ("playbook",)),
+    "holdfast_work_seconds": Family("For how long a piece of long work has run on this host.", ("operation",)),
+    "holdfast_work_done_ratio": Family(
+        "How much of that work is done, from 0 to 1, if its end is known.", ("operation",)
+    ),
+    "holdfast_work_left_seconds": Family("How long that work still takes at its rate so far.", ("operation",)),
     "holdfast_unit_active": Family("Whether a declared unit of systemd is active.", ("unit",)),
     "holdfast_certificate_end_timestamp_seconds": Family(
         "When the certificate in a file ends, to the day, in seconds since 1970.", ("file",)

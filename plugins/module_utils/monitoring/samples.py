@@ -9,6 +9,7 @@ from typing import Any
 
 from ansible_collections.holdfast.persistence.plugins.module_utils.monitoring.exposition import Sample
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.state import Server, parse_standby_names
+from ansible_collections.holdfast.persistence.plugins.module_utils.progress.work import Work
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey import ranges
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.topology import View
 
@@ -35,6 +36,17 @@ def operation(note: Mapping[str, str]) -> Iterator[Sample]:
     if note:
         found = re.search(r"\((\S+)", note["who"])
         yield Sample("holdfast_operation_running", 1, {"playbook": found[1].rstrip(",") if found else "unknown"})
+
+
+def work(pieces: Sequence[Work]) -> Iterator[Sample]:
+    """Yield how far long work is. Parameters: pieces, the oldest first, which stands for all of its name."""
+    for piece in {piece.operation: piece for piece in reversed(pieces[:MOST_NAMES])}.values():
+        labels = {"operation": piece.operation}
+        yield Sample("holdfast_work_seconds", piece.seconds, labels)
+        if piece.total:
+            yield Sample("holdfast_work_done_ratio", min(1.0, piece.done / piece.total), labels)
+        if piece.seconds_left is not None:
+            yield Sample("holdfast_work_left_seconds", piece.seconds_left, labels)
 
 
 def postgresql(server: Server) -> Iterator[Sample]:

@@ -80,6 +80,16 @@ class Listener:
 
 
 @dataclass(frozen=True)
+class Unreached:
+    """A TCP port of another host that a host does not reach, and what its system said."""
+
+    host: str
+    address: str
+    port: int
+    reason: str
+
+
+@dataclass(frozen=True)
 class Filesystem:
     """Room under a path: path, its mount point, free and whole size in MiB, whether it is read-only."""
 
@@ -149,6 +159,7 @@ class Probe:
     address: str = ""
     postgresql_version: str = ""
     postgresql_programs: frozenset[str] = frozenset()
+    unreached: tuple[Unreached, ...] = ()
 
     @classmethod
     def from_result(cls, result: Mapping[str, Any]) -> Probe:
@@ -179,6 +190,7 @@ class Probe:
             address=result["address"],
             postgresql_version=result["postgresql_version"],
             postgresql_programs=frozenset(result["postgresql_programs"]),
+            unreached=tuple(Unreached(**item) for item in result["unreached"]),
         )
 
 
@@ -189,7 +201,8 @@ class Host:
     given holds the names of the variables that the operator set; failed maps variables that can't be evaluated
     to the reason. authorities are the digests of the certificates in ca.crt of the controller's folder, client_authorities
     those of clients-ca.crt; secrets are the names in its folder of secrets, exposed the paths there that others than the owner may
-    open, tracked those that git keeps; unavailable are the packages that the host needs and can't get.
+    open, tracked those that git keeps; unavailable are the packages that the host needs and can't get; unwritable is
+    the path on the controller that keeps monitoring_export_dir from being written, if there is one.
     """
 
     name: str
@@ -204,6 +217,7 @@ class Host:
     exposed: tuple[str, ...] = ()
     tracked: tuple[str, ...] = ()
     unavailable: tuple[Unavailable, ...] = ()
+    unwritable: str = ""
 
     def value(self, name: str, default: Any = None) -> Any:
         """Return a variable's value, or default where it is unset or could not be evaluated."""

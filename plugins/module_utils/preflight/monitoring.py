@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Rules about monitoring hosts: who is told of alerts, and whether metrics find room. No I/O.
+"""Rules about monitoring hosts: who is told of alerts, what they reach, and whether metrics find room. No I/O.
 
 Source: Prometheus' documentation, "Alerting", "Configuration", <receiver>, of Alertmanager 0.25, which the oldest release has.
 """
@@ -68,6 +68,39 @@ def retention(inventory: Inventory) -> Iterator[Problem]:
                     allowed="less than the file system has",
                     remedy="lower it, or mount a larger file system there",
                 )
+
+
+@rule("monitoring_target")
+def targets(inventory: Inventory) -> Iterator[Problem]:
+    """Warn of what a monitoring host does not reach. Not a refusal: the run itself may be what opens the collection's own firewall."""
+    for host, probe in inventory.probed():
+        ports: dict[tuple[str, str, str], list[str]] = {}
+        for target in probe.unreached:
+            ports.setdefault((target.host, target.address, target.reason), []).append(str(target.port))
+        for (name, address, reason), closed in ports.items():
+            yield Problem(
+                rule="monitoring_target",
+                hosts=(host.name,),
+                subject="",
+                found=f"no way to {name} ({address}) on port {', '.join(closed)}: {reason}",
+                allowed="a monitoring host that reaches all that it scrapes",
+                remedy="open routes and firewalls between the two; site.yml opens the collection's own firewall by itself",
+                warning=True,
+            )
+
+
+@rule("monitoring_export_dir")
+def export_folder(inventory: Inventory) -> Iterator[Problem]:
+    """Refuse a folder for a Prometheus elsewhere that the controller can't write: the run would fail in its last tier."""
+    for path in sorted({host.unwritable for host in inventory.stack if host.unwritable}):
+        yield Problem(
+            rule="monitoring_export_dir",
+            hosts=(),
+            subject="monitoring_export_dir",
+            found=f"{path} on the controller, where this user can't create files",
+            allowed="a folder that this user can create and write",
+            remedy="change the rights there, or name another folder",
+        )
 
 
 def _problem(host: Host, subject: str, found: str, allowed: str, remedy: str) -> Problem:

@@ -56,8 +56,9 @@ def build(
 
     Parameters: cluster, its name; time, of the reading; timing, the profile; vip, empty for none; addresses by host;
     engines that the inventory has (etcd, patroni, valkey); answers by kind (host, haproxy, pgbouncer and the engines),
-    one for each host in the order of addresses, empty where the host was not asked; asked, served, backup and programs may be missing;
-    declared, timings that Patroni should have, in seconds; authorities, digests of those that the controller has; zones by host.
+    one for each host in the order of addresses, empty where the host was not asked; asked, served, backup, programs and trends
+    may be missing; declared, timings that Patroni should have, in seconds; authorities, digests of those that the controller has;
+    zones by host.
     """
     served = answers.get("served") or [{}] * len(addresses)
     programs = answers.get("programs") or [{}] * len(addresses)
@@ -82,6 +83,7 @@ def build(
         "asked": _asked(next(filter(None, answers.get("asked") or []), None)),
         "pools": [_pools(*item) for item in zip(addresses, answers["pgbouncer"], strict=True) if item[1]],
         "valkey": _valkey(told["valkey"], addresses),
+        "trends": _trends(next(filter(None, answers.get("trends") or []), {})),
         "clients": {
             name: answer
             for name, answer in zip(addresses, answers.get("clients") or [], strict=False)
@@ -91,6 +93,10 @@ def build(
             _backup(*item) for item in zip(addresses, answers.get("backup") or [], strict=False) if "errors" in item[1]
         ],
     }
+
+
+def _trends(answer: Answer) -> dict[str, Any]:
+    return {"step": 0, "series": [], **answer.get("result", {}), "error": one_line("; ".join(answer.get("errors", [])))}
 
 
 def _host(name: str, address: str, answer: Answer, shown: Answer, own: Answer) -> dict[str, Any]:

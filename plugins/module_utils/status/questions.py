@@ -24,7 +24,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.re
 from ansible_collections.holdfast.persistence.plugins.module_utils.programs import disk, folder
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 from ansible_collections.holdfast.persistence.plugins.module_utils.running import Run
-from ansible_collections.holdfast.persistence.plugins.module_utils.status import own
+from ansible_collections.holdfast.persistence.plugins.module_utils.status import own, trends
 from ansible_collections.holdfast.persistence.plugins.module_utils.tls import knocking
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey import checking, members
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.connection import (
@@ -142,6 +142,7 @@ QUESTIONS = {
         {**replication.argument_spec(), "without_quorum": {"type": "list", "elements": "str", "default": []}},
     ),
     "shards": Question(_shards, checking.ARGUMENTS),
+    "trends": Question(lambda _run, options: trends.read(options), trends.ARGUMENTS),
 }
 
 

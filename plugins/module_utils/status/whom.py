@@ -10,7 +10,7 @@ OWN = ("host", "served", "haproxy", "pgbouncer", "backup")
 WHOLE = {"patroni": "postgresql", "routes": "postgresql", "etcd": "etcd", "valkey": "valkey"}
 # The same for those who ask whether every rule holds.
 OWN_RULES = ("programs", "clients")
-WHOLE_RULES = {"replication": "postgresql", "shards": "valkey"}
+WHOLE_RULES = {"replication": "postgresql", "shards": "valkey", "trends": "monitoring"}
 
 
 def questions(

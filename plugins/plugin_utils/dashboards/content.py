@@ -48,6 +48,12 @@ OVERVIEW = Dashboard(
             kind=BARS,
         ),
         panel(
+            "Long work",
+            "The time that a backup, a restore or a move of slots still takes. A line that rises is work that slows down.",
+            ('holdfast_work_left_seconds{cluster="$cluster"}', "{operation} on {host}"),
+            unit="seconds",
+        ),
+        panel(
             "Age of the last good backup",
             "By engine. A line that grows without falling back has no new backup; an engine without one has no line.",
             (

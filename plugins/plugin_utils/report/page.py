@@ -21,6 +21,7 @@ from ansible_collections.holdfast.persistence.plugins.plugin_utils.report import
     slots,
     summary,
     topology,
+    trends,
 )
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.report.drawing import Drawing, Shape
 
@@ -31,6 +32,7 @@ Draw = Callable[[Mapping[str, Any], float], "Drawing | None"]
 PICTURES: dict[str, Draw] = {
     "topology": topology.draw,
     "leadership": leadership.draw,
+    "trends": trends.draw,
     "slots": slots.draw,
     "backups": backups.draw,
     "certificates": certificates.draw,

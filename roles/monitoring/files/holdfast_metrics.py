@@ -39,6 +39,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.re
     find_driver,
     read_servers,
 )
+from ansible_collections.holdfast.persistence.plugins.module_utils.progress import note
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 from ansible_collections.holdfast.persistence.plugins.module_utils.running import run
 from ansible_collections.holdfast.persistence.plugins.module_utils.status import model, reading, verdict
@@ -104,6 +105,7 @@ class Readers:
         has = self._settings.get
         yield "units", OFTEN, partial(reading.units, briefly, self._settings["units"])
         yield "operation", OFTEN, operation
+        yield "work", OFTEN, note.look
         yield "host", RARELY, self.host
         if has("vip"):
             yield "addresses", OFTEN, partial(reading.addresses, briefly)
@@ -364,6 +366,7 @@ class Collector:
             yield Sample("holdfast_collect_seconds", seconds, {"part": name})
             yield Sample("holdfast_collect_failed", name in self._errors, {"part": name})
         yield from samples.operation(known("operation", {}))
+        yield from samples.work(known("work", []))
         yield from samples.host(known("units", []), known("host", {}).get("certificates", []), now)
         if "addresses" in answers:
             vip = self._settings["vip"]

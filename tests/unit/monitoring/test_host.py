@@ -20,6 +20,7 @@ import yaml
 from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.cluster import parse_cluster
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql import checking
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.state import Server, WalSender
+from ansible_collections.holdfast.persistence.plugins.module_utils.progress.work import Work
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.topology import parse_info, parse_nodes
 from ansible_collections.holdfast.persistence.plugins.modules import run_lock
 
@@ -252,3 +253,14 @@ def test_a_run_between_two_looks_is_told_for_a_minute(
     assert program.operation() == note
     os.utime(f"{path}.begun", (0, 0))
     assert program.operation() == {}
+
+
+def test_long_work_is_a_metric_once_for_each_name(program: ModuleType, tmp_path: Path) -> None:
+    pieces = [Work("Moving slots", 10, done=25, total=100), Work("Moving slots", 5), Work("Waiting", 3)]
+    told(program, tmp_path, program.Collector(settings(tmp_path), "1.0.0"), {"work": pieces})
+    assert set(re.findall("^holdfast_work_(.*)", (tmp_path / "holdfast.prom").read_text(), re.MULTILINE)) == {
+        'seconds{operation="Moving slots"} 10',
+        'done_ratio{operation="Moving slots"} 0.25',
+        'left_seconds{operation="Moving slots"} 30',
+        'seconds{operation="Waiting"} 3',
+    }

@@ -56,6 +56,7 @@ def plausible(address: str) -> dict:
         "missing_locales": [],
         "postgresql_version": "",
         "postgresql_programs": [],
+        "unreached": [],
         "address": "",
     }
 

@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import pathlib
+import select
 import socket
 import struct
 import sys
@@ -132,7 +133,19 @@ def parameters(tree):
         "etc": f"{tree}/etc",
         "tls_dir": f"{tree}/etc/ssl/holdfast",
         "initdb": [{"locale": "xx_XX.UTF-8"}],
+        "targets": [],
     }
+
+
+def test_a_port_that_refuses_is_reached_and_a_silent_one_is_not(monkeypatch):
+    monkeypatch.setattr(host_probe, "KNOCK_SECONDS", 0.5)
+    with socket.socket() as closed, socket.create_server(("127.0.0.1", 0), backlog=0) as full:
+        closed.bind(("127.0.0.1", 0))
+        targets = [{"host": "node2", "address": "127.0.0.1", "port": one.getsockname()[1]} for one in (closed, full)]
+        # The kernel drops what finds the queue full, as a firewall would.
+        with socket.create_connection(full.getsockname()):
+            assert select.select([full], [], [], 10)[0]
+            assert host_probe.unreached(targets) == [{**targets[1], "reason": "timed out"}]
 
 
 def alone(path):

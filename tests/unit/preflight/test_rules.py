@@ -4,16 +4,21 @@
 from __future__ import annotations
 
 import pytest
+from ansible_collections.holdfast.persistence.plugins.action.preflight import read_unwritable
 from ansible_collections.holdfast.persistence.plugins.module_utils.apt.availability import Unavailable
 from ansible_collections.holdfast.persistence.plugins.module_utils.preflight import judge
 from ansible_collections.holdfast.persistence.plugins.module_utils.preflight.model import (
     Filesystem,
+    Host,
     Interface,
+    Inventory,
     Listener,
     PostgresqlDir,
     Problem,
     ServiceDir,
+    Unreached,
 )
+from ansible_collections.holdfast.persistence.plugins.module_utils.preflight.monitoring import export_folder
 
 THREE = ("node1", "node2", "node3")
 
@@ -821,3 +826,17 @@ def test_monitoring_needs_receivers_that_exist_and_room(sample) -> None:
     assert mail.remedy == "set monitoring_smtp"
     small = watched.probe("node1", filesystems=(Filesystem("/var/lib/prometheus", "/", 4000, 5000, False),))
     assert "4.9 GiB" in small.variables("node1", monitoring_retention_gibibytes=8).only("monitoring_retention").found
+
+
+def test_what_a_monitoring_host_does_not_reach_is_told_once_for_each_host(sample) -> None:
+    closed = tuple(Unreached("node2", "192.0.2.12", port, "timed out") for port in (9100, 8008))
+    verdict = sample.groups(monitoring=("node1",)).probe("node1", unreached=closed).verdict()
+    assert [item.found for item in verdict.warnings] == ["no way to node2 (192.0.2.12) on port 9100, 8008: timed out"]
+
+
+def test_a_folder_for_dashboards_that_cannot_be_written_is_refused(tmp_path) -> None:
+    assert read_unwritable(str(tmp_path / "new/deeper")) == ""
+    (tmp_path / "dashboards").touch()
+    hosts = tuple(Host(name, frozenset({"etcd"}), unwritable=read_unwritable(str(tmp_path))) for name in "ab")
+    (problem,) = export_folder(Inventory(hosts, {}))
+    assert problem.found.startswith(f"{tmp_path}/dashboards on the controller")

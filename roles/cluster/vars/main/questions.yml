@@ -28,7 +28,13 @@ cluster_questions:
   routes: "{{ __cluster_routes if cluster_groups.balancer else none }}"
   replication: "{{ __cluster_replication }}"
   shards: "{{ cluster_valkey_connection | combine({'nodes': __valkey_nodes, 'replicas': valkey_replicas}) }}"
+  trends: "{{ __cluster_prometheus if __trends | default(false) else none }}"
 
+__cluster_prometheus:
+  host: "{{ cluster_address }}"
+  port: "{{ cluster_ports.prometheus }}"
+  ca_cert: "{{ cluster_tls_dir }}/ca.crt"
+  client_cert: "{{ cluster_tls_dir }}/monitoring.pem"
 __cluster_console: "/run/postgresql/.s.PGSQL.{{ cluster_ports.pgbouncer }}"
 __cluster_clients:
   units: "{{ (['patroni.service'] if 'postgresql' in group_names else []) + (['pgbouncer.service'] if 'balancer' in group_names else []) }}"
