@@ -24,7 +24,8 @@ import psycopg
 from ansible_collections.holdfast.persistence.plugins.module_utils.haproxy.runtime import ask
 from ansible_collections.holdfast.persistence.plugins.module_utils.pgbouncer.remote import Pools
 from ports import free_ports
-from postgresql.conftest import USER, Authority, Cluster, Database, find_programs, make_authority
+from postgresql.conftest import USER, Authority, Cluster, Database, Programs, find_programs, make_authority
+from postgresql_releases import lay_out
 
 ROOT = pathlib.Path(__file__).parents[2]
 # Applications' users, each with its name as the password.
@@ -145,9 +146,13 @@ class Bouncer:
 
 
 class Tier:
-    """PostgreSQL and HAProxy. A context; PgBouncers are added by bouncer()."""
+    """PostgreSQL and HAProxy. A context; PgBouncers are added by bouncer().
 
-    def __init__(self) -> None:
+    release: Debian's suite and its major version of PostgreSQL; that of this machine if not given.
+    """
+
+    def __init__(self, release: tuple[str, int] | None = None) -> None:
+        self._release = release
         self.folder = pathlib.Path(tempfile.mkdtemp(prefix="holdfast-drivers-", dir="/var/tmp"))
         self.folder.chmod(0o755)
         if os.geteuid() == 0:
@@ -180,6 +185,8 @@ class Tier:
 
     def _postgresql(self) -> Database:
         programs = find_programs(pathlib.Path("/usr/lib/postgresql"))
+        if self._release:
+            programs = Programs(lay_out(*self._release, self.folder), {"PATH": os.environ["PATH"], "LC_ALL": "C.UTF-8"})
         folder = self.folder / "data"
         database = Database("primary", folder, *free_ports(1), programs)
         programs.run(

@@ -138,6 +138,20 @@ def test_what_cannot_be_kept_is_refused(tier, checked):
         psycopg.connect(**tier.access(checked.port), options="-c statement_timeout=1000")
 
 
+def test_on_debian_14_the_search_path_belongs_to_the_client():
+    with Tier(("forky", 18)) as tier:
+        bouncer = tier.bouncer("forky", {"pgbouncer_default_pool_size": 1, "pgbouncer_reserve_pool_size": 0})
+        with (
+            psycopg.connect(**tier.access(bouncer.port), autocommit=True, options="-c search_path=sales") as one,
+            connect(tier, bouncer) as two,
+            connect(tier, bouncer) as three,
+        ):
+            two.execute("SET search_path = stock, public")
+            for _turn in range(3):
+                paths = [client.execute("SHOW search_path").fetchone()[0] for client in (one, two, three)]
+                assert paths == ["sales", "stock, public", '"$user", public']
+
+
 def pools(tier: Tier, bouncer: Bouncer) -> Pools:
     access = tier.access(bouncer.port, "pgbouncer", "pgbouncer")
     return Pools(
