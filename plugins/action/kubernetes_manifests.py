@@ -179,7 +179,10 @@ def provide(inventory, tier, check_mode):
     terms = Terms(
         name,
         datetime.datetime.now(datetime.UTC),
-        *(int(inventory.value(host, variable)) for variable in ("tls_days", "tls_renew_days", "tls_ca_days")),
+        *(
+            int(inventory.value(host, variable))
+            for variable in ("tls_days", "tls_renew_days", "tls_ca_days", "tls_client_days")
+        ),
     )
     leaves = {"valkey": Wish(name, f"{name}-valkey", tuple(tier.valkey_names()))} if tier.valkey else {}
     over = tier.postgresql is not None and tier.options["kubernetes_bootstrap"] != "new"

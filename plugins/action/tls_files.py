@@ -44,7 +44,7 @@ def collect(params: dict, check_mode: bool, now: datetime.datetime, new_authorit
                 "hosts: bring the folder from the controller that has it; for a new cluster run site.yml"
             ]
         )
-    terms = Terms(organization, now, params["days"], params["renew_days"], params["ca_days"])
+    terms = Terms(organization, now, params["days"], params["renew_days"], params["ca_days"], params["client_days"])
     clients = {name: Wish(organization, name, (), ("client",)) for name in params["clients"]}
     return Store(params["folder"], terms, check_mode).provide(params["host"], wishes, clients, params["forms"])
 
@@ -100,8 +100,9 @@ class ActionModule(ActionBase):
     @staticmethod
     def _merge(result: dict, outcome: Outcome, pending: list[str]) -> dict:
         lines = [f"# {name} is issued: {reason}\n" for name, reason in outcome.issued.items()]
+        lines += [f"# {name} is encrypted\n" for name in outcome.encrypted]
         result["issued"] = outcome.issued
-        result["changed"] = bool(result.get("changed") or outcome.issued)
+        result["changed"] = bool(result.get("changed") or lines)
         result["changed_paths"] = [*result.get("changed_paths", []), *pending]
         if lines:
             result["diff"] = [{"prepared": "".join(lines)}, *result.get("diff", [])]

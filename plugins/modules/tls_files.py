@@ -19,6 +19,7 @@ description:
   - Each certificate and its private key are one file, so a killed run never leaves a key without its certificate.
   - A run in which nothing is to be issued or placed costs one task.
   - With O(provider=own) the folder is filled by somebody else's authority; the files are checked and placed.
+  - If the controller's environment has C(HOLDFAST_CA_PASSPHRASE), the keys of the authorities are kept encrypted by it.
 options:
   provider:
     description: Who issues.
@@ -88,6 +89,11 @@ options:
     description: Days for which a new certificate is valid.
     type: int
     default: 365
+  client_days:
+    description: Days for which a new certificate of O(clients) is valid; V(0) for O(days).
+    type: int
+    default: 0
+    version_added: 0.2.0
   renew_days:
     description: Certificates with fewer days left are issued anew.
     type: int
@@ -176,6 +182,7 @@ ARGUMENTS = {
     "clients": {"type": "list", "elements": "str", "default": []},
     "forms": {"type": "dict", "default": {}},
     "days": {"type": "int", "default": 365},
+    "client_days": {"type": "int", "default": 0},
     "renew_days": {"type": "int", "default": 30},
     "ca_days": {"type": "int", "default": 3650},
 }

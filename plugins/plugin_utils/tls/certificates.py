@@ -184,10 +184,10 @@ def problems_of_foreign(leaf: Leaf, wish: Wish, authority: Authority, now: datet
     return [*problems, use] if use else problems
 
 
-def parse_key(pem: bytes) -> CertificateIssuerPrivateKeyTypes:
+def parse_key(pem: bytes, passphrase: bytes | None = None) -> CertificateIssuerPrivateKeyTypes:
     """Read the PEM of a private key. Raises Refusal."""
     try:
-        key = serialization.load_pem_private_key(pem, password=None)
+        key = serialization.load_pem_private_key(pem, password=passphrase)
     except (ValueError, TypeError) as error:
         raise Refusal(f"it holds no readable private key ({error})") from error
     if not hasattr(key, "sign"):
@@ -284,11 +284,10 @@ def belongs(certificate: x509.Certificate, key) -> bool:
     return _public_bytes(certificate.public_key()) == _public_bytes(key.public_key())
 
 
-def key_pem(key) -> bytes:
-    """Return the key as PKCS #8 PEM, not encrypted."""
-    return key.private_bytes(
-        serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption()
-    )
+def key_pem(key, passphrase: bytes | None = None) -> bytes:
+    """Return the key as PKCS #8 PEM, encrypted if there is a passphrase."""
+    protection = serialization.BestAvailableEncryption(passphrase) if passphrase else serialization.NoEncryption()
+    return key.private_bytes(serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, protection)
 
 
 def key_der(key) -> bytes:

@@ -11,10 +11,10 @@ import datetime
 import os
 from collections.abc import Mapping
 
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls import passphrase
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls.certificates import (
     Authority,
     certificate_pem,
-    key_pem,
     make_authority,
     make_key,
 )
@@ -62,7 +62,7 @@ def _trust(folder: str, name: str, old: Authority, terms: Terms) -> list[str]:
         return []
     found = read_if_there(path + ".key.next")
     key = make_key() if found is None else read_key(path + ".key.next", found)
-    write_whole(path + ".key.next", key_pem(key))
+    write_whole(path + ".key.next", passphrase.stored(key))
     write_whole(path + ".crt.previous", certificate_pem(old.certificates))
     write_whole(os.path.join(folder, STATE_FILE), State("begin", LONG_AGO, False).to_json().encode())
     kind = f"{KINDS[name]} {terms.now:%Y-%m-%d %H:%M:%S}"

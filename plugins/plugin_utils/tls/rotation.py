@@ -17,13 +17,13 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusals
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls import passphrase
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls.certificates import (
     Authority,
     Wish,
     belongs,
     certificate_pem,
     issue,
-    key_pem,
     leaf_pem,
     make_authority,
     make_key,
@@ -129,7 +129,7 @@ class Rotation:
         if members.key is None:
             return authorities
         if clients is None:
-            self._do("keep the authority for clients", CLIENTS + ".key", key_pem(members.key))
+            self._do("keep the authority for clients", CLIENTS + ".key", passphrase.stored(members.key))
             self._do("trust it where clients come in", CLIENTS + ".crt", certificate_pem([members.signing]))
         if clients is None or belongs(clients.signing, members.key):
             return {MEMBERS: members}
@@ -140,7 +140,7 @@ class Rotation:
         found = read_if_there(path)
         key = make_key() if found is None else read_key(path, found)
         if found is None:
-            self._do(f"make the key of a new authority for {OWNERS[name]}", name + ".key.next", key_pem(key))
+            self._do(f"make the key of a new authority for {OWNERS[name]}", name + ".key.next", passphrase.stored(key))
         if any(belongs(certificate, key) for certificate in authority.certificates):
             return
         kind = f"{KINDS[name]} {self._now:%Y-%m-%d %H:%M:%S}"
@@ -153,7 +153,7 @@ class Rotation:
             return
         if authority.key is not None and read_if_there(self._path(name + ".key.previous")) is None:
             self._do("keep the old authority", name + ".crt.previous", certificate_pem([authority.signing]))
-            self._do("keep its key", name + ".key.previous", key_pem(authority.key))
+            self._do("keep its key", name + ".key.previous", passphrase.stored(authority.key))
         self._texts.append(f"issue by the new authority for {OWNERS[name]}")
         if not self._check_mode:
             os.replace(self._path(name + ".key.next"), self._path(name + ".key"))
@@ -214,7 +214,8 @@ def strangers(
             certificate, key = (read_if_there(os.path.join(folder, name + end)) for end in ends)
             if certificate is None or key is None:
                 return None
-            return leaf_pem(issue(wish, parse_authority(certificate, key), now, PROOF_DAYS)).decode()
+            authority = parse_authority(certificate, passphrase.opened(os.path.join(folder, name + ends[1]), key))
+            return leaf_pem(issue(wish, authority, now, PROOF_DAYS)).decode()
 
         members, clients = proof(MEMBERS), proof(CLIENTS)
         if state.step == "begin":

@@ -18,6 +18,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal, Refusals
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls import passphrase
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls.certificates import (
     Authority,
     Leaf,
@@ -45,17 +46,19 @@ from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls.steps imp
 MEMBERS = "ca"
 CLIENTS = "clients-ca"
 KINDS = {MEMBERS: "persistence CA", CLIENTS: "clients CA"}
+KEYS = tuple(f"{name}.key{end}" for name in KINDS for end in ("", ".next", ".previous"))
 
 
 @dataclass(frozen=True)
 class Terms:
-    """How certificates are issued. Times in days; now is aware, UTC."""
+    """How certificates are issued. Times in days; now is aware, UTC. client_days: of clients' certificates, 0 for `days`."""
 
     organization: str
     now: datetime.datetime
     days: int
     renew_days: int
     ca_days: int
+    client_days: int = 0
 
 
 @dataclass
@@ -63,12 +66,14 @@ class Outcome:
     """What the folder gave. A PEM is None where check mode would issue it; issued: why, by name.
 
     ca: whom members trust; both: whom servers trust that clients reach, the members' authority and the clients'.
+    encrypted: files of authorities' keys that got the passphrase now.
     """
 
     ca: str | None = None
     both: str | None = None
     pems: dict[str, str | None] = field(default_factory=dict)
     issued: dict[str, str] = field(default_factory=dict)
+    encrypted: list[str] = field(default_factory=list)
 
 
 class Store:
@@ -92,17 +97,12 @@ class Store:
         Parameters: wishes by service; clients by name; forms, those of FORMS that a client gets beside its PEM pair, by its name.
         One process at a time works in the folder. Raises Refusals and OSError.
         """
-        if self._terms.renew_days >= self._terms.days:
-            raise Refusals(
-                [
-                    f"tls_renew_days is {self._terms.renew_days}, tls_days {self._terms.days}: every run would issue "
-                    "all certificates anew; let certificates be valid for longer than they are renewed ahead"
-                ]
-            )
+        refuse_short_terms(self._terms)
         outcome = Outcome()
         with locked(self._folder, self._check_mode):
             self._rotation = read_rotation(self._folder)
             members, others = self._authorities(outcome)
+            self._encrypt(outcome)
             for service, wish in wishes.items():
                 path = os.path.join(self._folder, "hosts", host, service + ".pem")
                 outcome.pems[service] = self._leaf(path, service, wish, members, outcome)
@@ -133,15 +133,27 @@ class Store:
                 return None
             # A run that was killed between the two files continues with the key it made.
             private = make_key() if key is None else read_key(key_path, key)
-            key = key_pem(private)
+            key = passphrase.stored(private)
             write_whole(key_path, key)
             made = make_authority(self._terms.organization, private, self._terms.now, self._terms.ca_days, KINDS[name])
             certificate = certificate_pem([made])
             write_whole(path, certificate)
-        authority = read_authority(path, certificate, key)
+        # A run that issues nothing needs no passphrase. In a rotation only the key tells which authority signs.
+        closed = passphrase.is_encrypted(key) and not passphrase.given() and not self._rotation.step
+        authority = read_authority(path, certificate, None if closed else key)
         if not self._rotation.replaces_authority:
             refuse_old_authority(path, authority, self._terms)
         return authority
+
+    def _encrypt(self, outcome: Outcome) -> None:
+        """Encrypt the keys of authorities that were made before there was a passphrase."""
+        for name in KEYS if passphrase.given() else ():
+            path = os.path.join(self._folder, name)
+            found = read_if_there(path)
+            if found is not None and not passphrase.is_encrypted(found):
+                outcome.encrypted.append(name)
+                if not self._check_mode:
+                    write_whole(path, passphrase.stored(read_key(path, found)))
 
     def _leaf(self, path: str, name: str, wish: Wish, authority: Authority | None, outcome: Outcome) -> str | None:
         found = read_if_there(path)
@@ -151,7 +163,7 @@ class Store:
         outcome.issued[name] = reason
         if self._check_mode or authority is None:
             return None
-        pem = leaf_pem(self._issue(path, wish, authority))
+        pem = leaf_pem(self._issue(path, wish, authority, self._terms.days))
         write_whole(path, pem)
         return pem.decode()
 
@@ -168,7 +180,7 @@ class Store:
         if self._check_mode or authority is None:
             return
         # Killed between the two: the key doesn't match its certificate, and the next run issues both anew.
-        leaf = self._issue(base + ".crt", wish, authority)
+        leaf = self._issue(base + ".crt", wish, authority, self._terms.client_days or self._terms.days)
         write_together({base + ".key": key_pem(leaf.key), base + ".crt": certificate_pem([leaf.certificate])})
 
     def _forms(self, name: str, forms: Sequence[str], authority: Authority, outcome: Outcome) -> None:
@@ -197,13 +209,12 @@ class Store:
         renew_before = datetime.timedelta(days=self._terms.renew_days)
         return reason_to_issue(leaf, wish, authority, self._terms.now, renew_before, since=self._rotation.since)
 
-    def _issue(self, path: str, wish: Wish, authority: Authority):
+    def _issue(self, path: str, wish: Wish, authority: Authority, days: int) -> Leaf:
         try:
-            return issue(wish, authority, self._terms.now, self._terms.days)
+            return issue(wish, authority, self._terms.now, days)
         except Refusal as error:
-            raise Refusals(
-                [f"{path} must be issued, but {error}: put it back into {self._folder} for this run"]
-            ) from error
+            remedy = f"put it back into {self._folder} for this run, or set {passphrase.VARIABLE} if it is encrypted"
+            raise Refusals([f"{path} must be issued, but {error}: {remedy}"]) from error
 
 
 def _der(base: str, leaf: Leaf, _authority: Authority) -> dict[str, bytes | None]:
@@ -273,7 +284,8 @@ def read_foreign(path: str, wish: Wish, authority: Authority, now: datetime.date
 
 
 def read_authority(path: str, certificate: bytes, key: bytes | None) -> Authority:
-    """Return the authority. Raises Refusals."""
+    """Return the authority whose certificates are in the file of that path. Raises Refusals."""
+    key = key and passphrase.opened(path.removesuffix(".crt") + ".key", key)
     try:
         return parse_authority(certificate, key)
     except Refusal as error:
@@ -281,11 +293,24 @@ def read_authority(path: str, certificate: bytes, key: bytes | None) -> Authorit
 
 
 def read_key(path: str, pem: bytes):
-    """Return a private key. Raises Refusals."""
+    """Return an authority's private key. Raises Refusals."""
+    pem = passphrase.opened(path, pem)
     try:
         return parse_key(pem)
     except Refusal as error:
         raise Refusals([f"{path} cannot be used: {error}: restore it from its backup"]) from error
+
+
+def refuse_short_terms(terms: Terms) -> None:
+    """Raise Refusals where a new certificate would be due for renewal at once."""
+    for variable, days in (("tls_days", terms.days), ("tls_client_days", terms.client_days or terms.days)):
+        if terms.renew_days >= days:
+            raise Refusals(
+                [
+                    f"tls_renew_days is {terms.renew_days}, {variable} {days}: every run would issue "
+                    "all certificates anew; let certificates be valid for longer than they are renewed ahead"
+                ]
+            )
 
 
 def refuse_old_authority(path: str, authority: Authority, terms: Terms) -> None:

@@ -6,6 +6,7 @@ tls_clients: []
 tls_extra_names: []
 tls_monitoring: "{{ 'monitoring' in group_names }}"
 tls_days: 365
+tls_client_days: 0
 tls_renew_days: 30
 tls_ca_days: 3650
 tls_rotation_step: leaves

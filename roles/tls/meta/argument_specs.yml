@@ -59,6 +59,12 @@ argument_specs:
         type: int
         default: 365
         description: Days for which a new certificate is valid.
+      tls_client_days:
+        type: int
+        default: 0
+        description:
+          - Days for which a new certificate of O(tls_clients) is valid; V(0) for O(tls_days).
+          - A lost certificate is good until it ends, so choose few days if a pipeline brings renewed ones to the applications.
       tls_renew_days:
         type: int
         default: 30

@@ -11,5 +11,6 @@
     clients: "{{ cluster_declared.tls_clients | map(attribute='name') | list }}"
     forms: "{{ cluster_declared.tls_clients | selectattr('forms', 'defined') | items2dict('name', 'forms') }}"
     days: "{{ tls_days }}"
+    client_days: "{{ tls_client_days }}"
     renew_days: "{{ tls_renew_days }}"
     ca_days: "{{ tls_ca_days }}"

@@ -27,6 +27,7 @@ def params(folder: Path) -> dict[str, object]:
         "days": 365,
         "renew_days": 30,
         "ca_days": 3650,
+        "client_days": 0,
     }
 
 

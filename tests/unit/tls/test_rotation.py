@@ -6,6 +6,7 @@ from __future__ import annotations
 import contextlib
 import datetime
 import os
+import subprocess
 
 import pytest
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusals
@@ -18,6 +19,7 @@ from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls.certifica
     parse_key,
     parse_leaf,
 )
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls.passphrase import VARIABLE
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls.rotation import Rotation, strangers
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls.steps import STEPS, State, prove, refusal, take
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls.store import Store, Terms
@@ -307,3 +309,61 @@ def test_what_a_server_shows_and_takes_is_judged(seen, text):
 def test_a_server_that_demands_no_certificate_proves_nothing_by_taking_one():
     free = Endpoint("PgBouncer", "198.18.0.11", 6432, "/x.pem", "postgresql", demands=False)
     assert problem(free, "aa", Seen(GOOD, distrusted=GOOD)) == ""
+
+
+PASSPHRASE = "more than twenty characters"
+
+
+def readable_keys(folder):
+    return [path.name for path in folder.glob("*ca.key*") if "BEGIN ENCRYPTED" not in path.read_text()]
+
+
+def test_a_passphrase_encrypts_the_keys_once_and_openssl_opens_them(tmp_path, monkeypatch):
+    provide(tmp_path)
+    before = (tmp_path / "ca.key").read_bytes()
+    monkeypatch.setenv(VARIABLE, PASSPHRASE)
+    checked = Store(str(tmp_path), Terms("lab", LATER, 365, 30, 3650), check_mode=True).provide("node1", WISHES, {})
+    assert checked.encrypted == sorted(readable_keys(tmp_path)) == ["ca.key", "clients-ca.key"]
+    assert [provide(tmp_path).encrypted for _run in range(2)] == [checked.encrypted, []]
+    assert readable_keys(tmp_path) == []
+    assert (
+        subprocess.check_output(["openssl", "pkey", "-in", tmp_path / "ca.key", "-passin", f"env:{VARIABLE}"]) == before
+    )
+
+
+def test_no_step_of_a_rotation_leaves_a_readable_key(tmp_path, monkeypatch):
+    monkeypatch.setenv(VARIABLE, PASSPHRASE)
+    assert provide(tmp_path, NOW).encrypted == []
+    for step in ("begin", "switch", "finish"):
+        rotate(tmp_path).take(step)
+        assert readable_keys(tmp_path) == []
+        pems = provide(tmp_path).pems
+        assert step == "switch" or strangers(str(tmp_path), "lab", LATER)[1]
+        rotate(tmp_path).prove(step)
+    assert signed_by(pems["etcd"], *trusted(tmp_path))
+
+
+def test_only_a_run_that_issues_needs_the_passphrase(tmp_path, monkeypatch):
+    monkeypatch.setenv(VARIABLE, PASSPHRASE)
+    before = provide(tmp_path)
+    monkeypatch.delenv(VARIABLE)
+    assert provide(tmp_path).pems == before.pems
+    with pytest.raises(Refusals, match=f"must be issued.*set {VARIABLE}"):
+        provide(tmp_path, LATER + datetime.timedelta(days=350))
+    with pytest.raises(Refusals, match=f"ca.key is encrypted: set {VARIABLE}"):
+        rotate(tmp_path).take("begin")
+    for wrong, told in ((PASSPHRASE.upper(), "does not open"), ("short", "has 5 characters")):
+        monkeypatch.setenv(VARIABLE, wrong)
+        with pytest.raises(Refusals, match=told):
+            provide(tmp_path)
+    assert sorted(os.listdir(tmp_path)) == FILES
+
+
+def test_certificates_of_clients_can_be_shorter(tmp_path):
+    def provided(days):
+        return Store(str(tmp_path), Terms("lab", NOW, 365, 30, 3650, days), False).provide("node1", WISHES, CLIENTS)
+
+    with pytest.raises(Refusals, match="tls_client_days 30"):
+        provided(30)
+    pems = provided(60).pems["etcd"], client(tmp_path)
+    assert [(parse_leaf(pem.encode()).certificate.not_valid_after_utc - NOW).days for pem in pems] == [365, 60]
