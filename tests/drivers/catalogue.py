@@ -33,6 +33,8 @@ class Driver:
     remedy: str = ""
     # Whether it is in its defaults, and not shown with a setting.
     usual: bool = True
+    # Whether it has all its statements on both pools: the one that got rows of others on the pool that is not its own.
+    thorough: bool = False
     variables: Mapping[str, str] = field(default_factory=dict)
 
 
@@ -64,11 +66,11 @@ def drivers(key_der: pathlib.Path) -> list[Driver]:
             usual=False, variables={"DRIVERS_DJANGO_CURSORS": "off"},
         ),
         Driver("node pg", ("node", "node_pg.mjs"), TRANSACTION, "ssl: {ca, cert, key}"),
-        Driver("postgres.js", ("node", "postgres_js.mjs"), TRANSACTION, "ssl: {ca, cert, key}"),
+        Driver("postgres.js", ("node", "postgres_js.mjs"), TRANSACTION, "ssl: {ca, cert, key, host}"),
         Driver("pgjdbc", ("java", "-cp", jar, "Jdbc.java"), TRANSACTION,
                "sslmode=verify-full&sslrootcert=ca.crt&sslcert=app.crt&sslkey=app.pk8 (PKCS#8 DER)",
-               variables={"DRIVERS_SSLKEY_DER": str(key_der)}),
-        Driver(pq, (go, "postgres"), SESSION, PEM, "`binary_parameters=yes`",
+               variables={"PGSSLKEY": str(key_der), "PGSSLCERT": str(key_der.with_suffix(".crt"))}),
+        Driver(pq, (go, "postgres"), SESSION, PEM, "`binary_parameters=yes`", thorough=True,
                variables={"DRIVERS_VERSION": pq, "DRIVERS_DSN": ""}),
         Driver(f"{pq}, binary_parameters", (go, "postgres"), TRANSACTION, PEM,
                usual=False, variables={"DRIVERS_VERSION": pq, "DRIVERS_DSN": "binary_parameters=yes"}),
@@ -92,10 +94,11 @@ def drivers(key_der: pathlib.Path) -> list[Driver]:
 
 
 def key_for(pem: pathlib.Path) -> pathlib.Path:
-    """Write the key of a PEM as PKCS#8 DER; return the file."""
+    """Write the key of a PEM as PKCS#8 DER, and beside it the certificate alone, as pgjdbc wants them; return the key's file."""
     key = CACHE / "key.pk8"
     command = ["openssl", "pkcs8", "-topk8", "-nocrypt", "-outform", "DER", "-in", str(pem), "-out", str(key)]
     subprocess.run(command, check=True)
+    subprocess.run(["openssl", "x509", "-in", pem, "-out", key.with_suffix(".crt")], check=True)
     return key
 
 

@@ -20,11 +20,14 @@ from typing import Any
 from drivers.catalogue import SESSION, TRANSACTION, Driver, drivers, install, key_for
 from drivers.run import Run, run
 from drivers.tier import DATABASE, Bouncer, Tier
+from endpoints.clients import witness
 
 ROOT = pathlib.Path(__file__).parents[2]
 RESULTS = pathlib.Path(__file__).with_name("results.json")
 PAGE = ROOT / "docs/drivers.md"
 SUITE = "trixie"
+# Statements on the pool that a driver is not sent to, where each error costs a login.
+FEW = 20
 # What each check is to an application.
 CHECKS = {
     "read": "statements with arguments",
@@ -43,9 +46,9 @@ GENERAL = ("listen", "altered", "altered_new")
 INTRODUCTION = """# Drivers
 
 What PostgreSQL's drivers do on the pools, each in its defaults. Written by `make drivers`, which runs each driver of the table
-beside other clients: {count} statements of each kind or more on each of eight connections to the pool that it is sent to, and a tenth of
-them on the other.
-PgBouncer is that of Debian 13 in its default mode (`pgbouncer_isolation: checked`) where nothing else is said, {day}.
+beside other clients: {count} statements of each kind or more on each of eight connections to the pool that it is sent to,
+and fewer on the other.
+PgBouncer is that of Debian 13 in its default mode (`pgbouncer_isolation: checked`), {day}.
 A driver that is not in the table has not been run by it.
 
 **Which pool?** A row that says *transaction* is right on `NAME`.
@@ -60,8 +63,8 @@ until the pools' connections are renewed: [`renew_pools.yml`](renew_pools.md).
 """
 POOLS = """## On the pools
 
-| driver | pool | on `NAME` (transaction) | on `NAME_session` | setting for `NAME` |
-|---|---|---|---|---|
+| driver | version | pool | on `NAME` (transaction) | on `NAME_session` | setting for `NAME` |
+|---|---|---|---|---|---|
 """
 ALTERED = """
 ## After ALTER TABLE
@@ -79,6 +82,15 @@ as [`switchover.yml`](switchover.md) does it, and after the primary was cut off.
 
 | driver | pool | planned switchover | primary's host lost |
 |---|---|---|---|
+"""
+NPGSQL = """
+## Npgsql
+
+What an option of the connection string does on `NAME`, at four uses of one pooled connection.
+Add `No Reset On Close=true`, as [`endpoints.yml`](endpoints.md) does: Npgsql's own reset takes settings and prepared statements away.
+
+| option | in Npgsql's defaults | with `No Reset On Close=true` |
+|---|---|---|
 """
 CERTIFICATES = """
 ## Certificates
@@ -100,7 +112,7 @@ def summary(run_: dict[str, Any], general: bool = False) -> str:
             told.append(f"**{result['wrong']} of {sum_of(result)} wrong: {CHECKS[check]}**")
         if result["errors"]:
             told.append(f"{CHECKS[check]}: {result['errors']} of {sum_of(result)} errors, `{short(result['error'])}`")
-    return ("; ".join(told) or "all right") + (f" (in the mode `{run_['mode']}`)" if "mode" in run_ else "")
+    return "; ".join(told) or "all right"
 
 
 def sum_of(result: dict[str, Any]) -> int:
@@ -121,8 +133,15 @@ def page(results: dict[str, Any]) -> str:
     )
     text += POOLS
     for name, entry in results["drivers"].items():
-        label = name if entry["version"] == name else f"{name} ({entry['version']})"
-        text += f"| {label} | {entry['pool']} | {summary(entry[TRANSACTION])} | {summary(entry[SESSION])} | {entry['remedy'] or ''} |\n"
+        cells = (
+            name,
+            entry["version"],
+            entry["pool"],
+            summary(entry[TRANSACTION]),
+            summary(entry[SESSION]),
+            entry["remedy"],
+        )
+        text += f"| {' | '.join(cells)} |\n"
     text += ALTERED
     for name, entry in results["drivers"].items():
         if "altered" in entry[TRANSACTION]["checks"]:
@@ -131,6 +150,10 @@ def page(results: dict[str, Any]) -> str:
         text += SWITCHED.format(day=results["switched"]["day"])
         for name, entry in results["switched"]["drivers"].items():
             text += f"| {name} | {entry['pool']} | {through(entry['planned'])} | {through(entry['lost'])} |\n"
+    if "npgsql" in results:
+        text += NPGSQL
+        for option, cells in results["npgsql"].items():
+            text += f"| {option} | {' | '.join(cells)} |\n"
     text += CERTIFICATES
     for name, entry in results["drivers"].items():
         text += f"| {name} | `{entry['options']}` |\n"
@@ -161,8 +184,7 @@ def problems(results: dict[str, Any]) -> list[str]:
             for check, result in entry[pool]["checks"].items():
                 if result["wrong"] and not (pool == TRANSACTION and check == "listen"):
                     found.append(f"{name}: {check} on the {pool} pool: {result['wrong']} wrong")
-                renewed = pool == TRANSACTION and check == "altered_new"
-                if result["errors"] and pool == entry["pool"] and (renewed or check not in GENERAL):
+                if result["errors"] and pool == entry["pool"] and (check == "altered_new" or check not in GENERAL):
                     found.append(f"{name}: {check} on the {pool} pool: {result['errors']} errors, {result['error']}")
     return found
 
@@ -176,13 +198,31 @@ def measured(tier: Tier, bouncer: Bouncer, driver: Driver, count: int) -> dict[s
     entry: dict[str, Any] = {"pool": driver.pool, "options": driver.options, "remedy": driver.remedy, "version": ""}
     for pool, database in ((TRANSACTION, DATABASE), (SESSION, f"{DATABASE}_session")):
         found: Run = run(
-            tier, driver.command, bouncer.port, database=database, count=count if pool == driver.pool else count // 10,
+            tier, driver.command, bouncer.port, database=database,
+            count=count if pool == driver.pool or driver.thorough else min(count, FEW),
             variables=driver.variables, altered=renew if pool == TRANSACTION else None,
         )  # fmt: skip
         entry["version"] = found.version
         entry[pool] = {"checks": {check: asdict(result) for check, result in found.checks.items()}}
         print(f"{driver.name} on the {pool} pool: {summary(entry[pool])}", flush=True)
     return entry
+
+
+def npgsql(tier: Tier, bouncer: Bouncer) -> dict[str, list[str]]:
+    """Return for each option of Npgsql what was in force at its uses, or the error: with Npgsql's reset, and without."""
+    words = (
+        "Host={host};Port={port};Database={dbname};Username={user};Password={password};SSL Mode=VerifyFull;"
+        "Root Certificate={sslrootcert};SSL Certificate={sslcert};SSL Key={sslkey}"
+    ).format(**tier.access(bouncer.port))
+    found: dict[str, list[str]] = {}
+    for more in ("", ";No Reset On Close=true"):
+        for told in map(json.loads, witness("npgsql", "options", WITNESS_CONNECTION=words + more).splitlines()):
+            if "No Reset" not in told["option"]:
+                seen = ", then ".join(f"`{value or ' '}`" for value in dict.fromkeys(told.get("seen", ())))
+                found.setdefault(told["option"], []).append(
+                    f"its query saw {seen}" if told["taken"] else f"`{short(told['error'])}`"
+                )
+    return found
 
 
 def main() -> int:
@@ -197,6 +237,8 @@ def main() -> int:
         install()
         with Tier() as tier:
             bouncer = tier.bouncer(SUITE, {})
+            if not options.only or "Npgsql" in options.only:
+                results["npgsql"] = npgsql(tier, bouncer)
             for driver in drivers(key_for(tier.authority.pem)):
                 if not options.only or any(word in driver.name for word in options.only):
                     results["drivers"][driver.name] = measured(tier, bouncer, driver, options.count)

@@ -66,7 +66,7 @@ def others(tier: Tier, port: int, clients: int = 4) -> Iterator[None]:
     script.write_text("SELECT id FROM drivers_rows LIMIT 1;\n")
     script.chmod(0o644)
     process = subprocess.Popen(
-        [tier.primary.programs.folder / "pgbench", "-n", "-f", script, "-c", str(clients), "--rate", "300", "-T", str(LIMIT)],
+        [tier.primary.programs.folder / "pgbench", "-n", "-f", script, "-c", str(clients), "--rate", "50", "-T", str(LIMIT)],
         env=tier.environment(port), stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
     )  # fmt: skip
     try:

@@ -12,6 +12,8 @@ from __future__ import annotations
 
 import datetime
 import json
+import os
+import signal
 import subprocess
 import sys
 import threading
@@ -55,7 +57,7 @@ class Program:
         database = DATABASE if driver.pool == TRANSACTION else f"{DATABASE}_session"
         self.process = subprocess.Popen(
             [*driver.command, str(WORKERS), str(count)], env={**tier.environment(port, database), **driver.variables},
-            cwd=PROGRAMS, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True,
+            cwd=PROGRAMS, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, process_group=0,
         )  # fmt: skip
         threading.Thread(target=self._listen, daemon=True).start()
 
@@ -95,7 +97,8 @@ def at_work(tier: Tier, port: int, chosen: Iterable[Driver], count: int) -> Iter
         yield programs
     finally:
         for program in programs:
-            program.process.kill()
+            # Programs in PHP, Perl and Ruby have a process for each worker.
+            os.killpg(program.process.pid, signal.SIGKILL)
             program.process.wait()
 
 

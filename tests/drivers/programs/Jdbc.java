@@ -48,7 +48,7 @@ public class Jdbc {
     words.put("sslmode", "verify-full");
     words.put("sslrootcert", System.getenv("PGSSLROOTCERT"));
     words.put("sslcert", System.getenv("PGSSLCERT"));
-    words.put("sslkey", System.getenv("DRIVERS_SSLKEY_DER"));
+    words.put("sslkey", System.getenv("PGSSLKEY"));
     return DriverManager.getConnection("jdbc:postgresql://" + System.getenv("PGHOST") + ":" + System.getenv("PGPORT") + "/"
         + System.getenv("PGDATABASE"), words);
   }

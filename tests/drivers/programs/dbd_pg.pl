@@ -81,7 +81,11 @@ statements('write', sub {
 statements('freed', sub {
     my ($dbh, $worker) = @_;
     $dbh->begin_work;
-    my ($found) = $dbh->selectrow_array("SELECT worker FROM drivers_$worker WHERE id = ?", undef, 1);
+    # Twice: DBD::Pg prepares a statement in the server at its second use, and only then has something to free.
+    my $statement = $dbh->prepare("SELECT worker FROM drivers_$worker WHERE id = ?");
+    my $found;
+    ($found) = $dbh->selectrow_array($statement, undef, $_) for 1 .. 2;
+    undef $statement;
     $dbh->selectrow_array('SELECT ?::int', undef, 1);
     $dbh->commit;
     return $found == $worker;

@@ -10,7 +10,7 @@ const version = JSON.parse(readFileSync("node_modules/postgres/package.json")).v
 
 class Postgres {
   async connect() {
-    return postgres({ ...address, ssl: { ...tls }, max: 1, onnotice: () => {} });
+    return postgres({ ...address, ssl: { ...tls, host: address.host }, max: 1, onnotice: () => {} });
   }
   async close(sql) {
     await sql.end({ timeout: 5 });

@@ -3,6 +3,7 @@
 require "json"
 require "pg"
 
+$stdout.sync = true
 KIND = ARGV.shift
 WORKERS, COUNT = ARGV.map(&:to_i)
 ROWS = 5000
@@ -88,7 +89,6 @@ def tell(check, *tallies)
     sum["error"] = tally["error"] if sum["error"].empty?
   end
   puts JSON.generate(sum)
-  $stdout.flush
 end
 
 def statements(check)
@@ -99,7 +99,10 @@ def statements(check)
       tally = fresh
       client = nil
       COUNT.times do |number|
-        add(tally) { yield client ||= CLIENT.new, worker, number } || client = nil
+        next if add(tally) { yield client ||= CLIENT.new, worker, number }
+
+        client&.close
+        client = nil
       end
       writer.write(JSON.generate(tally))
       writer.close

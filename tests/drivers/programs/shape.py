@@ -26,6 +26,8 @@ TLS = {"sslmode": "verify-full", "sslrootcert": os.environ["PGSSLROOTCERT"], "ss
 ROWS = 5000
 NOTIFICATIONS = 5
 ALTER_COUNT = 20
+# The harness waits for the first line, too.
+sys.stdout.reconfigure(line_buffering=True)
 
 
 class Tally:
@@ -146,26 +148,33 @@ def once(client: Client, check: str, act: Callable[[Any], bool], times: int = 1)
 def alter(client: Client) -> None:
     """Read a table with one text before and after a column is added to it: by connections that stand, and by new ones."""
     before, after, fresh = Tally("before"), Tally("altered"), Tally("altered_new")
-    connections = [client.connect() for _worker in range(WORKERS)]
     statement = f"SELECT * FROM drivers_altered WHERE id = {client.mark}"
 
     def read(tally: Tally, connection: Any) -> None:
         for _time in range(ALTER_COUNT):
             tally.add(lambda: client.select(connection, statement, 1)[0] == 1)
 
-    side_by_side(lambda worker: read(before, connections[worker]))
-    # The harness alters the table when it reads this, and answers by a line.
-    before.tell()
-    sys.stdin.readline()
-    side_by_side(lambda worker: read(after, connections[worker]))
+    def await_change() -> None:
+        # The harness alters the table when it reads this, and answers by a line.
+        before.tell()
+        sys.stdin.readline()
+
+    changed = threading.Barrier(WORKERS, await_change)
+
+    # In one thread from beginning to end: Django's connections belong to their threads.
+    def work(_worker: int) -> None:
+        connection = client.connect()
+        read(before, connection)
+        changed.wait()
+        read(after, connection)
+        close(client, connection)
+        connection = client.connect()
+        read(fresh, connection)
+        close(client, connection)
+
+    side_by_side(work)
     after.tell()
-    for connection in connections:
-        close(client, connection)
-    connections = [client.connect() for _worker in range(WORKERS)]
-    side_by_side(lambda worker: read(fresh, connections[worker]))
     fresh.tell()
-    for connection in connections:
-        close(client, connection)
 
 
 def close(client: Client, connection: Any) -> None:

@@ -28,7 +28,7 @@ type tally struct {
 	lock   sync.Mutex
 }
 
-func (t *tally) add(right bool, err error) bool {
+func (t *tally) add(right bool, err error) {
 	t.lock.Lock()
 	defer t.lock.Unlock()
 	switch {
@@ -42,7 +42,6 @@ func (t *tally) add(right bool, err error) bool {
 	default:
 		t.Wrong++
 	}
-	return err == nil
 }
 
 func (t *tally) tell() {
@@ -87,10 +86,8 @@ func statements(check string, act func(db *sql.DB, worker, number int) (bool, er
 		db := connect()
 		defer db.Close()
 		for number := 0; number < count; number++ {
-			if !t.add(act(db, worker, number)) {
-				db.Close()
-				db = connect()
-			}
+			// database/sql replaces a connection that broke by itself.
+			t.add(act(db, worker, number))
 		}
 	})
 	t.tell()
