@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """What isolation of the pools costs: pgbench through PgBouncer, for each mode and release.
 
-    tests/bench/pools.py [--suites trixie,forky,bookworm] [--rounds 4] [--seconds 4]
+    tests/bench/pools.py [--suites trixie,forky,bookworm] [--rounds 4] [--seconds 4] [--others]
 
 Starts PostgreSQL, HAProxy and PgBouncers on loopback. All modes of a release take turns in short slices, in an order by chance, so that
 other load of the machine meets all alike. Beside transactions a second and the 99th percentile of their latency the CPU time of each
@@ -44,11 +44,12 @@ TRIES = 5
 
 @dataclass(frozen=True)
 class Figures:
-    """Of one slice: transactions a second, 99th percentile in ms, microseconds of CPU each, PgBouncer's and of all processes."""
+    """Of one slice: transactions a second, 99th percentile in ms, microseconds of CPU each, PgBouncer's, HAProxy's and of all."""
 
     rate: float
     late: float
     pool: float
+    route: float
     all: float
 
 
@@ -63,10 +64,12 @@ def children(process: int) -> list[int]:
     return [int(word) for word in pathlib.Path(f"/proc/{process}/task/{process}/children").read_text().split()]
 
 
-def servers_cpu(tier: Tier) -> float:
-    """Return the CPU time of HAProxy and of PostgreSQL's backends."""
+def cpu_by_part(tier: Tier, bouncer: Bouncer) -> tuple[float, float, float]:
+    """Return the CPU time of PgBouncer, of HAProxy, and of PostgreSQL's backends and the clients together."""
     postmaster = int((tier.primary.folder / "postmaster.pid").read_text().split()[0])
-    return sum(cpu_seconds(process) for process in (tier.haproxy.pid, *children(postmaster)))
+    clients = resource.getrusage(resource.RUSAGE_CHILDREN)
+    rest = sum(map(cpu_seconds, children(postmaster))) + clients.ru_utime + clients.ru_stime
+    return cpu_seconds(bouncer.process.pid), cpu_seconds(tier.haproxy.pid), rest
 
 
 def pgbench(tier: Tier, bouncer: Bouncer, words: list[str], folder: str) -> tuple[float, list[int]]:
@@ -90,19 +93,21 @@ def slice_of(tier: Tier, bouncer: Bouncer, words: list[str]) -> Figures:
     with tempfile.TemporaryDirectory() as folder:
         pgbench(tier, bouncer, [*words[:-1], "1"], folder)
     with tempfile.TemporaryDirectory() as folder:
-        begun = cpu_seconds(bouncer.process.pid), servers_cpu(tier), resource.getrusage(resource.RUSAGE_CHILDREN)
+        begun = cpu_by_part(tier, bouncer)
         rate, late = pgbench(tier, bouncer, words, folder)
-        ended = cpu_seconds(bouncer.process.pid), servers_cpu(tier), resource.getrusage(resource.RUSAGE_CHILDREN)
-    pool, servers = (after - before for before, after in zip(begun[:2], ended[:2], strict=True))
-    clients = sum(getattr(ended[2], kind) - getattr(begun[2], kind) for kind in ("ru_utime", "ru_stime"))
+        ended = cpu_by_part(tier, bouncer)
+    pool, route, rest = (after - before for before, after in zip(begun, ended, strict=True))
     each = 1_000_000 / len(late)
-    return Figures(rate, late[len(late) * 99 // 100] / 1000, pool * each, (pool + servers + clients) * each)
+    return Figures(rate, late[len(late) * 99 // 100] / 1000, pool * each, route * each, (pool + route + rest) * each)
 
 
-def measure(tier: Tier, suite: str, rounds: int, seconds: int) -> list[str]:
+def measure(tier: Tier, suite: str, rounds: int, seconds: int, others: bool) -> list[str]:
     """Return the rows of the table of one release."""
     bouncers = {mode: tier.bouncer(suite, {"pgbouncer_isolation": mode}) for mode in MODES}
-    bouncers |= {name: tier.bouncer(suite, {"pgbouncer_isolation": "fast"}, lines) for name, lines in OTHERS.items()}
+    if others:
+        bouncers |= {
+            name: tier.bouncer(suite, {"pgbouncer_isolation": "fast"}, lines) for name, lines in OTHERS.items()
+        }
     # PgBouncer of bookworm follows no prepared statements.
     protocol = "simple" if suite == "bookworm" else "prepared"
     rows = []
@@ -115,15 +120,18 @@ def measure(tier: Tier, suite: str, rounds: int, seconds: int) -> list[str]:
                     slices[name].append(slice_of(tier, bouncers[name], words))
             middle = {
                 name: Figures(
-                    *(statistics.median(getattr(one, key) for one in found) for key in ("rate", "late", "pool", "all"))
+                    *(
+                        statistics.median(getattr(one, key) for one in found)
+                        for key in ("rate", "late", "pool", "route", "all")
+                    )
                 )
                 for name, found in slices.items()
             }
             for name, found in middle.items():
                 ratio = middle["fast"].all / found.all
                 rows.append(
-                    f"| {suite} | {load} | {clients} | {name} | {found.rate:,.0f} | {found.late:.1f} | {found.pool:.0f} | {found.all:.0f} "
-                    f"| {ratio:.2f} |"
+                    f"| {suite} | {load} | {clients} | {name} | {found.rate:,.0f} | {found.late:.1f} | {found.pool:.0f} "
+                    f"| {found.route:.0f} | {found.all:.0f} | {found.rate / middle['fast'].rate:.2f} | {ratio:.2f} |"
                 )
                 print(rows[-1], file=sys.stderr, flush=True)
     return rows
@@ -135,20 +143,21 @@ def main() -> None:
     parser.add_argument("--suites", default="trixie,forky,bookworm")
     parser.add_argument("--rounds", type=int, default=4)
     parser.add_argument("--seconds", type=int, default=4)
+    parser.add_argument("--others", action="store_true", help="also ways that are no mode")
     options = parser.parse_args()
     rows: list[str] = []
     for suite in options.suites.split(","):
         with Tier() as tier:
             subprocess.run(
-                [tier.primary.programs.folder / "pgbench", "--initialize", "--scale=20", "--quiet"],
+                [tier.primary.programs.folder / "pgbench", "--initialize", "--scale=5", "--quiet"],
                 env=tier.environment(tier.primary.port), check=True, capture_output=True,
             )  # fmt: skip
-            rows += measure(tier, suite, options.rounds, options.seconds)
+            rows += measure(tier, suite, options.rounds, options.seconds, options.others)
     print(here(f"PgBouncer of {options.suites}"), end="\n\n")
     print(
-        "| release | load | clients | mode | transactions/s | p99, ms | CPU each, PgBouncer, us | all, us | throughput to fast, by CPU |"
+        "| release | load | clients | mode | transactions/s | p99, ms | CPU each, PgBouncer, us | HAProxy | all | to fast | by CPU |"
     )
-    print("|---|---|---|---|---|---|---|---|---|")
+    print("|---|---|---|---|---|---|---|---|---|---|---|")
     print("\n".join(rows))
 
 

@@ -8,7 +8,7 @@ import pathlib
 import shutil
 import subprocess
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 PROGRAMS = pathlib.Path(__file__).with_name("programs")
 ROOT = pathlib.Path(__file__).parents[2]
@@ -46,6 +46,19 @@ def _debian(package: str) -> str:
     return found.stdout.split(":")[-1].split("-")[0].split("+")[0]
 
 
+def _remembering(driver: Driver, setting: str) -> list[Driver]:
+    """Return a driver that remembers the columns of its statements, and the same with the setting that ends that."""
+    return [
+        replace(driver, remedy=f"`{setting}`, if the application stays connected while columns change"),
+        replace(
+            driver,
+            name=f"{driver.name}, {setting}",
+            usual=False,
+            variables={**driver.variables, "DRIVERS_NAMED": "off"},
+        ),
+    ]
+
+
 def drivers(key_der: pathlib.Path) -> list[Driver]:
     """Return the drivers; key_der is the client's key as PKCS#8 DER."""
     python, go = str(PYTHON), str(CACHE / "go_sql")
@@ -57,7 +70,9 @@ def drivers(key_der: pathlib.Path) -> list[Driver]:
     return [
         Driver("psycopg", (python, "psycopg3.py"), TRANSACTION, PEM),
         Driver("psycopg2", (python, "psycopg2_.py"), TRANSACTION, PEM),
-        Driver("asyncpg", (python, "asyncpg_.py"), TRANSACTION, f"in the URL: {PEM.replace(' ', '&')}"),
+        *_remembering(
+            Driver("asyncpg", (python, "asyncpg_.py"), TRANSACTION, f"in the URL: {PEM.replace(' ', '&')}"), "statement_cache_size=0"
+        ),
         Driver("pg8000", (python, "pg8000_.py"), SESSION, "ssl_context=context with load_cert_chain(cert, key)"),
         Driver("SQLAlchemy", (python, "sqlalchemy_.py"), TRANSACTION, "postgresql+psycopg URL with the words of psycopg"),
         Driver("Django", (python, "django_.py"), SESSION, f"OPTIONS: {PEM}", "`DISABLE_SERVER_SIDE_CURSORS=True`"),
@@ -66,10 +81,13 @@ def drivers(key_der: pathlib.Path) -> list[Driver]:
             usual=False, variables={"DRIVERS_DJANGO_CURSORS": "off"},
         ),
         Driver("node pg", ("node", "node_pg.mjs"), TRANSACTION, "ssl: {ca, cert, key}"),
-        Driver("postgres.js", ("node", "postgres_js.mjs"), TRANSACTION, "ssl: {ca, cert, key, host}"),
-        Driver("pgjdbc", ("java", "-cp", jar, "Jdbc.java"), TRANSACTION,
-               "sslmode=verify-full&sslrootcert=ca.crt&sslcert=app.crt&sslkey=app.pk8 (PKCS#8 DER)",
-               variables={"PGSSLKEY": str(key_der), "PGSSLCERT": str(key_der.with_suffix(".crt"))}),
+        *_remembering(Driver("postgres.js", ("node", "postgres_js.mjs"), TRANSACTION, "ssl: {ca, cert, key, host}"), "prepare: false"),
+        *_remembering(
+            Driver("pgjdbc", ("java", "-cp", jar, "Jdbc.java"), TRANSACTION,
+                   "sslmode=verify-full&sslrootcert=ca.crt&sslcert=app.crt&sslkey=app.der",
+                   variables={"PGSSLKEY": str(key_der), "PGSSLCERT": str(key_der.with_suffix(".crt"))}),
+            "prepareThreshold=0",
+        ),
         Driver(pq, (go, "postgres"), SESSION, PEM, "`binary_parameters=yes`", thorough=True,
                variables={"DRIVERS_VERSION": pq, "DRIVERS_DSN": ""}),
         Driver(f"{pq}, binary_parameters", (go, "postgres"), TRANSACTION, PEM,

@@ -53,7 +53,9 @@ A driver that is not in the table has not been run by it.
 
 **Which pool?** A row that says *transaction* is right on `NAME`.
 One that says *session* needs `NAME_session`, or the setting in its last column on `NAME`.
-No row has wrong data: where a driver does what a transaction pool cannot carry, it gets an error.
+If a driver does what a transaction pool cannot carry, it gets an error, and never another client's rows.
+**One case stays silent:** after a migration, [drivers that remember columns](renew_pools.md#drivers-that-remember-columns)
+can give a row's values under the old names. Their setting in the last column prevents that.
 
 What no driver can have on a transaction pool, and `NAME_session` gives: `LISTEN` (accepted, and silent), session advisory locks,
 `SET` (kept by whoever gets the connection next; `pgbouncer_isolation: clean` takes it back), `WITH HOLD` cursors, temporary tables.
@@ -164,7 +166,7 @@ def through(result: dict[str, Any]) -> str:
     """Say what came of statements while the primary changed."""
     wrong = f", **{result['wrong']} wrong**" if result["wrong"] else ""
     told = f", `{short(result['error'])}`" if result["errors"] else ""
-    return f"{result['errors']} errors of {sum_of(result):,}{wrong}{told}"
+    return f"{result['errors']} of {sum_of(result):,} failed{wrong}{told}"
 
 
 def after_alter(run_: dict[str, Any]) -> str:
@@ -195,7 +197,7 @@ def measured(tier: Tier, bouncer: Bouncer, driver: Driver, count: int) -> dict[s
     def renew() -> None:
         bouncer.console("RECONNECT")
 
-    entry: dict[str, Any] = {"pool": driver.pool, "options": driver.options, "remedy": driver.remedy, "version": ""}
+    entry: dict[str, Any] = {"pool": driver.pool, "count": count, "version": ""}
     for pool, database in ((TRANSACTION, DATABASE), (SESSION, f"{DATABASE}_session")):
         found: Run = run(
             tier, driver.command, bouncer.port, database=database,
@@ -242,8 +244,11 @@ def main() -> int:
             for driver in drivers(key_for(tier.authority.pem)):
                 if not options.only or any(word in driver.name for word in options.only):
                     results["drivers"][driver.name] = measured(tier, bouncer, driver, options.count)
-                    results["drivers"][driver.name]["count"] = options.count
                     results.update(day=str(datetime.datetime.now(datetime.UTC).date()))
+                if driver.name in results["drivers"]:
+                    # Order and advice are the catalogue's, for those of an earlier run too.
+                    advice = {"options": driver.options, "remedy": driver.remedy}
+                    results["drivers"][driver.name] = results["drivers"].pop(driver.name) | advice
                     RESULTS.write_text(json.dumps(results, indent=1) + "\n")
     PAGE.write_text(page(results))
     for problem in problems(results):

@@ -206,6 +206,8 @@ def jdbc(application: Application, postgresql: Postgresql, database: str) -> str
     if postgresql.certificate:
         words |= {"sslcert": application.file(CERTIFICATE), "sslkey": application.file(KEY_DER)}
     words |= {"tcpKeepAlive": "true", "connectTimeout": str(CONNECT_SECONDS)}
+    # Behind a pool nobody tells pgjdbc that a migration has changed the columns of a named statement (docs/renew_pools.md).
+    words["prepareThreshold"] = "0"
     hosts = ",".join(f"{_bracketed(host)}:{postgresql.port}" for host in postgresql.hosts)
     return f"jdbc:postgresql://{hosts}/{quote(database)}?{urlencode(words, safe='/')}"
 

@@ -41,6 +41,10 @@ KINDS = (
         "Let migrations end with SELECT holdfast.renew_pools() (docs/renew_pools.md); renew_pools.yml does it now.",
     ),
     (
+        r"bind message has \d+ result formats but query has \d+ columns",
+        "The driver remembers columns from before a migration: restart the application. pgjdbc: `prepareThreshold=0` prevents it.",
+    ),
+    (
         r"unsupported startup parameter\b.*",
         "Declare the setting in patroni_databases or patroni_users (docs/connecting.md), and take it out of the connection string.",
     ),

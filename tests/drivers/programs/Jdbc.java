@@ -49,6 +49,7 @@ public class Jdbc {
     words.put("sslrootcert", System.getenv("PGSSLROOTCERT"));
     words.put("sslcert", System.getenv("PGSSLCERT"));
     words.put("sslkey", System.getenv("PGSSLKEY"));
+    if ("off".equals(System.getenv("DRIVERS_NAMED"))) words.put("prepareThreshold", "0");
     return DriverManager.getConnection("jdbc:postgresql://" + System.getenv("PGHOST") + ":" + System.getenv("PGPORT") + "/"
         + System.getenv("PGDATABASE"), words);
   }

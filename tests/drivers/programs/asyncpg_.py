@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import asyncio
 import io
+import os
 import time
 
 import asyncpg
@@ -14,6 +15,7 @@ DSN = "postgresql://{user}:{password}@{host}:{port}/{database}?{tls}".format(
     user=USER, password=PASSWORD, database=DATABASE, tls="&".join(f"{key}={value}" for key, value in TLS.items()),
     **ADDRESS,
 )  # fmt: skip
+OPTIONS = {"statement_cache_size": 0} if os.environ.get("DRIVERS_NAMED") == "off" else {}
 
 
 class Asyncpg(Client):
@@ -23,7 +25,7 @@ class Asyncpg(Client):
 
     def connect(self):
         loop = asyncio.new_event_loop()
-        return loop, loop.run_until_complete(asyncpg.connect(DSN))
+        return loop, loop.run_until_complete(asyncpg.connect(DSN, **OPTIONS))
 
     def close(self, connection):
         loop, link = connection

@@ -7,16 +7,17 @@ import postgres from "postgres";
 import { ROWS, address, after, main, tls } from "./shape.mjs";
 
 const version = JSON.parse(readFileSync("node_modules/postgres/package.json")).version;
+const prepare = process.env.DRIVERS_NAMED !== "off";
 
 class Postgres {
   async connect() {
-    return postgres({ ...address, ssl: { ...tls, host: address.host }, max: 1, onnotice: () => {} });
+    return postgres({ ...address, ssl: { ...tls, host: address.host }, max: 1, prepare, onnotice: () => {} });
   }
   async close(sql) {
     await sql.end({ timeout: 5 });
   }
   async select(sql, text, argument) {
-    return (await sql.unsafe(text, [argument], { prepare: true }))[0];
+    return (await sql.unsafe(text, [argument], { prepare }))[0];
   }
   async transaction(sql, worker) {
     return sql.begin(async (inner) => {

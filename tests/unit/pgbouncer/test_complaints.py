@@ -26,6 +26,7 @@ DOCUMENTED = (Path(__file__).parents[3] / "tests/drivers/catalogue.py").read_tex
         (POSTGRESQL.format("bin/rails", 'prepared statement "a12" does not exist'), "ActiveRecord", "prepared_statements: false"),
         (POSTGRESQL.format("my app", 'prepared statement "mine" already exists'), "my app", "docs/drivers.md"),
         (POSTGRESQL.format("PostgreSQL JDBC Driver", "cached plan must not change result type"), "PostgreSQL JDBC Driver", "renew_pools"),
+        (POSTGRESQL.format("bills", "bind message has 2 result formats but query has 3 columns"), "bills", "prepareThreshold=0"),
         (PGBOUNCER.format("prepared statement name is already in use"), "", "UseServerSidePrepare=0"),
         (PGBOUNCER.format("unsupported startup parameter: search_path"), "", "patroni_databases"),
     ],
