@@ -3,7 +3,7 @@
 
 A member of Patroni that looks while nobody has the lock sleeps two seconds before it looks again (process_unhealthy_cluster of
 3.0 to 4.1), and commits that wait for a replica wait with it. What is written here is what Patroni writes then; should it want
-something else, it puts that right at its next turn.
+something else, it puts that right at its next turn. On the leader's host it welcomes replicas that have come.
 """
 
 from __future__ import annotations
@@ -12,7 +12,8 @@ import json
 import os
 import signal
 import sys
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
+from contextlib import closing, contextmanager
 from typing import Any
 from urllib.parse import urlsplit
 
@@ -38,26 +39,45 @@ REST_SECONDS = 2.0
 OWN_WAY = ("replicatefrom", "nostream")
 
 
+@contextmanager
+def session(server: Mapping[str, Any]) -> Iterator[Any]:
+    """Give a cursor of this host's server that commits each statement. Raises Refusal."""
+    try:
+        with closing(psycopg2.connect(**server, user="postgres", dbname="postgres", connect_timeout=2)) as connection:
+            connection.autocommit = True
+            yield connection.cursor()
+    except psycopg2.Error as error:
+        raise Refusal(" ".join(str(error).split())) from error
+
+
 def stream_from(server: Mapping[str, Any], host: str, port: int) -> bool:
     """Point this host's server to another primary; return whether that was to be done. Raises Refusal and OSError.
 
     Parameters: server, host (the folder of its socket) and port; host and port of the primary.
     """
-    try:
-        connection = psycopg2.connect(**server, user="postgres", dbname="postgres", connect_timeout=2)
-        try:
-            connection.autocommit = True
-            with connection.cursor() as cursor:
-                cursor.execute("SELECT current_setting('data_directory'), pg_is_in_recovery()")
-                directory, is_replica = cursor.fetchone()
-                if not is_replica or not rewrite(os.path.join(directory, "postgresql.conf"), host, port):
-                    return False
-                cursor.execute("SELECT pg_reload_conf()")
-        finally:
-            connection.close()
-    except psycopg2.Error as error:
-        raise Refusal(" ".join(str(error).split())) from error
+    with session(server) as cursor:
+        cursor.execute("SELECT current_setting('data_directory'), pg_is_in_recovery()")
+        directory, is_replica = cursor.fetchone()
+        if not is_replica or not rewrite(os.path.join(directory, "postgresql.conf"), host, port):
+            return False
+        cursor.execute("SELECT pg_reload_conf()")
     return True
+
+
+def welcome(server: Mapping[str, Any], known: frozenset[int]) -> frozenset[int]:
+    """Write one record of WAL on this host's primary if a replica has come. Raises Refusal.
+
+    A member that returns may wait for one more record before it takes connections (seen with PostgreSQL 17), and applications need not
+    write any. Once for each replica, as every record costs a cluster at rest a segment in the archive.
+    Parameters: known, the processes that sent WAL at the last look. Returns those of now.
+    """
+    with session(server) as cursor:
+        cursor.execute("SELECT pid FROM pg_stat_replication WHERE NOT pg_is_in_recovery()")
+        senders = frozenset(pid for (pid,) in cursor.fetchall())
+        if senders - known:
+            # A transaction that has nothing but its number waits for no replica.
+            cursor.execute("SELECT pg_current_xact_id()")
+    return senders
 
 
 def rewrite(path: str, host: str, port: int) -> bool:
@@ -92,6 +112,7 @@ class Follower:
         self._keys: Keys | None = None
         # Who led last; empty until one is known.
         self._leader = ""
+        self._senders = frozenset[int]()
 
     def watch(self) -> None:
         """See who leads and follow each one that comes after it, until nothing has been heard for a while."""
@@ -108,6 +129,11 @@ class Follower:
         except EtcdError:
             self._keys = None
             raise
+        if self._leader == self._config["name"]:
+            try:
+                self._senders = welcome(self._server, self._senders)
+            except Refusal as error:
+                print(f"replicas are welcomed at the next look: {error}", flush=True)
 
     def _see(self, keys: Keys, found: Entry | None) -> None:
         if found is None or found.value == self._leader:

@@ -62,6 +62,7 @@ argument_specs:
         description:
           - Whether a service on each host lets its replica stream from a new leader as soon as that has the lock. Patroni does so up to two
             seconds later, for which commits wait that need a replica.
+          - On the leader's host the service writes one record of WAL for each replica that comes, which a former primary may wait for.
         type: bool
         default: true
       patroni_guard:

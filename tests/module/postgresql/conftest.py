@@ -6,6 +6,7 @@ from __future__ import annotations
 import contextlib
 import datetime
 import http.server
+import importlib.util
 import ipaddress
 import json
 import os
@@ -13,11 +14,13 @@ import pwd
 import shutil
 import ssl
 import subprocess
+import sys
 import tempfile
 import threading
 import time
 from dataclasses import dataclass
 from pathlib import Path
+from types import ModuleType
 
 import psycopg
 import pytest
@@ -51,6 +54,18 @@ class Programs:
             )
             output.seek(0)
             assert done.returncode == 0, f"{' '.join(command)}: {output.read()}"
+
+
+def load_program(role: str, name: str) -> ModuleType:
+    """Return a program that a role brings to hosts."""
+    found = importlib.util.spec_from_file_location(name, ROOT / f"roles/{role}/files/{name}.py")
+    assert found and found.loader
+    module = importlib.util.module_from_spec(found)
+    # Hosts have the older driver, which speaks the same here.
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setitem(sys.modules, "psycopg2", psycopg)
+        found.loader.exec_module(module)
+    return module
 
 
 def find_programs(installed: Path) -> Programs:

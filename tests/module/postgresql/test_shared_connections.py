@@ -3,9 +3,7 @@
 
 from __future__ import annotations
 
-import importlib.util
 import json
-import sys
 from types import ModuleType
 
 import psycopg
@@ -17,7 +15,7 @@ from drivers.catalogue import PYTHON, SESSION, TRANSACTION, Driver, install_pyth
 from drivers.run import run
 from drivers.switched import problems, through
 from drivers.tier import DATABASE, OTHER, OWNER, ROOT, Bouncer, Tier
-from postgresql.conftest import USER
+from postgresql.conftest import USER, load_program
 from run_module import run_module
 
 # Two drivers for the shared pool and one for sessions; `make drivers` has them all.
@@ -44,13 +42,7 @@ def bouncer(tier: Tier) -> Bouncer:
 @pytest.fixture(scope="module")
 def program() -> ModuleType:
     """The program pgbouncer-renew."""
-    found = importlib.util.spec_from_file_location("pgbouncer_renew", ROOT / "roles/pgbouncer/files/pgbouncer_renew.py")
-    assert found and found.loader
-    module = importlib.util.module_from_spec(found)
-    # Hosts have the older driver, which speaks the same here.
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setitem(sys.modules, "psycopg2", psycopg)
-        found.loader.exec_module(module)
+    module = load_program("pgbouncer", "pgbouncer_renew")
     module.USER = USER
     return module
 

@@ -17,6 +17,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.etcd.client i
 from ansible_collections.holdfast.persistence.plugins.module_utils.etcd.keys import Entry
 
 MEMBERS = {f"members/node{n}": json.dumps({"conn_url": f"postgres://[fd00::1{n}]:5433/postgres"}) for n in (1, 2, 3)}
+WELCOME = ("replicas", 0)
 
 
 class Store:
@@ -51,6 +52,7 @@ def _followed(program: ModuleType, monkeypatch: pytest.MonkeyPatch, tmp_path: Pa
         told: list[tuple[str, int]] = []
         monkeypatch.setattr(program.beside, "CONFIG", tmp_path / "config.yml")
         monkeypatch.setattr(program, "stream_from", lambda _server, host, port: told.append((host, port)))
+        monkeypatch.setattr(program, "welcome", lambda _server, _known: told.append(WELCOME))
         follower = program.Follower({})
         for leader, written in watches:
             monkeypatch.setattr(follower, "_keys", None)
@@ -75,8 +77,11 @@ def test_a_leader_that_came_between_two_watches_is_followed(followed: Any) -> No
     assert followed(("node1", []), ("node2", [])) == [("fd00::12", 5433)]
 
 
-def test_nobody_follows_himself_or_where_another_source_is_declared(followed: Any) -> None:
-    assert followed(("node1", ["", "node3"])) == []
+def test_the_leader_follows_nobody_and_welcomes_replicas(followed: Any) -> None:
+    assert followed(("node1", ["", "node3"])) == [WELCOME]
+
+
+def test_nobody_is_followed_where_another_source_is_declared(followed: Any) -> None:
     assert followed(("node1", ["node2"]), tags={"replicatefrom": "node1"}) == []
     assert followed(("node1", ["node2"]), tags={"replicatefrom": ""}) == [("fd00::12", 5433)]
 

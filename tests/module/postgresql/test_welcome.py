@@ -1,0 +1,27 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The program patroni-follow on a real primary: a replica that has come gets one record of WAL, and no more."""
+
+from __future__ import annotations
+
+from drivers.tier import Tier
+from postgresql.conftest import load_program
+
+NEXT = "SELECT pg_snapshot_xmax(pg_current_snapshot())::text::bigint"
+
+
+def test_a_replica_gets_one_record():
+    program = load_program("patroni", "patroni_follow")
+    with Tier() as tier:
+        primary, server = tier.primary, {"host": str(tier.primary.folder), "port": tier.primary.port}
+        # It would take numbers of transactions, too.
+        primary.query("ALTER SYSTEM SET autovacuum = off")
+        primary.query("SELECT pg_reload_conf()")
+        replica = tier.standby()
+        try:
+            before = primary.query(NEXT)
+            known = program.welcome(server, frozenset())
+            program.welcome(server, known)
+            assert primary.query(NEXT) == before + 1
+            replica.wait(f"({NEXT}) = {before + 1}")
+        finally:
+            replica.stop()
