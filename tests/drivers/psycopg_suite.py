@@ -19,8 +19,19 @@ from drivers.tier import Tier
 
 VERSION = "3.3.4"
 PYTHON = CACHE / "psycopg/bin/python"
-# They look at the backend itself, or at pg_prepared_statements, which a pool does not show as a client's own.
-KNOWN = frozenset[str]()
+# Tests that fail through a transaction pool, by what they do. Those of the last two passed in the mode `fast`.
+KNOWN = {
+    "end or compare a backend by the number that the pool made up": (
+        "test_broken", "test_check_connection", "test_connect_check", "test_connect_no_check", "test_getconn_check",
+        "test_context_inerror_rollback_no_clobber", "test_right_exception_on_server_disconnect", "test_stats_check",
+    ),
+    "LISTEN": ("test_first_notify_not_lost", "test_notify", "test_notify_handlers", "test_stop_after_batch"),
+    "expect PostgreSQL's spelling of an encoding": ("test_encoding_env_var",),
+    "read pg_prepared_statements": ("test_auto_prepare", "test_evict_lru_deallocate", "test_prepared"),
+    "count round trips, and pass when run apart": ("test_executemany_trace_returning",),
+    "use the unnamed statement in a later round": ("test_exec_prepared_binary_in", "test_exec_prepared_binary_out", "test_nparams_types"),
+    "rely on a SET of an earlier transaction": ("test_encrypt_password_query",),
+}  # fmt: skip
 
 
 def install() -> None:
@@ -38,7 +49,8 @@ def failures(source: pathlib.Path, tier: Tier, port: int) -> tuple[int, set[str]
     subprocess.run(
         [PYTHON, "-m", "pytest", "-q", "--ignore-glob=*_async*.py", "-m", "not slow", f"--test-dsn={words}",
          f"--junit-xml={report}", "tests"],
-        cwd=source, stdout=subprocess.DEVNULL, env={**os.environ, "ANSIBLE_CONFIG": "", "PYTHONPATH": ""}, check=False,
+        cwd=source, stdout=subprocess.DEVNULL, env={**os.environ, "ANSIBLE_CONFIG": "", "PYTHONPATH": "", "PYTEST_ADDOPTS": ""},
+        check=False,
     )  # fmt: skip
     ran = [case for case in ElementTree.parse(report).iter("testcase") if case.find("skipped") is None]
     failed = {
@@ -47,6 +59,12 @@ def failures(source: pathlib.Path, tier: Tier, port: int) -> tuple[int, set[str]
         if case.find("failure") is not None or case.find("error") is not None
     }
     return len(ran), failed
+
+
+def reason_of(name: str) -> str:
+    """Return why a test (`module::function[case]`) is known to fail through the pool, empty if it is not."""
+    function = name.partition("::")[2].partition("[")[0]
+    return next((reason for reason, functions in KNOWN.items() if function in functions), "")
 
 
 def main() -> int:
@@ -62,9 +80,10 @@ def main() -> int:
     print(
         f"on PostgreSQL {count - len(direct)} of {count} pass, through the pool {pooled_count - len(pooled)} of {pooled_count}"
     )
-    for name in sorted(pooled - direct):
-        print(f"{'known' if name in KNOWN else 'NEW  '} {name}")
-    return 1 if pooled - direct - KNOWN else 0
+    reasons = {name: reason_of(name) for name in sorted(pooled - direct)}
+    for name, reason in reasons.items():
+        print(f"{name}: {reason or 'NEW'}")
+    return 0 if all(reasons.values()) else 1
 
 
 if __name__ == "__main__":
