@@ -67,11 +67,15 @@ valkey-kills: bootstrap ## Kill slot moves of Valkey clusters at random moments,
 valkey-minimum: bootstrap ## Count the slots that real rebalances move, ours and those of valkey-cli
 	HOLDFAST_PEER=1 $(PYTEST) -s tests/module/valkey/test_proofs.py -k fewest
 
+.PHONY: azure-packages
+azure-packages: bootstrap
+	@. tools/lib.sh && install_packages zstd=zstd npm=npm node=nodejs
+	@python -m pip install --quiet --disable-pip-version-check --requirement tests/witness/requirements.txt
+
 # HOLDFAST_WITNESS: a program that reads and writes event stores through Marten and Akka.NET.
 .PHONY: events
-events: bootstrap ## Let the real libraries judge exported and imported event stores (HOLDFAST_WITNESS)
-	@. tools/lib.sh && install_packages zstd=zstd
-	PYTHONPATH=tests:tests/module $(PYTEST) tests/witness
+events: azure-packages ## Let the real libraries judge exported and imported event stores (HOLDFAST_WITNESS)
+	PYTHONPATH=tests/witness $(PYTEST) tests/witness
 
 # Daemons and actors use the lab as applications do. HOLDFAST_SWITCHOVERS (20) are shared by four kinds of daemons.
 .PHONY: daemons
@@ -79,7 +83,7 @@ daemons: bootstrap ## Let Marten's daemons and actors of Akka.NET live through p
 	PYTHONPATH=tests $(PYTEST) -s molecule/default/journeys/test_daemons.py
 
 .PHONY: event-journeys
-event-journeys: bootstrap ## Leave Azure for the running lab, export through a failover, and take it back to the moment of an archive of events (HOLDFAST_WITNESS; packages from npm)
+event-journeys: azure-packages ## Leave Azure for the running lab, export through a failover, and take it back to the moment of an archive of events (HOLDFAST_WITNESS; packages from npm)
 	PYTHONPATH=tests:tests/module:tests/witness $(PYTEST) -s \
 		molecule/default/journeys/test_{leaving_azure,export_failover,recovery_point}.py
 
@@ -311,7 +315,7 @@ bench-valkey: bootstrap ## Measure forming and rebalancing of Valkey clusters ag
 	python tests/bench/valkey_outages.py
 
 .PHONY: bench-events
-bench-events: bootstrap ## Measure exports and imports of event stores against pg_dump, pg_restore and Marten's own copy, and the way out of Azure (packages from npm)
+bench-events: azure-packages ## Measure exports and imports of event stores against pg_dump, pg_restore and Marten's own copy, and the way out of Azure (packages from npm)
 	python tests/bench/events.py
 	test -z "$$HOLDFAST_WITNESS" || python tests/bench/events.py --streams 100000
 	python tests/bench/azure.py
