@@ -54,7 +54,7 @@ class Pair:
     def await_leader(self) -> None:
         """Wait until a node leads."""
         deadline = time.monotonic() + 120
-        while not any(node.lines and node.lines[-1]["agents"] for node in self.nodes):
+        while not any(node.lines and node.lines[-1].get("agents") for node in self.nodes):
             assert time.monotonic() < deadline, "no node leads"
             time.sleep(1)
 

@@ -140,8 +140,16 @@ class Leadership:
 
 
 def leadership(lines: Sequence[Sequence[dict[str, Any]]]) -> Leadership:
-    """Return who led, out of the lines of two daemons, which come once a second: `t` is the time of day, `agents` what runs there."""
-    first, second = ([(_seconds(line["t"]), bool(line["agents"])) for line in told] for told in lines)
+    """Return who led, out of the lines of two daemons, which come once a second: `t` is the time of day, `agents` what runs there.
+
+    A daemon that can't reach its database tells an error in place of its agents.
+    """
+    # A run may pass midnight; none lasts half a day.
+    origin = _seconds(lines[0][0]["t"]) - DAY / 2
+    first, second = (
+        [((_seconds(line["t"]) - origin) % DAY, bool(line["agents"])) for line in told if "agents" in line]
+        for told in lines
+    )
     both = sum(
         leads and any(other and abs(at - then) < MOMENT_SECONDS for then, other in second) for at, leads in first
     )
@@ -151,6 +159,4 @@ def leadership(lines: Sequence[Sequence[dict[str, Any]]]) -> Leadership:
 
 def _seconds(clock: str) -> float:
     hours, minutes, seconds = clock.split(":")
-    found = int(hours) * 3600 + int(minutes) * 60 + float(seconds)
-    # A run may pass midnight; none lasts half a day.
-    return found + DAY if found < DAY / 2 else found
+    return int(hours) * 3600 + int(minutes) * 60 + float(seconds)
