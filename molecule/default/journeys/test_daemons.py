@@ -18,7 +18,7 @@ import pytest
 from faults import breakage
 from faults.lab import Lab as Victims
 from lab_access import Lab, ansible_playbook, failures, patroni_leader
-from witness_program import Application, Leadership, Writers, connection, leadership
+from witness_program import Application, Leadership, Writers, connection, leadership, leads
 
 RUNS = int(os.environ.get("HOLDFAST_SWITCHOVERS", "20"))
 WAYS = {"port 5000": (5000, "orderdb"), "session pool": (6432, "orderdb_session")}
@@ -54,7 +54,7 @@ class Pair:
     def await_leader(self) -> None:
         """Wait until a node leads."""
         deadline = time.monotonic() + 120
-        while not any(node.lines and node.lines[-1].get("agents") for node in self.nodes):
+        while not any(node.lines and leads(node.lines[-1]) for node in self.nodes):
             assert time.monotonic() < deadline, "no node leads"
             time.sleep(1)
 

@@ -139,6 +139,11 @@ class Leadership:
     none: float
 
 
+def leads(line: dict[str, Any]) -> bool:
+    """Return whether a daemon says that it projects. An agent that has stopped is still listed."""
+    return any(agent.endswith("Running") for agent in line.get("agents", ()))
+
+
 def leadership(lines: Sequence[Sequence[dict[str, Any]]]) -> Leadership:
     """Return who led, out of the lines of two daemons, which come once a second: `t` is the time of day, `agents` what runs there.
 
@@ -147,13 +152,10 @@ def leadership(lines: Sequence[Sequence[dict[str, Any]]]) -> Leadership:
     # A run may pass midnight; none lasts half a day.
     origin = _seconds(lines[0][0]["t"]) - DAY / 2
     first, second = (
-        [((_seconds(line["t"]) - origin) % DAY, bool(line["agents"])) for line in told if "agents" in line]
-        for told in lines
+        [((_seconds(line["t"]) - origin) % DAY, leads(line)) for line in told if "agents" in line] for told in lines
     )
-    both = sum(
-        leads and any(other and abs(at - then) < MOMENT_SECONDS for then, other in second) for at, leads in first
-    )
-    led = sorted(at for at, leads in (*first, *second) if leads)
+    both = sum(runs and any(other and abs(at - then) < MOMENT_SECONDS for then, other in second) for at, runs in first)
+    led = sorted([at for at, runs in (*first, *second) if runs] + [first[-1][0]])
     return Leadership(both, max((later - at for at, later in itertools.pairwise(led)), default=DAY))
 
 

@@ -102,6 +102,7 @@ ELSEWHERE = frozenset(
         "pool_settings",
         "pool_transactions",
         "program_current",
+        "projection_moves",
     }
 )
 SEVERITIES = ("warning", "critical")

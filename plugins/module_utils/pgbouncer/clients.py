@@ -14,6 +14,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.findings impo
 from ansible_collections.holdfast.persistence.plugins.module_utils.pgbouncer import complaints, leftovers
 from ansible_collections.holdfast.persistence.plugins.module_utils.pgbouncer.local import connect
 from ansible_collections.holdfast.persistence.plugins.module_utils.pgbouncer.pools import parse_pools
+from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.projections import stalled
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.reader import find_driver
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 from ansible_collections.holdfast.persistence.plugins.module_utils.running import Run
@@ -77,28 +78,36 @@ def entries(run: Run, options: Mapping[str, Any]) -> Iterator[dict[str, str]]:
         }
 
 
+@contextlib.contextmanager
+def borrowed(driver: Any, pools: dict[str, Any], database: str, user: str) -> Iterator[Any]:
+    """Give a cursor in a transaction of a pool. Raises the driver's errors."""
+    connection = driver.connect(
+        host="127.0.0.1", port=pools["port"], dbname=database, user=user, password=pools["users"][user],
+        connect_timeout=CONNECT_SECONDS, sslmode="verify-full", sslrootcert=pools["ca_cert"],
+        sslcert=pools["client_cert"], sslkey=pools["client_cert"],
+    )  # fmt: skip
+    with contextlib.closing(connection):
+        try:
+            yield connection.cursor()
+        finally:
+            # PgBouncer closes a server's connection whose client leaves in a transaction.
+            connection.rollback()
+
+
 def readings(driver: Any, pools: dict[str, Any], database: str, user: str, count: int) -> list[dict[str, Any]]:
     """Return what so many connections of a pool have, each held by a transaction until all were asked. Raises the driver's errors."""
     found = []
     names = leftovers.kept(pools["tracked"])
     with contextlib.ExitStack() as stack:
         for _connection in range(count):
-            connection = driver.connect(
-                host="127.0.0.1", port=pools["port"], dbname=database, user=user, password=pools["users"][user],
-                connect_timeout=CONNECT_SECONDS, sslmode="verify-full", sslrootcert=pools["ca_cert"],
-                sslcert=pools["client_cert"], sslkey=pools["client_cert"],
-            )  # fmt: skip
-            stack.callback(connection.close)
-            # PgBouncer closes a server's connection whose client leaves in a transaction.
-            stack.callback(connection.rollback)
-            cursor = connection.cursor()
+            cursor = stack.enter_context(borrowed(driver, pools, database, user))
             cursor.execute(leftovers.QUERY, (names, names))
             found.append(json.loads(cursor.fetchone()[0]))
     return found
 
 
 def left(host: str, pools: dict[str, Any]) -> Iterator[Finding]:
-    """Yield what clients have left on the connections of this host's pools. Raises Refusal."""
+    """Yield what clients have left on the connections of this host's pools, and their projections that stand still. Raises Refusal."""
     driver = find_driver()
     with connect(pools["socket"], pools["user"], CONNECT_SECONDS) as console:
         found = parse_pools(console.rows("SHOW POOLS"))
@@ -106,6 +115,8 @@ def left(host: str, pools: dict[str, Any]) -> Iterator[Finding]:
         where = f"{host}, pool {database}, user {user}"
         try:
             yield from leftovers.findings(where, readings(driver, pools, database, user, count))
+            with borrowed(driver, pools, database, user) as cursor:
+                yield from stalled(cursor, where)
         except driver.Error as error:
             yield Finding(
                 "pool_settings",
