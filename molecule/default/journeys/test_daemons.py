@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Applications of Marten and Akka.NET while the tier is worked on, and when a host dies (`make daemons`).
 
-Marten's daemons lead by a lock for as long as they live: planned work neither waits for them nor lets two of them lead. Two nodes of an
+Marten's daemons lead by a lock for as long as they live: planned work does not wait for them, and one should lead. Two nodes of an
 application use the ways that docs/connecting.md names for them, while others write through the transaction pool.
 """
 
@@ -75,27 +75,21 @@ class Pair:
 
 
 @contextlib.contextmanager
-def applications(lab: Lab, folder: Path, *kinds: tuple[str, str]) -> Iterator[list[Pair]]:
-    """Give applications of some ways and locks that work; afterwards judge them."""
-    with contextlib.ExitStack() as nodes:
-        pairs = [Pair(lab, folder / f"{way} {lock}", way, lock) for way, lock in kinds]
-        for pair in pairs:
-            for node in pair.nodes:
-                nodes.enter_context(node)
-        with contextlib.ExitStack() as writers:
-            for pair in pairs:
-                writers.enter_context(pair.writers)
-                pair.await_leader()
-            yield pairs
-        for pair in pairs:
-            pair.judge()
+def application(lab: Lab, folder: Path, way: str, lock: str) -> Iterator[None]:
+    """Let an application work; afterwards judge it. One at a time: stores in one database wait for each other (docs/endpoints.md)."""
+    pair = Pair(lab, folder / "application", way, lock)
+    with pair.nodes[0], pair.nodes[1]:
+        with pair.writers:
+            pair.await_leader()
+            yield
+        pair.judge()
 
 
 @pytest.mark.usefixtures("unalarmed")
 @pytest.mark.parametrize("lock", LOCKS)
 @pytest.mark.parametrize("way", WAYS)
 def test_switchovers_depose_a_daemon_for_seconds(lab: Lab, tmp_path: Path, way: str, lock: str) -> None:
-    with applications(lab, tmp_path, (way, lock)):
+    with application(lab, tmp_path, way, lock):
         for _run in range(max(1, RUNS // 4)):
             before = patroni_leader(lab)
             done = ansible_playbook("playbooks/switchover.yml")
@@ -105,10 +99,11 @@ def test_switchovers_depose_a_daemon_for_seconds(lab: Lab, tmp_path: Path, way: 
 
 
 @pytest.mark.usefixtures("unalarmed")
-def test_an_update_deposes_daemons_for_seconds(lab: Lab, tmp_path: Path) -> None:
+@pytest.mark.parametrize("lock", LOCKS)
+def test_an_update_deposes_daemons_for_seconds(lab: Lab, tmp_path: Path, lock: str) -> None:
     containers = [host.backend.name for host in (*lab.hosts.values(), lab.backup)]
     newer_packages.offer(containers, UPDATED, f"+holdfast{int(time.time())}")
-    with applications(lab, tmp_path, *(("port 5000", lock) for lock in LOCKS)):
+    with application(lab, tmp_path, "port 5000", lock):
         done = ansible_playbook("playbooks/update.yml")
         assert done.returncode == 0, failures(done)
 

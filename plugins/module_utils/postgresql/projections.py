@@ -49,5 +49,6 @@ def stalled(cursor: Any, where: str) -> Iterator[Finding]:
                     f"{where}, schema {schema}",
                     f"the projection {name} stands at event {number}, and the next one has waited for {span(seconds)}",
                     f"{span(PATIENCE_SECONDS)} at most",
-                    "Restart the nodes that run Marten's daemon. If the projection is retired, delete its row in mt_event_progression.",
+                    "Read the log of Marten's daemon: restart its nodes if an agent has stopped, or end the old transaction that "
+                    "it waits for (docs/endpoints.md). If the projection is retired, delete its row in mt_event_progression.",
                 )
