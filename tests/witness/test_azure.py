@@ -3,7 +3,6 @@
 
 from __future__ import annotations
 
-import json
 import os
 import random
 import signal
@@ -67,4 +66,4 @@ def test_a_way_that_does_not_lead_there_is_refused_in_words(account, tmp_path):
         ({"connection_string": string.replace("127.0.0.1:", "127.0.0.1:1")}, "can't be reached"),
     ):
         assert words in fail_module("akka_azure_migrate", {**options, **change})
-    assert json.dumps(sorted(path.name for path in tmp_path.rglob("*.copy.zst"))) == "[]"
+    assert list(tmp_path.glob("events/*")) == []

@@ -54,7 +54,7 @@ class Way:
 
 
 class Account:
-    """An open account. A context manager."""
+    """An open account. A context manager, which raises Refusal unless the table and the container can be read."""
 
     def __init__(self, way: Way) -> None:
         self._way = way
@@ -80,6 +80,13 @@ class Account:
         except ValueError as error:
             # The library's message may repeat what it was given.
             raise Refusal("the connection string is not one of a storage account, or a name in it is wrong") from error
+        try:
+            # Before an archive is begun: one under a mistyped name would stand in the way of the corrected run.
+            next(self.keys(["PartitionKey eq ''"]), None)
+            next(self.blobs(""), None)
+        except Refusal:
+            self.__exit__()
+            raise
         return self
 
     def __exit__(self, *_error: object) -> None:
