@@ -14,8 +14,9 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.findings impo
 from ansible_collections.holdfast.persistence.plugins.module_utils.pgbouncer import complaints, leftovers
 from ansible_collections.holdfast.persistence.plugins.module_utils.pgbouncer.local import connect
 from ansible_collections.holdfast.persistence.plugins.module_utils.pgbouncer.pools import parse_pools
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.projections import stalled
+from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql import projections
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.reader import find_driver
+from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.sql import identifier
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 from ansible_collections.holdfast.persistence.plugins.module_utils.running import Run
 
@@ -104,6 +105,15 @@ def readings(driver: Any, pools: dict[str, Any], database: str, user: str, count
             cursor.execute(leftovers.QUERY, (names, names))
             found.append(json.loads(cursor.fetchone()[0]))
     return found
+
+
+def stalled(cursor: Any, where: str) -> Iterator[Finding]:
+    """Yield the projections that stand still. Parameters: cursor, in a transaction of an application's user. Raises the driver's errors."""
+    cursor.execute("SET LOCAL statement_timeout = '5s'")
+    cursor.execute(projections.STORES)
+    for (schema,) in cursor.fetchall():
+        cursor.execute(projections.WAITING.format(schema=identifier(schema)))
+        yield from projections.findings(f"{where}, schema {schema}", cursor.fetchall())
 
 
 def left(host: str, pools: dict[str, Any]) -> Iterator[Finding]:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Finds projections of Marten that stand still while events wait for them.
+"""Which projections of Marten stand still while events wait for them. No I/O.
 
 A daemon whose agent has stopped keeps its lock, so no other node takes over, and the application looks well (seen with Marten 9.58.0).
 Source of the tables: stores that Marten 9.29 and 9.58 wrote, in tests/data/events.
@@ -7,12 +7,10 @@ Source of the tables: stores that Marten 9.29 and 9.58 wrote, in tests/data/even
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from typing import Any
+from collections.abc import Iterable, Iterator
 
 from ansible_collections.holdfast.persistence.plugins.module_utils.figures import span
 from ansible_collections.holdfast.persistence.plugins.module_utils.findings import Finding
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.sql import identifier
 
 PATIENCE_SECONDS = 300
 # Schemas with a store that the user may read.
@@ -32,23 +30,16 @@ WHERE name !~ '^HighWater' ORDER BY name
 """
 
 
-def stalled(cursor: Any, where: str) -> Iterator[Finding]:
-    """Yield a finding for each projection that stands still.
-
-    Parameters: cursor, in a transaction of the application's own user; where, how a finding's place begins. Raises the driver's errors.
-    """
-    cursor.execute("SET LOCAL statement_timeout = '5s'")
-    cursor.execute(STORES)
-    for (schema,) in cursor.fetchall():
-        cursor.execute(WAITING.format(schema=identifier(schema)))
-        for name, number, seconds in cursor.fetchall():
-            if seconds > PATIENCE_SECONDS:
-                yield Finding(
-                    "projection_moves",
-                    "warning",
-                    f"{where}, schema {schema}",
-                    f"the projection {name} stands at event {number}, and the next one has waited for {span(seconds)}",
-                    f"{span(PATIENCE_SECONDS)} at most",
-                    "Read the log of Marten's daemon: restart its nodes if an agent has stopped, or end the old transaction that "
-                    "it waits for (docs/endpoints.md). If the projection is retired, delete its row in mt_event_progression.",
-                )
+def findings(where: str, rows: Iterable[tuple[str, int, float]]) -> Iterator[Finding]:
+    """Yield a finding for each projection that stands still. Parameters: rows, of WAITING."""
+    for name, number, seconds in rows:
+        if seconds > PATIENCE_SECONDS:
+            yield Finding(
+                "projection_moves",
+                "warning",
+                where,
+                f"the projection {name} stands at event {number}, and the next one has waited for {span(seconds)}",
+                f"{span(PATIENCE_SECONDS)} at most",
+                "Read the log of Marten's daemon: restart its nodes if an agent has stopped, or end the old transaction that "
+                "it waits for (docs/endpoints.md). If the projection is retired, delete its row in mt_event_progression.",
+            )

@@ -88,6 +88,14 @@ def operation() -> dict[str, str]:
     return {}
 
 
+def haproxy(path: str) -> Answers:
+    """Return HAProxy's statistics from its socket, or why there are none."""
+    try:
+        return {"error": "", **parse_stats(ask(path, "show stat", ASK_SECONDS))}
+    except OSError as error:
+        return {"error": f"{path}: {error.strerror or error}", "frontends": {}, "backends": {}}
+
+
 def valkey_servers(answers: Answers) -> list[tuple[int, Any]]:
     """Return what the Valkey servers of this host answered."""
     return [answer for name, answer in answers.items() if name.startswith(VALKEY)]
@@ -112,7 +120,7 @@ class Readers:
         if has("patroni"):
             yield "patroni", OFTEN, self.patroni
         if has("balancer"):
-            yield "haproxy", OFTEN, self.haproxy
+            yield "haproxy", OFTEN, partial(haproxy, self._settings["balancer"]["haproxy"])
             yield "pgbouncer", OFTEN, self.pgbouncer
             yield "routes", SELDOM, self.routes
         if has("postgresql"):
@@ -146,14 +154,6 @@ class Readers:
             except PatroniError as error:
                 problem = str(error)
         raise Refusal(problem)
-
-    def haproxy(self) -> Answers:
-        """Return HAProxy's statistics, or why there are none."""
-        path = self._settings["balancer"]["haproxy"]
-        try:
-            return {"error": "", **parse_stats(ask(path, "show stat", ASK_SECONDS))}
-        except OSError as error:
-            return {"error": f"{path}: {error.strerror or error}", "frontends": {}, "backends": {}}
 
     def pgbouncer(self) -> Answers:
         """Return PgBouncer's pools, or why there are none."""

@@ -4,7 +4,7 @@
 from __future__ import annotations
 
 import pytest
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.projections import stalled
+from ansible_collections.holdfast.persistence.plugins.module_utils.pgbouncer.clients import stalled
 
 
 @pytest.mark.parametrize(("store", "name"), [("9.29.0/guid", "Order:All"), ("9.58.0/tenants", "Order:All:north")])
