@@ -65,6 +65,8 @@ def test_every_target_is_up(prometheus: Prometheus) -> None:
 
 
 def test_every_panel_has_data(lab: Lab, prometheus: Prometheus) -> None:
+    lab.backup.check_output("holdfast-backup now --engines valkey")
+    assert eventually(lambda: prometheus.series("holdfast_backup_last_good_timestamp_seconds > 0"), bool)
     empty = [
         f"{dashboard.name}: {panel.title}"
         for dashboard in DASHBOARDS
