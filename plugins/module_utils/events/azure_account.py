@@ -95,13 +95,13 @@ class Account:
 
     def keys(self, filters: Iterable[str]) -> Iterator[Row]:
         """Return rows without their payloads. Raises Refusal."""
-        return self._rows(filters, KEYS)
+        return self._rows(filters, list(KEYS))
 
     def rows(self, filters: Iterable[str]) -> Iterator[Row]:
         """Return whole rows, by partition and key. Raises Refusal."""
         return self._rows(filters, None)
 
-    def _rows(self, filters: Iterable[str], select: tuple[str, ...] | None) -> Iterator[Row]:
+    def _rows(self, filters: Iterable[str], select: list[str] | None) -> Iterator[Row]:
         with _in_words(f"table {self._way.table}"):
             for text in filters:
                 for entity in self._table.query_entities(text, select=select, results_per_page=1000):

@@ -42,6 +42,7 @@ SELECT json_build_object(
   'lsn', CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_lsn() END,
   'received_lsn', CASE WHEN pg_is_in_recovery() THEN pg_last_wal_receive_lsn() END,
   'replay_paused', CASE WHEN pg_is_in_recovery() THEN pg_is_wal_replay_paused() ELSE false END,
+  'replay_idle', EXISTS (SELECT FROM pg_stat_activity WHERE backend_type = 'startup' AND wait_event = 'RecoveryWalStream'),
   'replay_age_seconds', CASE WHEN pg_is_in_recovery()
     THEN extract(epoch FROM clock_timestamp() - pg_last_xact_replay_timestamp())::float8 END,
   'synchronous_standby_names', current_setting('synchronous_standby_names'),

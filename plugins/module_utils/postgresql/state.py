@@ -74,6 +74,7 @@ class Server:
     lsn: int = 0
     received_lsn: int | None = None
     replay_paused: bool = False
+    replay_idle: bool = False
     replay_age_seconds: float | None = None
     replay_stalled: bool = False
     synchronous_standby_names: str = ""
@@ -167,6 +168,7 @@ def server_from_row(name: str, address: str, row: Mapping[str, Any]) -> Server:
             lsn=parse_lsn(row["lsn"]) or 0,
             received_lsn=parse_lsn(row["received_lsn"]),
             replay_paused=row["replay_paused"],
+            replay_idle=row["replay_idle"],
             replay_age_seconds=row["replay_age_seconds"],
             synchronous_standby_names=row["synchronous_standby_names"],
             synchronous_commit=row["synchronous_commit"],
@@ -227,5 +229,13 @@ def _stands_still(first: Server | None, second: Server) -> bool:
 
 
 def waits_for_replay(server: Server) -> bool:
-    """Whether a replica has received WAL that it has not replayed."""
-    return server.is_replica and server.received_lsn is not None and server.received_lsn > server.lsn
+    """Whether a replica has received WAL that it has not replayed, and could.
+
+    A primary at rest writes whole pages, so the last record may have come in part; replay then waits for the stream.
+    """
+    return (
+        server.is_replica
+        and not server.replay_idle
+        and server.received_lsn is not None
+        and server.received_lsn > server.lsn
+    )

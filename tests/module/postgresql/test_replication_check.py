@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import json
+import time
 
 import pytest
 from ansible.module_utils.testing import patch_module_args
@@ -133,6 +134,23 @@ def test_replay_that_a_query_holds_back_is_seen_as_stuck(run, cluster, replica):
         result = run(fail_on="none", settle=0.5, lag_seconds_warning=1)
     replica.catch_up(primary)
     assert rules(result) == [("lag_seconds", "warning", "node2")]
+
+
+def test_half_a_record_on_a_cluster_at_rest_is_no_lag(run, cluster, replica):
+    """What no commit follows is written in whole pages, so the replica has the beginning of a record and waits for its end."""
+    primary = cluster.primary
+    primary.query("SELECT pg_current_xact_id()")
+    deadline, half = time.monotonic() + 120, "SELECT pg_last_wal_receive_lsn() > pg_last_wal_replay_lsn()"
+    while True:
+        primary.query("SELECT pg_logical_emit_message(false, 'test', repeat('x', 20000))")
+        # Long enough for the WAL writer's turn, and for the last commit to be older than the limit below.
+        time.sleep(3)
+        if replica.query(half):
+            break
+        assert time.monotonic() < deadline
+    assert rules(run(fail_on="none", settle=0.5, lag_seconds_warning=3)) == []
+    primary.query("CHECKPOINT")
+    replica.catch_up(primary)
 
 
 def test_an_unused_slot_is_found(run, cluster):
