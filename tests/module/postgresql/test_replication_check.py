@@ -142,7 +142,7 @@ def test_half_a_record_on_a_cluster_at_rest_is_no_lag(run, cluster, replica):
     primary.query("SELECT pg_current_xact_id()")
     deadline, half = time.monotonic() + 120, "SELECT pg_last_wal_receive_lsn() > pg_last_wal_replay_lsn()"
     while True:
-        primary.query("SELECT pg_logical_emit_message(false, 'test', repeat('x', 20000))")
+        primary.query("BEGIN; SELECT pg_logical_emit_message(false, 'test', repeat('x', 20000)); ROLLBACK")
         # Long enough for the WAL writer's turn, and for the last commit to be older than the limit below.
         time.sleep(3)
         if replica.query(half):
