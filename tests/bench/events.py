@@ -177,7 +177,9 @@ class Bench:
 
     def marten(self, verb: str, *words: str) -> None:
         """Let Marten work on the store."""
-        program = os.environ.get("HOLDFAST_WITNESS") or sys.exit("HOLDFAST_WITNESS names no program that uses Marten")
+        program = os.environ.get("HOLDFAST_WITNESS")
+        if not program:
+            sys.exit("HOLDFAST_WITNESS names no program that uses Marten")
         self.call(program, "marten", verb, "--connection", self._npgsql("store"), *words)
 
     def _npgsql(self, database: str) -> str:
