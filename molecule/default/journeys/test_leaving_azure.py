@@ -16,7 +16,7 @@ JOURNAL = "akka-sql-1.5.73/postgresql-prefixes"
 OWNED = (
     "SELECT format('ALTER TABLE %I.%I OWNER TO orderuser;', schemaname, tablename) FROM pg_tables "
     "WHERE schemaname IN ('akka_journal', 'akka_snapshots') \\gexec\n"
-    "GRANT USAGE ON SCHEMA akka_journal, akka_snapshots TO orderuser;"
+    "GRANT USAGE, CREATE ON SCHEMA akka_journal, akka_snapshots TO orderuser;"
 )
 
 
