@@ -318,7 +318,7 @@ bench-valkey: bootstrap ## Measure forming and rebalancing of Valkey clusters ag
 bench-events: azure-packages ## Measure exports and imports of event stores against pg_dump, pg_restore and Marten's own copy, and the way out of Azure (packages from npm)
 	python tests/bench/events.py
 	test -z "$$HOLDFAST_WITNESS" || python tests/bench/events.py --streams 100000
-	python tests/bench/azure.py
+	python tests/bench/leaving_azure.py
 
 .PHONY: bench-backup
 bench-backup: bootstrap ## Measure backups and restores against what people do by hand

@@ -91,7 +91,7 @@ def slice_of(tier: Tier, bouncer: Bouncer, words: list[str]) -> Figures:
     """Measure one slice."""
     # Backends that begin within the slice would be missed.
     with tempfile.TemporaryDirectory() as folder:
-        pgbench(tier, bouncer, [*words[:-1], "1"], folder)
+        pgbench(tier, bouncer, [*words[:-2], "--transactions=3"], folder)
     with tempfile.TemporaryDirectory() as folder:
         begun = cpu_by_part(tier, bouncer)
         rate, late = pgbench(tier, bouncer, words, folder)

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """How fast a journal is read from Azurite into an archive, beside a bare scan of its table by Microsoft's library.
 
-    tests/bench/azure.py [--events 20000] [--runs 3]
+    tests/bench/leaving_azure.py [--events 20000] [--runs 3]
 
 Both in turns in one run; the scan reads the rows of the tags' index as well, as nothing tells the library to leave them out. Figures say
 nothing about the Azure service. Prints a table as Markdown. Azurite comes from npm.
