@@ -75,7 +75,7 @@ def main() -> None:
     finally:
         shutil.rmtree(folder)
     bare, ours = (statistics.median(column) for column in zip(*taken, strict=True))
-    print(f"{here()}; {options.events} events in a journal, {options.runs} runs in turns\n")
+    print(f"{here('Azurite 3.37')}; {options.events} events in a journal, {options.runs} runs in turns\n")
     print("| way | seconds, median | events a second | of the scan's speed |\n|---|---|---|---|")
     for name, median in (("a bare scan of the table", bare), ("read into an archive", ours)):
         print(f"| {name} | {median:.1f} | {options.events / median:.0f} | {100 * bare / median:.0f} % |")
