@@ -2,7 +2,7 @@
 major_changes:
   - monitoring - new role. Hosts of the group ``monitoring`` get Prometheus and Alertmanager, every host gets exporters, all over mutual TLS.
     Alerts lead to runbooks and are quiet in planned work. A Prometheus elsewhere gets its configuration and a certificate written into a folder.
-  - monitoring - alerts tell of services that died and were started again, of wrong clocks and of lost packets.
+  - monitoring - alerts tell of services that died and were started again, and of wrong clocks.
   - holdfast-metrics - new program on every host that judges the host by the rules of ``check.yml`` and writes metrics.
   - holdfast-check - new command on every host for Nagios, Icinga and Zabbix.
   - alert_rules - new filter, the alerts for a timing profile.

@@ -101,7 +101,7 @@ class Watched:
             self._knock()
             await_true(wound.happened, 20)
             if sign.alert:
-                seen.bound = self._rules[sign.alert]["duration"] + sign.lead + signs.SEEN
+                seen.bound = self._rules[sign.alert]["duration"] + signs.SEEN
                 self._await_alert(sign, seen, struck)
             else:
                 # No condition tells that nothing comes.

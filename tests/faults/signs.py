@@ -15,14 +15,13 @@ class Sign:
     """How a fault shows.
 
     alert: the one that names it, or empty, and then `why` none does; unit: the beginning of the unit's name that the alert has to carry;
-    critical: other critical alerts that tell the truth then; lead: seconds until the alert's condition holds;
+    critical: other critical alerts that tell the truth then;
     played: whether a playbook runs in the fault or its healing, after which most alerts are quiet for five minutes.
     """
 
     alert: str = ""
     unit: str = ""
     critical: tuple[str, ...] = ()
-    lead: int = 0
     played: bool = False
     why: str = ""
 
@@ -55,7 +54,8 @@ _SHORT = ("ValkeyReplicaMissing", "PostgreSQLReplicaBroken")
 _ROUTES = ("RouteDown", "RouteLeadsAstray")
 _LOST = Sign("HostDown", critical=_SHORT)
 # Prometheus still reaches a host that the others don't: its routes lead nowhere, and it may hold the virtual address as well.
-_APART = Sign("PatroniLosesEtcd", critical=(*_SHORT, *_ROUTES, "AddressNotHeld"), lead=55)
+# Not PatroniLosesEtcd: on such a host, with a member of etcd, patroni_dcs_last_seen of Patroni 4.0.7 kept advancing.
+_APART = Sign("EtcdMemberDown", critical=(*_SHORT, *_ROUTES, "AddressNotHeld"))
 _FULL = Sign("DiskFull", critical=("ServiceDown", "PostgreSQLReplicaBroken"))
 _VALKEY = Sign("ValkeyServerDown", critical=("ServiceDown", "ValkeyReplicaMissing"))
 
@@ -78,8 +78,8 @@ SIGNS = {
     "etcd follower stopped": Sign("EtcdMemberDown"),
     "etcd leader stopped": Sign("EtcdMemberDown"),
     "PgBouncer stopped": Sign("RouteDown", critical=_ROUTES),
-    "HAProxy stopped": Sign("RouteDown", critical=_ROUTES),
-    "keepalived stopped": Sign(why="only the parent process stands still; its child goes on holding the address"),
+    "HAProxy stopped": Sign(why="only the master process stands still; its worker routes"),
+    "keepalived stopped": Sign(why="only the parent process stands still; its child still holds the address"),
     "replica stopped": Sign("GuardTookHostOut"),
     "Valkey primary stopped": _VALKEY,
     "Valkey replica stopped": _VALKEY,
@@ -97,7 +97,7 @@ SIGNS = {
     "balancer cut from clients": Sign(
         why="no host of the tier stands where the clients do; probe the virtual address from there"
     ),
-    "lossy network": Sign("HostLosesPackets", lead=60),
+    "lossy network": Sign(why="TCP makes up for the loss, and the host sends no more again than a busy one does"),
     "slow network": Sign(why="a tier without clients needs less; under load replicas lag"),
     "etcd quorum lost": Sign("EtcdNoQuorum", critical=("ServiceDown",)),
     "etcd member's data lost": Sign("EtcdMemberDown", critical=("ServiceDown",), played=True),
@@ -145,9 +145,10 @@ The lab has the timing profile `fast`, a scrape every 15 s, and no clients.
 Each fault lasts until a webhook has its alert, unless the tier heals the fault by itself.
 
 Seconds count from the strike.
-The bound is the time that the alert's condition takes to begin and has to hold, plus {seen} s for looks and scrapes.
+The bound is the time for which the alert's condition has to hold, plus {seen} s for looks and scrapes.
 Alertmanager waits 15 s before it tells people, and up to 2 minutes if it has just told them of an alert of that name.
 Critical alerts in the last column are bold; each is declared for its fault in [signs.py](../../tests/faults/signs.py).
+Alerts of the severity info look back four minutes, so one in that column can be of the fault before.
 
 | fault | alert | fired | bound | at the webhook | other alerts until all was well |
 |---|---|---|---|---|---|

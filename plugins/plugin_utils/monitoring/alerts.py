@@ -513,14 +513,6 @@ def _hosts(timing: Timing) -> list[Alert]:
             quiet=False,
         ),
         Alert(
-            "HostLosesPackets",
-            "rate(node_netstat_Tcp_RetransSegs[2m]) / rate(node_netstat_Tcp_OutSegs[2m]) > 0.03",
-            MINUTE,
-            "warning",
-            "{{ $labels.host }} sends {{ $value | humanizePercentage }} of its packets again",
-            "host-short",
-        ),
-        Alert(
             "CertificateEnds",
             f"{ends} < {30 * 24 * HOUR}",
             HOUR,

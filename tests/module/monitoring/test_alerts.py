@@ -103,7 +103,6 @@ CAUSES: dict[str, list[Series]] = {
     "HostMemoryShort": [("node_memory_MemAvailable_bytes", 50, 1), ("node_memory_MemTotal_bytes", 100, 100)],
     "HostClockOff": [("node_timex_sync_status", 1, 0), ("node_timex_maxerror_seconds", 0, 16)],
     "HostClockWrong": [("node_time_seconds", NOW, 1)],
-    "HostLosesPackets": [("node_netstat_Tcp_RetransSegs", 0, "0+6"), ("node_netstat_Tcp_OutSegs", NOW, NOW)],
     "CertificateEnds": [('holdfast_certificate_end_timestamp_seconds{file="one.pem"}', 90 * DAY, 20 * DAY)],
     "CertificateEndsSoon": [('holdfast_certificate_end_timestamp_seconds{file="one.pem"}', 90 * DAY, 3 * DAY)],
     "MetricsStale": [("holdfast_collected_timestamp_seconds", NOW, 1800)],
