@@ -113,7 +113,8 @@ def measure(tier: Tier, suite: str, rounds: int, seconds: int, others: bool) -> 
     rows = []
     for load, kind in LOADS.items():
         for clients in CLIENTS:
-            words = ["-M", protocol, *kind, "-c", str(clients), "-j", "2", "-T", str(seconds)]
+            # A thread for each client: one that waits for the pool must not hold up those that have its connections.
+            words = ["-M", protocol, *kind, "-c", str(clients), "-j", str(clients), "-T", str(seconds)]
             slices: dict[str, list[Figures]] = {name: [] for name in bouncers}
             for _round in range(rounds):
                 for name in random.sample(list(bouncers), len(bouncers)):
