@@ -21,7 +21,9 @@ SOURCES = [
     *(ROOT / "plugins/modules").glob("*.py"),
     *(ROOT / "roles").glob("*/files/*.py"),
 ]
-SCRIPTS = [path for path in (ROOT / "roles").glob("*/files/*") if path.read_text().startswith("#!/bin/")]
+SCRIPTS = [
+    path for path in (ROOT / "roles").glob("*/files/*") if path.is_file() and path.read_text().startswith("#!/bin/")
+]
 # Functions that open for writing, or give away, what a path leads to; each with the reason why nobody else can lay a link there.
 STORE = "backup_dir is root's"
 RUN = "/run/holdfast is root's"

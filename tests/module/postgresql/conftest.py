@@ -64,6 +64,7 @@ def load_program(role: str, name: str) -> ModuleType:
     # Hosts have the older driver, which speaks the same here.
     with pytest.MonkeyPatch.context() as patch:
         patch.setitem(sys.modules, "psycopg2", psycopg)
+        patch.setattr(sys, "dont_write_bytecode", True)
         found.loader.exec_module(module)
     return module
 
