@@ -14,11 +14,13 @@ VALUE = "x" * 130_000
 
 
 def fill(etcd: Etcd, key: str) -> None:
-    """Write until there is no room. {} in the key makes it another one each time."""
+    """Write until etcd raises its alarm. {} in the key makes it another one each time."""
     for number in range(200):
-        if "space exceeded" in etcd.control("put", key.format(number), VALUE).stderr:
-            break
-    assert "NOSPACE" in etcd.control("alarm", "list").stdout
+        refused = "space exceeded" in etcd.control("put", key.format(number), VALUE).stderr
+        # The first refusal can come before the alarm is listed.
+        if refused and "NOSPACE" in etcd.control("alarm", "list").stdout:
+            return
+    pytest.fail("etcd raised no alarm")
 
 
 @pytest.fixture
