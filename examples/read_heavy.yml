@@ -10,6 +10,7 @@ all:
     patroni_databases:
       - name: catalogue
         owner: catalogue
+        users: [reports]
     patroni_users:
       - name: catalogue
       - name: reports

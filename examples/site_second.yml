@@ -5,7 +5,8 @@ all:
   vars:
     ansible_user: root
     cluster_name: orders-south
-    cluster_secrets_dir: ~/.holdfast/orders
+    # With the first site's passwords of PostgreSQL, and without the keys of its authorities: docs/standby_cluster.md.
+    cluster_secrets_dir: ~/.holdfast/orders-south
     patroni_replication_networks: [192.0.2.0/24]
     # Whichever host of the first site takes writes is followed. Users and databases come along by replication.
     patroni_standby_cluster:

@@ -121,7 +121,7 @@
             pools:
               hosts: "{{ dict(__switchover_balancers | zip(__switchover_balancers | map('extract', cluster_addresses))) }}"
               port: "{{ cluster_ports.pgbouncer }}"
-              password: "{{ cluster_pgbouncer_password }}"
+              password: "{{ cluster_pgbouncer_console_password }}"
               pause_timeout: "{{ __options.switchover_pause_timeout }}"
             wait: "{{ __options.switchover_hold }}"
           register: __switchover_done

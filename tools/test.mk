@@ -146,6 +146,10 @@ switchovers: bootstrap ## Switch the primary of the running lab again and again,
 rotation: bootstrap ## Rotate certificates, their authority and passwords of the running lab, under load
 	$(PYTEST) -s molecule/default/journeys/test_rotation.py
 
+.PHONY: walls
+walls: bootstrap ## Revoke a certificate and record logins on the running lab
+	$(PYTEST) -s molecule/default/journeys/test_walls.py
+
 # Hosts as people have them; their inventory is that of the journey. FOREIGN narrows it: make foreign FOREIGN='-k "bare or switchover"'.
 FOREIGN_LAB = $(TEST_LAB) HOLDFAST_LAB_CONNECTION=ssh
 .PHONY: foreign
@@ -252,6 +256,7 @@ restores: bootstrap ## Take PostgreSQL of the running lab to a time, LSN, transa
 
 .PHONY: offsite
 offsite: bootstrap ## Carry backups of the running lab to S3 and Azure Blob on this machine, and undo a host's deletion there (packages from npm and PyPI)
+	@. tools/lib.sh && install_packages rclone=rclone
 	$(PYTEST) -s molecule/default/journeys/test_offsite.py molecule/default/journeys/test_locked_store.py
 
 .PHONY: valkey-backups

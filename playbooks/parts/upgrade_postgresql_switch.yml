@@ -67,7 +67,7 @@
             patience: "{{ __options.upgrade_pause_timeout + 60 }}"
             pools: >-
               {{ {'hosts': dict(__upgrade_balancers | zip(__upgrade_balancers | map('extract', cluster_addresses))), 'port': cluster_ports.pgbouncer,
-                  'password': cluster_pgbouncer_password, 'pause_timeout': __options.upgrade_pause_timeout}
+                  'password': cluster_pgbouncer_console_password, 'pause_timeout': __options.upgrade_pause_timeout}
                  if __upgrade_balancers and __upgrade_leads else omit }}
           register: __upgrade_switch
           when: "'postgresql' in group_names"

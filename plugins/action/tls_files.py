@@ -13,6 +13,7 @@ from ansible.errors import AnsibleActionFail
 from ansible.plugins.action import ActionBase
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusals
 from ansible_collections.holdfast.persistence.plugins.modules.tls_files import ARGUMENTS
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls import revocation
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls.certificates import IMPORT_ERROR, Wish
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls.store import (
     Outcome,
@@ -36,6 +37,9 @@ def collect(params: dict, check_mode: bool, now: datetime.datetime, new_authorit
     organization = params["organization"]
     wishes = {element["service"]: to_wish(organization, element) for element in params["certificates"]}
     if params["provider"] == "own":
+        if params["revoked"]:
+            remedy = "empty it, and give PostgreSQL your authorities' lists by ssl_crl_file in patroni_host_parameters"
+            raise Refusals([f"tls_revoked needs the authorities' keys, and tls_provider is own: {remedy}"])
         return foreign(params["folder"], params["host"], wishes, now)
     if not check_mode and not new_authority and not os.path.exists(os.path.join(params["folder"], "ca.crt")):
         raise Refusals(
@@ -44,7 +48,10 @@ def collect(params: dict, check_mode: bool, now: datetime.datetime, new_authorit
                 "hosts: bring the folder from the controller that has it; for a new cluster run site.yml"
             ]
         )
-    terms = Terms(organization, now, params["days"], params["renew_days"], params["ca_days"], params["client_days"])
+    days = {name: params[name] for name in ("days", "renew_days", "ca_days", "client_days")}
+    terms = Terms(
+        organization, now, **days, revoked=revocation.serial_numbers(params["revoked"]), keys=params["keys_folder"]
+    )
     clients = {name: Wish(organization, name, (), ("client",)) for name in params["clients"]}
     return Store(params["folder"], terms, check_mode).provide(params["host"], wishes, clients, params["forms"])
 
@@ -54,6 +61,8 @@ def to_files(params: dict, outcome: Outcome) -> tuple[list[dict], list[str]]:
     dest = params["dest"]
     owners = {element["service"]: element["owner"] for element in params["certificates"]}
     files: list[dict] = [{"path": dest, "mode": "0755"}]
+    if outcome.revoked:
+        files.append({"path": os.path.join(dest, revocation.FILE), "content": outcome.revoked, "mode": "0644"})
     pending = []
     contents = [("ca.crt", outcome.ca, "root", "0644"), ("both-ca.crt", outcome.both, "root", "0644")]
     contents += [(name + ".pem", pem, owners[name], "0600") for name, pem in outcome.pems.items()]

@@ -7,7 +7,9 @@ from __future__ import annotations
 MONITOR = "monitor"
 # The user of restores, which exists while one runs.
 RESTORER = "restorer"
-POSTGRESQL = frozenset(("dumper", MONITOR, "pgbouncer", "postgres", "replicator", RESTORER, "rewinder"))
+# Known to PgBouncer alone, where it would hide a user of PostgreSQL with the same name.
+CONSOLE = "pgbouncer_console"
+POSTGRESQL = frozenset((CONSOLE, "dumper", MONITOR, "pgbouncer", "postgres", "replicator", RESTORER, "rewinder"))
 # `default` is the server's.
 VALKEY = frozenset(("admin", "backup", "default", MONITOR, "replication", "respread", "watcher"))
 # An application has one name for all engines.

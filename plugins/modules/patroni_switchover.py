@@ -66,7 +66,7 @@ options:
       user:
         description: User, one of PgBouncer's C(admin_users).
         type: str
-        default: pgbouncer
+        default: pgbouncer_console
       password:
         description: Its password.
         type: str

@@ -23,9 +23,9 @@ options:
     type: path
     default: /run/postgresql/.s.PGSQL.6432
   user:
-    description: System user that PgBouncer runs as.
+    description: System user that PgBouncer runs as. The owner of O(socket) if empty.
     type: str
-    default: postgres
+    default: ""
   must_answer:
     description: Whether it is an error when PgBouncer does not answer. When V(false), RV(error) tells.
     type: bool
@@ -104,7 +104,7 @@ def main() -> None:
     module = AnsibleModule(
         argument_spec={
             "socket": {"type": "path", "default": "/run/postgresql/.s.PGSQL.6432"},
-            "user": {"type": "str", "default": "postgres"},
+            "user": {"type": "str", "default": ""},
             "must_answer": {"type": "bool", "default": True},
             "timeout": {"type": "float", "default": 5},
         },

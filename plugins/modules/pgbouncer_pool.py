@@ -105,9 +105,9 @@ options:
     type: path
     default: /run/postgresql/.s.PGSQL.6432
   user:
-    description: System user that PgBouncer runs as.
+    description: System user that PgBouncer runs as. The owner of O(socket) if empty.
     type: str
-    default: postgres
+    default: ""
   timeout:
     description: Time for each answer, in seconds.
     type: float
@@ -418,7 +418,7 @@ def main() -> None:
                 },
             },
             "socket": {"type": "path", "default": "/run/postgresql/.s.PGSQL.6432"},
-            "user": {"type": "str", "default": "postgres"},
+            "user": {"type": "str", "default": ""},
             "timeout": {"type": "float", "default": 5},
         },
         supports_check_mode=True,

@@ -58,7 +58,7 @@ options:
       user:
         description: User of their consoles.
         type: str
-        default: pgbouncer
+        default: pgbouncer_console
       passwords:
         description: Passwords of that user, tried in this order; the one before and the new one.
         type: list
@@ -267,7 +267,7 @@ def main() -> None:
     pools = {
         "hosts": {"type": "dict", "required": True},
         "port": {"type": "int", "default": 6432},
-        "user": {"type": "str", "default": "pgbouncer"},
+        "user": {"type": "str", "default": "pgbouncer_console"},
         "passwords": {"type": "list", "elements": "str", "required": True, "no_log": True},
         "ca_cert": {"type": "path", "required": True},
         "client_cert": {"type": "path", "required": True},

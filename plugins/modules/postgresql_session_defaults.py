@@ -56,7 +56,7 @@ options:
       user:
         description: User of their consoles.
         type: str
-        default: pgbouncer
+        default: pgbouncer_console
       password:
         description: Password of that user.
         type: str
@@ -290,7 +290,7 @@ def main() -> None:
     pools = {
         "hosts": {"type": "dict", "required": True},
         "port": {"type": "int", "default": 6432},
-        "user": {"type": "str", "default": "pgbouncer"},
+        "user": {"type": "str", "default": "pgbouncer_console"},
         "password": {"type": "str", "required": True, "no_log": True},
         "ca_cert": {"type": "path", "required": True},
         "client_cert": {"type": "path", "required": True},

@@ -102,6 +102,17 @@ options:
     description: Days for which a new authority is valid.
     type: int
     default: 3650
+  revoked:
+    description: Serial numbers, hexadecimal, for C(revoked.crl) on the host. A certificate of O(folder) among them is issued anew.
+    type: list
+    elements: str
+    default: []
+    version_added: 0.2.0
+  keys_folder:
+    description: Folder from which the authorities' keys are read, if not from O(folder). Nothing is written there.
+    type: path
+    default: ""
+    version_added: 0.2.0
 requirements:
   - cryptography >= 42 (on the controller)
 attributes:
@@ -185,6 +196,8 @@ ARGUMENTS = {
     "client_days": {"type": "int", "default": 0},
     "renew_days": {"type": "int", "default": 30},
     "ca_days": {"type": "int", "default": 3650},
+    "revoked": {"type": "list", "elements": "str", "default": []},
+    "keys_folder": {"type": "path", "default": ""},
 }
 
 

@@ -21,9 +21,10 @@
   tasks:
     - name: Render
       ansible.builtin.copy:
-        content: "{{ lookup('ansible.builtin.template', playbook_dir ~ '/../../roles/pgbouncer/templates/pgbouncer.ini.j2') }}"
-        dest: "{{ folder }}/pgbouncer.ini"
+        content: "{{ lookup('ansible.builtin.template', playbook_dir ~ '/../../roles/pgbouncer/templates/' ~ item ~ '.j2') }}"
+        dest: "{{ folder }}/{{ item }}"
         mode: "0600"
+      loop: [pgbouncer.ini, hba.conf]
       vars:
         cluster_ports:
           pgbouncer: 6432

@@ -81,7 +81,7 @@ class Bouncer:
         for name in ("ca.crt", "both-ca.crt"):
             shutil.copy(tier.authority.ca, self.folder / name)
         shutil.copy(tier.authority.pem, self.folder / "pgbouncer.pem")
-        (self.folder / "userlist.txt").write_text('"pgbouncer" "pgbouncer"\n')
+        (self.folder / "userlist.txt").write_text('"pgbouncer" "pgbouncer"\n"pgbouncer_console" "pgbouncer_console"\n')
         for path in (self.folder, *self.folder.iterdir()):
             shutil.chown(path, USER)
         with (self.folder / "log").open("w") as log:
@@ -127,7 +127,7 @@ class Bouncer:
     def console(self, command: str) -> list[dict[str, Any]]:
         """Run a command on the console and return its rows."""
         with psycopg.connect(
-            **self._tier.access(self.port, "pgbouncer", "pgbouncer"), autocommit=True, prepare_threshold=None
+            **self._tier.access(self.port, "pgbouncer", "pgbouncer_console"), autocommit=True, prepare_threshold=None
         ) as connection:
             # The console knows simple queries alone.
             cursor = psycopg.ClientCursor(connection, row_factory=psycopg.rows.dict_row)
@@ -235,7 +235,7 @@ class Tier:
 
     def switch(self, standby: Database, bouncer: Bouncer) -> None:
         """Let a replica lead while the pools of a PgBouncer are paused, as switchover.yml does."""
-        access = self.access(bouncer.port, "pgbouncer", "pgbouncer")
+        access = self.access(bouncer.port, "pgbouncer", "pgbouncer_console")
         del access["dbname"]
         pools = Pools(psycopg, {"here": access.pop("host")}, access)
         pools.pause(20)

@@ -1,10 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A lost host deletes the repository in an object store by its own key, and the store's owner takes that back (docs/backup.md)."""
+"""A lost host deletes the repository in an object store, and the store's owner takes that back (docs/backup.md)."""
 
 from __future__ import annotations
 
 import json
+import os
 import re
+import subprocess
 import sys
 import time
 from collections.abc import Iterator
@@ -35,6 +37,7 @@ def repositories(store: object_stores.LockedStore) -> str:
         "name": "locked",
         "type": "s3",
         "locked": True,
+        "host": "backup1",
         "bucket": "locked",
         "endpoint": store.address,
         "port": store.port,
@@ -75,10 +78,25 @@ def backups(lab: Lab, *options: str, keys: list[str] | None = None) -> list[str]
     return [backup["label"] for stanza in told for backup in stanza["backup"]]
 
 
-def test_what_a_host_deletes_comes_back(lab: Lab, store: object_stores.LockedStore) -> None:
+def pull(store: object_stores.LockedStore, folder: Path) -> set[bytes]:
+    """Run the command of docs/backup.md on this machine; return the contents of all files of the copy."""
+    (command,) = re.findall(r"^rclone sync .*", (ROOT / "docs/backup.md").read_text(), re.MULTILINE)
+    key, secret = store.keys["hosts"]
+    remote = {"TYPE": "s3", "PROVIDER": "Other", "ENDPOINT": f"https://{store.address}:{store.port}"}
+    remote |= {"ACCESS_KEY_ID": key, "SECRET_ACCESS_KEY": secret}
+    settings = {f"RCLONE_CONFIG_STORE_{name}": value for name, value in remote.items()}
+    settings |= {"PATH": os.environ["PATH"], "HOME": str(folder), "RCLONE_CA_CERT": str(store.ca_file)}
+    subprocess.run(["sh", "-c", command.replace("BUCKET", "locked")], cwd=folder, env=settings, check=True)
+    return {path.read_bytes() for path in (folder / "copy").rglob("*") if path.is_file()}
+
+
+def test_what_a_host_deletes_comes_back(lab: Lab, store: object_stores.LockedStore, tmp_path: Path) -> None:
+    for host in lab.hosts.values():
+        assert store.keys["hosts"][1] not in host.file("/etc/pgbackrest.conf").content_string
     pgbackrest(lab.backup, lab.cluster, "backup", "--type=full")
     made = backups(lab)
     assert len(made) == 1
+    pulled = pull(store, tmp_path)
     moment = lab.backup.check_output("date --utc '+%F %T+00'")
     # The store keeps whole seconds.
     time.sleep(2)
@@ -89,6 +107,7 @@ def test_what_a_host_deletes_comes_back(lab: Lab, store: object_stores.LockedSto
     pgbackrest(lost, lab.cluster, "stanza-delete", "--force")
     lost.check_output("runuser -u postgres -- pgbackrest start")
     assert backups(lab) == []
+    assert pulled and pulled <= pull(store, tmp_path)
     versions = store.ask("versions", "owner")
     assert store.ask("erase", "hosts", versions).strip() == "0"
     assert store.ask("versions", "owner") == versions

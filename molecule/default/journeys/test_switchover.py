@@ -22,7 +22,7 @@ PLAYBOOK = "playbooks/switchover.yml"
 
 def pools(lab: Lab) -> dict[str, str]:
     """Return the state of every PgBouncer, as its console has it."""
-    command = "runuser -u postgres -- psql -XAt -h /run/postgresql -p 6432 -U pgbouncer -c 'SHOW STATE' pgbouncer"
+    command = "runuser -u pgbouncer -- psql -XAt -h /run/postgresql -p 6432 -U pgbouncer -c 'SHOW STATE' pgbouncer"
     return {name: host.check_output(command) for name, host in lab.hosts.items()}
 
 

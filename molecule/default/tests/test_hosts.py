@@ -29,7 +29,7 @@ CERTIFICATES = {
     "replicator.pem": "postgres",
     "rewinder.pem": "postgres",
     "pgbackrest.pem": "postgres",
-    "pgbouncer.pem": "postgres",
+    "pgbouncer.pem": "pgbouncer",
     "haproxy.pem": "root",
     "valkey.pem": "valkey",
 }

@@ -160,6 +160,7 @@ def test_pgbouncer_honours_the_expiry_of_passwords(
     lab: Lab, superuser: Superuser, temporary_user: tuple[str, str]
 ) -> None:
     name, password = temporary_user
+    superuser(f"GRANT orderuser TO {name}")
     superuser(f"ALTER ROLE {name} VALID UNTIL '2000-01-01'")
     with pytest.raises(psycopg.OperationalError, match=r"authentication failed|no such user"):
         lab.sql(lab.vip, 6432, "orderdb", user=name, password=password)
@@ -173,6 +174,32 @@ def test_pgbouncer_honours_the_expiry_of_passwords(
             return str(error)
 
     assert eventually(user, lambda found: found == f"('{name}',)") == f"('{name}',)"
+
+
+@pytest.mark.parametrize("database", ["orderdb", "postgres", "template1"])
+def test_a_user_connects_to_no_database_of_others(lab: Lab, temporary_user: tuple[str, str], database: str) -> None:
+    name, password = temporary_user
+    with pytest.raises(psycopg.OperationalError, match="permission denied for database"):
+        lab.sql(lab.vip, 5000, database, user=name, password=password)
+
+
+def test_the_user_of_pgbouncer_is_no_superuser(lab: Lab, node: str) -> None:
+    host = lab.hosts[node]
+    assert set(host.check_output("ps -C pgbouncer -o user:20=").split()) == {"pgbouncer"}
+    assert "Peer authentication failed" in host.run("runuser -u pgbouncer -- psql -XU postgres -c ''").stderr
+    assert "PgBouncer" in host.check_output("runuser -u pgbouncer -- psql -XAtp 6432 -c 'SHOW VERSION'")
+
+
+def test_the_console_is_for_its_own_user_on_members(lab: Lab) -> None:
+    address, pem = lab.addresses["node1"], f"{TLS}/postgresql.pem"
+
+    def log_in(user: str) -> int:
+        target = f"host={address} port=6432 dbname=pgbouncer user={user} sslcert={pem} sslkey={pem}"
+        return int(lab.hosts["node2"].run("PGPASSWORD=%s psql -Xc 'SHOW VERSION' %s", lab.secret(user), target).rc)
+
+    assert (log_in("pgbouncer_console"), log_in("pgbouncer")) == (0, 2)
+    with pytest.raises(psycopg.OperationalError, match="login rejected"):
+        lab.sql(address, 6432, "pgbouncer", user="pgbouncer_console", password=lab.secret("pgbouncer_console"))
 
 
 def test_a_wrong_password_is_refused(lab: Lab) -> None:

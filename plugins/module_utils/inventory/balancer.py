@@ -56,7 +56,6 @@ _OPTIONS = {
     "reserve_pool": "reserve_pool_size",
     "max_db_connections": "max_connections",
 }
-_MARK = "/run/postgresql"
 _CHECKS = {
     "haproxy_read_write": ("/primary", "/master", "/leader", "/read-write", "/"),
     "haproxy_read_only": ("/replica", "/read-only", "/asynchronous", "/async", "/read-only-sync"),
@@ -114,7 +113,7 @@ def _pgbouncer(
     for kind in ("admin", "stats"):
         names = _names(settings.get(f"{kind}_users", ""))
         found[f"pgbouncer_{kind}_users"] = [name for name in names if name not in own_users.POSTGRESQL]
-        lost = sorted(set(names) & own_users.POSTGRESQL - {"pgbouncer"})
+        lost = sorted(set(names) & own_users.POSTGRESQL - {"pgbouncer", own_users.CONSOLE})
         if lost:
             text = f"{', '.join(lost)}: a name of the tier's own, which can't come to PgBouncer's console"
             notes.append(Note(AREA, "lost", f"pgbouncer_{kind}_users", text))

@@ -36,7 +36,7 @@ ARGUMENTS: dict[str, Any] = {
             "tracked": {"type": "list", "elements": "str", "default": []},
             "port": {"type": "int", "default": 6432},
             "socket": {"type": "path", "default": "/run/postgresql/.s.PGSQL.6432"},
-            "user": {"type": "str", "default": "postgres"},
+            "user": {"type": "str", "default": ""},
             # How many connections of each pool are asked.
             "most": {"type": "int", "default": 20},
             "ca_cert": {"type": "path", "required": True},

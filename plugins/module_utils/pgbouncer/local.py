@@ -37,9 +37,21 @@ def acting_as(user: str) -> Iterator[None]:
         os.seteuid(0)
 
 
+def owner_of(path: str) -> str:
+    """Return the system user whose PgBouncer has made that socket. Raises Refusal."""
+    try:
+        number = os.stat(path).st_uid
+    except OSError as error:
+        raise Refusal(f"{path}: {error.strerror}") from error
+    # The path is a link that PgBouncer's user can change.
+    if number == 0:
+        raise Refusal(f"{path} belongs to root, and PgBouncer never runs as root")
+    return pwd.getpwuid(number).pw_name
+
+
 def connect(path: str, user: str, timeout: float) -> Console:
-    """Return a connection to the console at that socket, made as that system user. Raises Refusal."""
-    with acting_as(user):
+    """Return a connection to the console at that socket, made as that system user, or else as the socket's owner. Raises Refusal."""
+    with acting_as(user or owner_of(path)):
         return Console(path, timeout=timeout)
 
 

@@ -25,7 +25,7 @@ OPTION = {
     "options": {
         "hosts": {"type": "dict", "required": True},
         "port": {"type": "int", "default": 6432},
-        "user": {"type": "str", "default": "pgbouncer"},
+        "user": {"type": "str", "default": "pgbouncer_console"},
         "password": {"type": "str", "required": True, "no_log": True},
         "pause_timeout": {"type": "float", "default": 5},
     },

@@ -20,13 +20,18 @@ _RIGHTS = {
 _LEVELS = ("read", "write", "load")
 
 
+def people_of(access: Mapping[str, Any]) -> list[str]:
+    """Return the users who get rights by an element of `access`, beside its owner."""
+    return [user for level in _LEVELS for user in access.get(level) or ()]
+
+
 def statements(access: Mapping[str, Any], owner: str, tables: str = "") -> list[str]:
     """Return what gives a schema its owner, rights, tables and their parameters.
 
     Parameters: access, an element of `access` in patroni_databases; owner, of the database; tables, SQL that makes them.
     """
     schema, master = identifier(access["schema"]), identifier(access.get("owner") or owner)
-    people = [user for level in _LEVELS for user in access.get(level) or ()]
+    people = people_of(access)
     found = [f"CREATE SCHEMA IF NOT EXISTS {schema}", f"ALTER SCHEMA {schema} OWNER TO {master}"]
     if people:
         found.append(f"GRANT USAGE ON SCHEMA {schema} TO {_names(people)}")

@@ -65,8 +65,10 @@ def entry_faults(entry: Mapping[str, Any], inventory: Inventory) -> Iterator[tup
     members = [host.name for host in inventory.members("backup")]
     if kind == "host" and not members:
         yield "type", "host, and no host in the group backup", "a host that keeps it", "fill the group backup"
-    elif kind == "host" and entry.get("host", members[0]) not in members:
-        yield "host", repr(entry["host"]), f"a host of the group backup: {', '.join(members)}", "correct it"
+    elif kind == "disk" and "host" in entry:
+        yield "host", repr(entry["host"]), "no host, as the PostgreSQL hosts have the folder", "take host out"
+    elif "host" in entry and entry["host"] not in members:
+        yield "host", repr(entry["host"]), f"a host of the group backup: {', '.join(members) or 'none'}", "correct it"
     if kind == "disk" and len(inventory.members("postgresql")) > 1 and entry.get("shared") is not True:
         yield (
             "shared",

@@ -78,8 +78,8 @@ def _patroni(text: str) -> Pairs:
 def _pgbouncer(text: str) -> Pairs:
     for line in text.splitlines():
         words = [word.replace('""', '"') for word in _WORDS.findall(line)]
-        if words[:1] == ["pgbouncer"]:
-            yield "pgbouncer", words[1]
+        if words[:1] in (["pgbouncer"], ["pgbouncer_console"]):
+            yield words[0], words[1]
 
 
 def _pgbackrest(text: str) -> Pairs:

@@ -18,7 +18,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal, Refusals
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls import passphrase
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls import passphrase, revocation
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls.certificates import (
     Authority,
     Leaf,
@@ -51,7 +51,10 @@ KEYS = tuple(f"{name}.key{end}" for name in KINDS for end in ("", ".next", ".pre
 
 @dataclass(frozen=True)
 class Terms:
-    """How certificates are issued. Times in days; now is aware, UTC. client_days: of clients' certificates, 0 for `days`."""
+    """How certificates are issued. Times in days; now is aware, UTC.
+
+    client_days: of clients' certificates, 0 for `days`; revoked: serial numbers; keys: folder of the authorities' keys, if it is another.
+    """
 
     organization: str
     now: datetime.datetime
@@ -59,6 +62,8 @@ class Terms:
     renew_days: int
     ca_days: int
     client_days: int = 0
+    revoked: frozenset[int] = frozenset()
+    keys: str = ""
 
 
 @dataclass
@@ -66,7 +71,7 @@ class Outcome:
     """What the folder gave. A PEM is None where check mode would issue it; issued: why, by name.
 
     ca: whom members trust; both: whom servers trust that clients reach, the members' authority and the clients'.
-    encrypted: files of authorities' keys that got the passphrase now.
+    encrypted: files of authorities' keys that got the passphrase now; revoked: the authorities' lists, if anything is revoked.
     """
 
     ca: str | None = None
@@ -74,6 +79,7 @@ class Outcome:
     pems: dict[str, str | None] = field(default_factory=dict)
     issued: dict[str, str] = field(default_factory=dict)
     encrypted: list[str] = field(default_factory=list)
+    revoked: str = ""
 
 
 class Store:
@@ -81,6 +87,7 @@ class Store:
 
     def __init__(self, folder: str, terms: Terms, check_mode: bool) -> None:
         self._folder = folder
+        self._keys = terms.keys or folder
         self._terms = terms
         self._check_mode = check_mode
         self._rotation = State()
@@ -98,11 +105,14 @@ class Store:
         One process at a time works in the folder. Raises Refusals and OSError.
         """
         refuse_short_terms(self._terms)
+        refuse_other_authorities(self._folder, self._keys)
         outcome = Outcome()
         with locked(self._folder, self._check_mode):
             self._rotation = read_rotation(self._folder)
             members, others = self._authorities(outcome)
-            self._encrypt(outcome)
+            outcome.encrypted = encrypt_keys(self._folder, self._check_mode)
+            if self._terms.revoked and members is not None:
+                self._revoke(Authority(united(members, others or members)), outcome)
             for service, wish in wishes.items():
                 path = os.path.join(self._folder, "hosts", host, service + ".pem")
                 outcome.pems[service] = self._leaf(path, service, wish, members, outcome)
@@ -125,7 +135,7 @@ class Store:
         return members, clients if separate else members
 
     def _authority(self, name: str, outcome: Outcome) -> Authority | None:
-        key_path, path = (os.path.join(self._folder, name + end) for end in (".key", ".crt"))
+        key_path, path = os.path.join(self._keys, name + ".key"), os.path.join(self._folder, name + ".crt")
         key, certificate = read_if_there(key_path), read_if_there(path)
         if certificate is None:
             outcome.issued[name] = "is missing"
@@ -145,15 +155,15 @@ class Store:
             refuse_old_authority(path, authority, self._terms)
         return authority
 
-    def _encrypt(self, outcome: Outcome) -> None:
-        """Encrypt the keys of authorities that were made before there was a passphrase."""
-        for name in KEYS if passphrase.given() else ():
-            path = os.path.join(self._folder, name)
-            found = read_if_there(path)
-            if found is not None and not passphrase.is_encrypted(found):
-                outcome.encrypted.append(name)
-                if not self._check_mode:
-                    write_whole(path, passphrase.stored(read_key(path, found)))
+    def _revoke(self, trusted: Authority, outcome: Outcome) -> None:
+        path, terms = os.path.join(self._folder, revocation.FILE), self._terms
+        found = read_if_there(path) or b""
+        wished = revocation.lists(found, trusted.certificates, terms.revoked, lambda: keys_in(self._keys), terms.now)
+        outcome.revoked = wished.decode()
+        if wished != found:
+            outcome.issued[revocation.FILE] = "differs from tls_revoked or the authorities"
+            if not self._check_mode:
+                write_whole(path, wished)
 
     def _leaf(self, path: str, name: str, wish: Wish, authority: Authority | None, outcome: Outcome) -> str | None:
         found = read_if_there(path)
@@ -206,6 +216,8 @@ class Store:
             leaf = parse_leaf(found)
         except Refusal as error:
             return str(error)
+        if leaf.certificate.serial_number in self._terms.revoked:
+            return "is revoked"
         renew_before = datetime.timedelta(days=self._terms.renew_days)
         return reason_to_issue(leaf, wish, authority, self._terms.now, renew_before, since=self._rotation.since)
 
@@ -213,8 +225,41 @@ class Store:
         try:
             return issue(wish, authority, self._terms.now, days)
         except Refusal as error:
-            remedy = f"put it back into {self._folder} for this run, or set {passphrase.VARIABLE} if it is encrypted"
+            place = f"put it back into {self._folder} for this run, or name its folder by tls_keys_folder"
+            remedy = f"{place}, or set {passphrase.VARIABLE} if it is encrypted"
             raise Refusals([f"{path} must be issued, but {error}: {remedy}"]) from error
+
+
+def encrypt_keys(folder: str, check_mode: bool) -> list[str]:
+    """Encrypt the keys of authorities that were made before there was a passphrase; return their files. Raises Refusals."""
+    done = []
+    for name in KEYS if passphrase.given() else ():
+        path = os.path.join(folder, name)
+        found = read_if_there(path)
+        if found is not None and not passphrase.is_encrypted(found):
+            done.append(name)
+            if not check_mode:
+                write_whole(path, passphrase.stored(read_key(path, found)))
+    return done
+
+
+def keys_in(folder: str) -> list:
+    """Return the private keys of all authorities in a folder, those of a rotation too. Raises Refusals."""
+    paths = [os.path.join(folder, name) for name in KEYS]
+    return [read_key(path, found) for path in paths if (found := read_if_there(path)) is not None]
+
+
+def refuse_other_authorities(folder: str, keys: str) -> None:
+    """Raise Refusals unless a folder trusts just the authorities of the folder whose keys it borrows."""
+    if keys == folder:
+        return
+    here, there = ([read_if_there(os.path.join(one, f"{name}.crt")) for name in KINDS] for one in (folder, keys))
+    if not any(there):
+        raise Refusals(
+            [f"tls_keys_folder is {keys}, which has no ca.crt: name tls_folder of the site that has the keys"]
+        )
+    if here != there:
+        raise Refusals([f"{folder} has not the authorities of tls_keys_folder: copy {keys}/*ca.crt there"])
 
 
 def _der(base: str, leaf: Leaf, _authority: Authority) -> dict[str, bytes | None]:

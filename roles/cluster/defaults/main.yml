@@ -33,6 +33,7 @@ cluster_postgresql_replication_password: "{{ lookup('holdfast.persistence.secret
 cluster_postgresql_rewind_password: "{{ lookup('holdfast.persistence.secret', 'postgresql_rewind', dir=cluster_secrets_dir) }}"
 cluster_postgresql_dump_password: "{{ lookup('holdfast.persistence.secret', 'postgresql_dump', dir=cluster_secrets_dir) }}"
 cluster_pgbouncer_password: "{{ lookup('holdfast.persistence.secret', 'pgbouncer', dir=cluster_secrets_dir) }}"
+cluster_pgbouncer_console_password: "{{ lookup('holdfast.persistence.secret', 'pgbouncer_console', dir=cluster_secrets_dir) }}"
 cluster_valkey_admin_password: "{{ lookup('holdfast.persistence.secret', 'valkey_admin', dir=cluster_secrets_dir) }}"
 cluster_valkey_replication_password: "{{ lookup('holdfast.persistence.secret', 'valkey_replication', dir=cluster_secrets_dir) }}"
 cluster_valkey_backup_password: "{{ lookup('holdfast.persistence.secret', 'valkey_backup', dir=cluster_secrets_dir) }}"
@@ -41,3 +42,5 @@ cluster_valkey_watcher_password: "{{ lookup('holdfast.persistence.secret', 'valk
 
 # On the hosts.
 cluster_tls_dir: /etc/ssl/holdfast
+cluster_pgbouncer_user: auto
+cluster_audit: false

@@ -149,6 +149,12 @@ argument_specs:
         description: Password of the PostgreSQL user C(pgbouncer), who looks passwords up. Computed if not given, once, into O(cluster_secrets_dir).
         type: str
         no_log: true
+      cluster_pgbouncer_console_password:
+        description:
+          - Password of C(pgbouncer_console), who pauses and renews the pools, and whom PostgreSQL does not know.
+          - Computed if not given, once, into O(cluster_secrets_dir).
+        type: str
+        no_log: true
       cluster_valkey_admin_password:
         description: Password of the Valkey user C(admin). Computed if not given, once, into O(cluster_secrets_dir).
         type: str
@@ -175,6 +181,19 @@ argument_specs:
           - Computed if not given, once, into O(cluster_secrets_dir).
         type: str
         no_log: true
+      cluster_pgbouncer_user:
+        description:
+          - System user that PgBouncer runs as. V(auto) is V(pgbouncer) on a new balancer, and otherwise the user that the balancer has.
+          - A change restarts PgBouncer on one balancer after the other, and its clients have to connect again.
+        type: str
+        choices: [auto, pgbouncer, postgres]
+        default: auto
+      cluster_audit:
+        description:
+          - Whether PostgreSQL, PgBouncer and HAProxy write every connection into the journal, with user and address where they know them.
+          - PostgreSQL then sees the address of a pool's client at the end of C(application_name).
+        type: bool
+        default: false
       cluster_tls_dir:
         description:
           - Folder on the hosts for one PEM file (key and certificate) a service, C(ca.crt) with the members' authority, and C(both-ca.crt)

@@ -11,6 +11,7 @@
       - "{{ cluster_tls_dir }}/haproxy.pem"
       - "{{ cluster_tls_dir }}/ca.crt"
       - "{{ cluster_tls_dir }}/both-ca.crt"
+      - "{{ cluster_tls_dir }}/revoked.crl"
     pending: "{{ __haproxy_written.changed_paths }}"
 
 # One after the other, so that there is always another host that can have the virtual address.

@@ -37,3 +37,13 @@
         msg: "Would install {{ __host_missing | sort | join(', ') }}"
       changed_when: true
       when: ansible_check_mode
+
+# Debian's package brings none: its unit runs as postgres, who is the superuser of a PostgreSQL on the same host.
+- name: packages | Create PgBouncer's user
+  ansible.builtin.user:
+    name: pgbouncer
+    system: true
+    home: /nonexistent
+    create_home: false
+    shell: /usr/sbin/nologin
+  when: "'balancer' in group_names"

@@ -158,7 +158,7 @@ class Readers:
     def pgbouncer(self) -> Answers:
         """Return PgBouncer's pools, or why there are none."""
         try:
-            return pgbouncer.read(self._settings["balancer"]["pgbouncer"], "postgres", ASK_SECONDS)
+            return pgbouncer.read(self._settings["balancer"]["pgbouncer"], "", ASK_SECONDS)
         except Refusal as error:
             return {"error": str(error), "version": "", "pools": [], "databases": []}
 

@@ -289,6 +289,12 @@ argument_specs:
           owner:
             description: Name of the owner.
             type: str
+          users:
+            description:
+              - Users who may connect, beside the owner, the members of the owner's role and the users of O(patroni_databases[].access).
+              - A user who is taken out of the list keeps the right until C(REVOKE CONNECT).
+            type: list
+            elements: str
           connection_limit:
             description: How many connections it takes, on the primary and on each replica; V(-1) for any. Left as it is if not given.
             type: int

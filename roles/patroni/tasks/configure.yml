@@ -37,6 +37,12 @@
     quiet: true
   when: __patroni_fencing
 
+# PostgreSQL would not start again with the name of a file that is missing.
+- name: configure | Refuse tls_revoked until the tag tls has brought the list
+  ansible.builtin.slurp:
+    src: "{{ __patroni_revoked_file }}"
+  when: tls_revoked | default([]) | length > 0 and not ansible_check_mode
+
 - name: configure | Refuse a data directory of another cluster
   holdfast.persistence.patroni_data_directory:
     path: "{{ patroni_data_dir }}"

@@ -17,6 +17,13 @@
     community.postgresql.postgresql_ext: *login
     community.postgresql.postgresql_schema: *login
   block:
+    # Before new users are made: only who could connect until now keeps that right.
+    - name: content | Close the databases that exist to new users
+      community.postgresql.postgresql_query:
+        query: "{{ cluster_declared.patroni_databases | holdfast.persistence.database_admission(inherit=true) }}"
+      register: __patroni_admission
+      changed_when: __patroni_admission.query_all_results | first != __patroni_admission.query_all_results | last
+
     - name: content | Create the users
       community.postgresql.postgresql_user:
         name: "{{ item }}"
@@ -72,6 +79,12 @@
       loop_control:
         label: "{{ item.name }}"
       register: __patroni_made
+
+    - name: content | Open each database to its own users
+      community.postgresql.postgresql_query:
+        query: "{{ cluster_declared.patroni_databases | holdfast.persistence.database_admission }}"
+      register: __patroni_admission
+      changed_when: __patroni_admission.query_all_results | first != __patroni_admission.query_all_results | last
 
     # The server may have databases that no inventory declares.
     - name: content | Look for databases whose name the pools answer with another one

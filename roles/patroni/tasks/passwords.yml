@@ -14,8 +14,8 @@
       hosts: "{{ dict(__patroni_balancers | zip(__patroni_balancers | map('extract', cluster_addresses))) }}"
       port: "{{ cluster_ports.pgbouncer }}"
       passwords: >-
-        {{ [cluster_pgbouncer_password]
-           + query('ansible.builtin.file', *query('ansible.builtin.fileglob', cluster_secrets_dir ~ '/pgbouncer.previous')) }}
+        {{ [cluster_pgbouncer_console_password]
+           + query('ansible.builtin.file', *query('ansible.builtin.fileglob', cluster_secrets_dir ~ '/pgbouncer_console.previous')) }}
       ca_cert: "{{ __patroni_ca_file }}"
       client_cert: "{{ __patroni_tls_file }}"
   vars:

@@ -5,6 +5,6 @@
   holdfast.persistence.unit:
     name: patroni.service
     enabled: true
-    reload_on: ["{{ __patroni_config_file }}", "{{ __patroni_tls_file }}", "{{ __patroni_ca_file }}", "{{ __patroni_both_ca_file }}"]
+    reload_on: "{{ [__patroni_config_file, __patroni_tls_file, __patroni_ca_file, __patroni_both_ca_file, __patroni_revoked_file] }}"
     pending: "{{ __patroni_files.changed_paths }}"
   register: __patroni_unit

@@ -16,7 +16,7 @@
     login_unix_socket: "{{ __patroni_socket_dir }}"
     pools: >-
       {{ {'hosts': dict(groups['balancer'] | zip(groups['balancer'] | map('extract', cluster_addresses))),
-          'port': cluster_ports.pgbouncer, 'password': cluster_pgbouncer_password,
+          'port': cluster_ports.pgbouncer, 'password': cluster_pgbouncer_console_password,
           'ca_cert': __patroni_ca_file, 'client_cert': __patroni_tls_file}
          if groups['balancer'] | default([]) | length > 0 else omit }}
   when: __patroni_cluster.leader | default('') == inventory_hostname and not __patroni_is_standby

@@ -7,6 +7,7 @@ __patroni_tls_file: "{{ cluster_tls_dir }}/postgresql.pem"
 __patroni_ca_file: "{{ cluster_tls_dir }}/ca.crt"
 # PostgreSQL has one list for replication and applications; pg_hba.conf tells them apart.
 __patroni_both_ca_file: "{{ cluster_tls_dir }}/both-ca.crt"
+__patroni_revoked_file: "{{ cluster_tls_dir }}/revoked.crl"
 __patroni_socket_dir: /var/run/postgresql
 
 __patroni_restore: /usr/local/lib/holdfast/restore-wal
@@ -201,7 +202,9 @@ __patroni_core_parameters:
   max_parallel_workers: "{{ [[2, __patroni_cores | int] | max, 8] | min }}"
   max_parallel_workers_per_gather: "{{ [[1, __patroni_cores | int // 2] | max, 4] | min }}"
   max_parallel_maintenance_workers: "{{ [[1, __patroni_cores | int // 2] | max, 4] | min }}"
-__patroni_local_parameters: "{{ __patroni_memory_parameters | combine(__patroni_core_parameters, __patroni_host_parameters, patroni_host_parameters) }}"
+__patroni_local_parameters: >-
+  {{ __patroni_memory_parameters | combine(__patroni_core_parameters, __patroni_host_parameters, {'log_connections': 'on'} if cluster_audit else {},
+       {'ssl_crl_file': __patroni_revoked_file} if tls_revoked | default([]) else {}, patroni_host_parameters) }}
 __patroni_host_parameters:
   unix_socket_directories: "{{ __patroni_socket_dir }}"
   password_encryption: scram-sha-256
@@ -325,6 +328,7 @@ __patroni_etcd_password: >-
 # Secrets that rotate, and passwords that the inventory gives.
 __patroni_secrets: >-
   {{ ['etcd_root', 'etcd_patroni', 'patroni', 'postgresql_superuser', 'postgresql_replication', 'postgresql_rewind', 'pgbouncer']
+     + (['pgbouncer_console'] if cluster_groups.balancer else [])
      + (['postgresql_dump'] if groups['backup'] | default([]) | length > 0 else [])
      + (cluster_declared.patroni_users | rejectattr('password', 'defined') | map(attribute='name') | map('regex_replace', '^', 'postgresql_user_')) }}
 __patroni_given: >-
@@ -334,6 +338,7 @@ __patroni_given: >-
       'cluster_postgresql_replication_password': cluster_postgresql_replication_password,
       'cluster_postgresql_rewind_password': cluster_postgresql_rewind_password,
       'cluster_pgbouncer_password': cluster_pgbouncer_password}
+     | combine({'cluster_pgbouncer_console_password': cluster_pgbouncer_console_password} if cluster_groups.balancer else {})
      | combine({'cluster_postgresql_dump_password': cluster_postgresql_dump_password} if groups['backup'] | default([]) | length > 0 else {})
      | combine(dict(__patroni_own_passwords | map(attribute='name') | map('regex_replace', '^(.*)$', 'password of \\1 in patroni_users')
                     | zip(__patroni_own_passwords | map(attribute='password')))) }}

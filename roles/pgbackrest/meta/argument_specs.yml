@@ -29,7 +29,9 @@ argument_specs:
             choices: [host, disk, s3, azure]
             required: true
           host:
-            description: Name of the host in the inventory. The first of the group C(backup) if not given.
+            description:
+              - Name of a host of the group C(backup). For the type V(host) the first one if not given.
+              - An object store with a host is reached through that host, so that PostgreSQL hosts have neither its key nor the passphrase.
             type: str
           path:
             description: Absolute path of the repository. C(/var/lib/pgbackrest) if not given; in an object store C(/<cluster_name>).

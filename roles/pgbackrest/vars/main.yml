@@ -16,11 +16,11 @@ __pgbackrest_numbered: >-
   {{ found }}
 # Those that this host reaches without another host's help.
 __pgbackrest_direct: "{{ __pgbackrest_numbered | selectattr('type', 'in', ['s3', 'azure'] + (['disk'] if 'postgresql' in group_names else []))
-  + (__pgbackrest_numbered | selectattr('type', 'equalto', 'host') | selectattr('host', 'equalto', inventory_hostname)) }}"
+  | rejectattr('host') + (__pgbackrest_numbered | selectattr('host', 'equalto', inventory_hostname)) }}"
 # Those whose backups are made on this host: a backup host takes the object stores, too.
-__pgbackrest_backup_hosts: "{{ __pgbackrest_numbered | selectattr('type', 'equalto', 'host') | map(attribute='host') | unique }}"
+__pgbackrest_backup_hosts: "{{ __pgbackrest_numbered | map(attribute='host') | select | unique }}"
 __pgbackrest_own: "{{ (__pgbackrest_direct if 'postgresql' not in group_names or __pgbackrest_backup_hosts | length == 0
-  else __pgbackrest_direct | selectattr('type', 'in', ['disk', 'host'])) | map(attribute='number') | sort }}"
+  else __pgbackrest_direct | selectattr('type', 'equalto', 'disk') + __pgbackrest_direct | selectattr('host')) | map(attribute='number') | sort }}"
 __pgbackrest_folders: "{{ __pgbackrest_direct | selectattr('type', 'in', ['host', 'disk']) | map(attribute='path') | unique }}"
 # The servers a backup is copied from, this one first.
 __pgbackrest_members: "{{ ([inventory_hostname] + cluster_groups.postgresql | reject('equalto', inventory_hostname) | list) if 'postgresql' in group_names

@@ -79,19 +79,26 @@ def end_in_time(old: int, seconds: float) -> None:
     os._exit(0)
 
 
+def console_of(folder: Path, pid: int) -> Path:
+    """Return the socket of a process' console."""
+    return folder / str(pid) / f".s.PGSQL.{os.environ['PGBOUNCER_PORT']}"
+
+
+def publish(folder: Path, pid: int) -> None:
+    """Let the known path lead to the console of that process, in one step."""
+    beside = folder / "console.new"
+    beside.unlink(missing_ok=True)
+    beside.symlink_to(console_of(folder, pid))
+    beside.replace(folder / "console")
+
+
 def take_over(folder: Path, old: int) -> int:
     """Let a new process take over; return the exit status."""
-    port = os.environ["PGBOUNCER_PORT"]
     new = start(SERVE)
-    console = folder / str(new) / f".s.PGSQL.{port}"
-    if problem := wait_listening(console, new):
+    if problem := wait_listening(console_of(folder, new), new):
         print(f"{problem}, the old one continues", file=sys.stderr)
         return 1
-    known = Path(f"/run/postgresql/.s.PGSQL.{port}")
-    # In the same folder: in the service's sandbox its own one is another file system.
-    beside = known.with_name(f"{known.name}.{new}")
-    beside.symlink_to(console)
-    beside.replace(known)
+    publish(folder, new)
     tell_systemd(new)
     # TERM, which PgBouncer before 1.23 does not have for this: no new connections, wait for clients.
     os.kill(old, signal.Signals[f"SIG{os.environ['PGBOUNCER_DRAIN_SIGNAL']}"])
@@ -104,6 +111,8 @@ def main() -> int:
     folder, pid = Path(os.environ["RUNTIME_DIRECTORY"]), int(os.environ["MAINPID"])
     if is_asked_for(pid):
         return take_over(folder, pid)
+    # A process that an earlier release started has not done so.
+    publish(folder, pid)
     os.kill(pid, signal.SIGHUP)
     return 0
 

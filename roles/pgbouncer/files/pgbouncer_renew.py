@@ -29,7 +29,6 @@ SETTINGS = "/etc/holdfast/pgbouncer-renew.json"
 # What was stored when the pools were last right. Gone after a boot, like the pools' connections.
 SEEN = "/run/holdfast-pgbouncer-renew/seen.json"
 # As whom PgBouncer and this program run.
-USER = "postgres"
 LOOK_SECONDS = 1.0
 REST_SECONDS = 2.0
 CONNECT_SECONDS = 5
@@ -84,7 +83,7 @@ class Renewer:
         if found == self._seen:
             return
         databases = affected(parse(self._seen), parse(found))
-        with connect_console(self._settings["console"], USER, CONNECT_SECONDS) as console:
+        with connect_console(self._settings["console"], "", CONNECT_SECONDS) as console:
             names = renew(console.rows, databases)
         print(f"settings changed, new connections for {', '.join(names) or 'no pool'}", flush=True)
         with open(f"{self._path}.new", "w", encoding="utf-8") as stream:

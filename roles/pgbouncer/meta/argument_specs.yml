@@ -7,7 +7,7 @@ argument_specs:
       - Applications connect to port 6432 with TLS. A database C(name) leads to the primary, C(name_ro) to the replicas.
       - PgBouncer reaches PostgreSQL through HAProxy on the same host, so that clients wait through a change of the primary.
       - >-
-        Administration is on the host itself: C(runuser -u postgres -- psql -h /run/postgresql -p 6432 -U pgbouncer pgbouncer).
+        Administration is on the host itself: C(runuser -u pgbouncer -- psql -h /run/postgresql -p 6432 -U pgbouncer pgbouncer).
     author: The holdfast.persistence authors (@holdfast)
     version_added: 0.1.0
     options:
@@ -21,7 +21,7 @@ argument_specs:
         default: true
       pgbouncer_admin_users:
         description:
-          - Users who, beside C(pgbouncer), may administer over the network with their PostgreSQL password.
+          - Users who, beside C(pgbouncer_console), may administer over the network with their PostgreSQL password.
           - The administrator of the host needs no entry.
         type: list
         elements: str

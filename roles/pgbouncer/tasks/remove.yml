@@ -4,6 +4,7 @@
   holdfast.persistence.teardown:
     units: [pgbouncer.service]
     paths:
+      - /etc/pgbouncer/hba.conf
       - /etc/pgbouncer/pgbouncer.ini
       - /etc/pgbouncer/userlist.txt
       - /etc/systemd/system/pgbouncer.service.d/holdfast.conf

@@ -10,6 +10,7 @@
       - /etc/systemd/system/pgbouncer.service.d/holdfast.conf
     restart_by: ["{{ __pgbouncer_library }}/pgbouncer-takeover"]
     reload_on:
+      - /etc/pgbouncer/hba.conf
       - /etc/pgbouncer/pgbouncer.ini
       - /etc/pgbouncer/userlist.txt
       - "{{ cluster_tls_dir }}/pgbouncer.pem"

@@ -44,7 +44,10 @@ __pgbouncer_own_programs:
   - name: pgbouncer-reload
     command: "{{ __pgbouncer_library }}/pgbouncer-reload"
   - name: pgbouncer-renew
-    user: postgres
+    user: "{{ cluster_pgbouncer_runs_as }}"
+    files:
+      - path: /etc/systemd/system/pgbouncer-renew.service.d/user.conf
+        content: "[Service]\nUser={{ cluster_pgbouncer_runs_as }}\n"
     settings:
       port: "{{ cluster_ports.haproxy_read_write | int }}"
       console: "/run/postgresql/.s.PGSQL.{{ cluster_ports.pgbouncer }}"

@@ -2,7 +2,9 @@
 # SPDX-License-Identifier: Apache-2.0
 tls_provider: internal
 tls_folder: "{{ cluster_secrets_dir }}/tls"
+tls_keys_folder: ""
 tls_clients: []
+tls_revoked: []
 tls_extra_names: []
 tls_monitoring: "{{ 'monitoring' in group_names }}"
 tls_days: 365

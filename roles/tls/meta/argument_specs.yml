@@ -26,6 +26,10 @@ argument_specs:
             C(backup), C(monitoring), C(exporter), and for users of PostgreSQL C(replicator), C(rewinder) and C(dumper).
           - C(clients-ca.crt) is the authority of people and applications. What it signs opens nothing between members.
           - pgBackRest looks for addresses among the DNS names of a certificate, so its own needs the address there, too.
+      tls_keys_folder:
+        type: path
+        default: ""
+        description: O(tls_folder) of another site, whose authorities' keys sign in this run and are not copied.
       tls_clients:
         type: list
         elements: dict
@@ -45,6 +49,13 @@ argument_specs:
             description:
               - What drivers want beside the PEM pair, renewed together with it. V(der) is the private key as PKCS#8 DER in C(clients/<name>.der), for pgjdbc.
               - V(pkcs12) is key and certificate in C(clients/<name>.p12), for Java's key stores and .NET, with its password in C(clients/<name>.p12.password).
+      tls_revoked:
+        type: list
+        elements: str
+        default: []
+        description:
+          - Serial numbers of lost certificates, as C(openssl x509 -noout -serial) prints them. A certificate in use among them is issued anew.
+          - PostgreSQL and HAProxy's statistics refuse them. PgBouncer and the other services don't, until the authority is replaced.
       tls_extra_names:
         type: list
         elements: str

@@ -36,7 +36,7 @@ __tls_postgresql:
   - {service: replicator, common_name: replicator, usages: [client], owner: postgres}
   - {service: rewinder, common_name: rewinder, usages: [client], owner: postgres}
 __tls_balancer:
-  - {service: pgbouncer, common_name: "{{ inventory_hostname }}", names: "{{ __tls_public_names }}", owner: postgres}
+  - {service: pgbouncer, common_name: "{{ inventory_hostname }}", names: "{{ __tls_public_names }}", owner: "{{ cluster_pgbouncer_runs_as }}"}
   - {service: haproxy, common_name: "{{ inventory_hostname }}", names: "{{ __tls_public_names }}"}
 __tls_valkey:
   - {service: valkey, common_name: "{{ inventory_hostname }}", names: "{{ __tls_public_names }}", owner: valkey}

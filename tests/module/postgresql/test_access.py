@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import psycopg
 import pytest
+from ansible_collections.holdfast.persistence.plugins.filter.database_admission import database_admission
 from ansible_collections.holdfast.persistence.plugins.filter.schema_access import schema_access
 from ansible_collections.holdfast.persistence.plugins.module_utils.applications.declare import declare
 
@@ -97,3 +98,29 @@ def test_a_publication_has_all_tables(connection, apply):
         "SELECT tablename FROM pg_publication_tables WHERE pubname = 'orders_events'"
     ).fetchall()
     assert ("mt_streams",) in published
+
+
+def test_a_database_closes_to_new_users_and_locks_nobody_out(connection):
+    databases = [{"name": "postgres", "users": ["a 100% guest"], "access": [{"schema": "s", "read": ["a reader"]}]}]
+    newcomers = {"a 100% guest": "", "a reader": "", "a maker": "CREATEDB", "a stranger": ""}
+
+    def changes(inherit):
+        before, *statements, after = database_admission([*databases, {"name": "missing"}], inherit)
+        first = connection.execute(before).fetchone()
+        for statement in statements:
+            connection.execute(statement)
+        return connection.execute(after).fetchone() != first
+
+    def holders(database, right):
+        query = "SELECT rolname FROM pg_roles WHERE rolname ~ '^a ' AND has_database_privilege(oid, %s::text, %s)"
+        return {name for (name,) in connection.execute(query, (database, right))}
+
+    with connection.transaction(force_rollback=True):
+        connection.execute('CREATE ROLE "a veteran" LOGIN')
+        assert changes(inherit=True)
+        for name, flags in newcomers.items():
+            connection.execute(f'CREATE ROLE "{name}" LOGIN {flags}')
+        assert [changes(inherit) for inherit in (False, True, False)] == [True, False, False]
+        assert holders("postgres", "CONNECT") == {"a veteran", "a 100% guest", "a reader", "a maker"}
+        assert holders("postgres", "TEMPORARY") == {"a veteran", "a 100% guest", "a reader"}
+        assert (holders("template1", "CONNECT"), holders("template1", "TEMPORARY")) == ({"a veteran"}, set())

@@ -153,7 +153,7 @@ def test_on_debian_14_the_search_path_belongs_to_the_client():
 
 
 def pools(tier: Tier, bouncer: Bouncer) -> Pools:
-    access = tier.access(bouncer.port, "pgbouncer", "pgbouncer")
+    access = tier.access(bouncer.port, "pgbouncer", "pgbouncer_console")
     return Pools(
         psycopg, {"here": access.pop("host")}, {key: value for key, value in access.items() if key != "dbname"}
     )

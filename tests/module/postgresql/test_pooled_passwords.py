@@ -137,7 +137,7 @@ def change(pooler, *, users, passwords, check=False):
             "users": [{"name": name, "password": password} for name, password in users.items()],
             "login_unix_socket": str(pooler.cluster.primary.folder),
             "pools": {
-                "hosts": {"node1": "127.0.0.1"}, "port": pooler.port, "passwords": passwords,
+                "hosts": {"node1": "127.0.0.1"}, "port": pooler.port, "user": "pgbouncer", "passwords": passwords,
                 "ca_cert": str(pooler.cluster.authority.ca), "client_cert": str(pooler.cluster.authority.pem),
             },
         },

@@ -28,7 +28,7 @@ def bouncer(tier: Tier) -> Bouncer:
 def declare(tier, bouncer, monkeypatch):
     """Run the module."""
     monkeypatch.setenv("PGPORT", str(tier.primary.port))
-    access = tier.access(bouncer.port, "pgbouncer", "pgbouncer")
+    access = tier.access(bouncer.port, "pgbouncer", "pgbouncer_console")
     pools = {
         "hosts": {"node1": "127.0.0.1"}, "port": bouncer.port, "password": access["password"],
         "ca_cert": access["sslrootcert"], "client_cert": access["sslcert"],

@@ -42,9 +42,7 @@ def bouncer(tier: Tier) -> Bouncer:
 @pytest.fixture(scope="module")
 def program() -> ModuleType:
     """The program pgbouncer-renew."""
-    module = load_program("pgbouncer", "pgbouncer_renew")
-    module.USER = USER
-    return module
+    return load_program("pgbouncer", "pgbouncer_renew")
 
 
 @pytest.fixture

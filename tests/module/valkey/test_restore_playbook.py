@@ -19,6 +19,7 @@ SECRETS = (
     "etcd_root",
     "patroni",
     "pgbouncer",
+    "pgbouncer_console",
     "postgresql_dump",
     "postgresql_replication",
     "postgresql_rewind",

@@ -28,6 +28,8 @@ def params(folder: Path) -> dict[str, object]:
         "renew_days": 30,
         "ca_days": 3650,
         "client_days": 0,
+        "revoked": [],
+        "keys_folder": "",
     }
 
 

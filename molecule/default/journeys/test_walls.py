@@ -1,0 +1,74 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What docs/security.md says of a revoked certificate, and of who logged in."""
+
+from __future__ import annotations
+
+import json
+import shutil
+import ssl
+import urllib.request
+from collections.abc import Iterator
+from pathlib import Path
+
+import psycopg
+import pytest
+from cryptography import x509
+from lab_access import Lab, ansible_playbook, changes, patroni_leader
+
+SITE = ("playbooks/site.yml", "--tags", "tls,patroni,pgbouncer,haproxy")
+
+
+@pytest.fixture(scope="module", autouse=True)
+def lost(lab: Lab, tmp_path_factory: pytest.TempPathFactory) -> Iterator[dict[str, str]]:
+    """libpq's options for the application's certificate of before, which is revoked now. Logins are recorded meanwhile."""
+    certificate, key = (shutil.copy(path, tmp_path_factory.mktemp("lost")) for path in lab.client_certificate)
+    number = x509.load_pem_x509_certificate(Path(certificate).read_bytes()).serial_number
+    try:
+        changes(ansible_playbook(*SITE, "-e", json.dumps({"tls_revoked": [f"{number:X}"], "cluster_audit": True})))
+        yield {"sslcert": str(certificate), "sslkey": str(key)}
+    finally:
+        changes(ansible_playbook(*SITE))
+
+
+def test_postgresql_refuses_the_revoked_certificate_and_takes_the_new_one(lab: Lab, lost: dict[str, str]) -> None:
+    for port in (5000, 5001):
+        with pytest.raises(psycopg.OperationalError, match="certificate revoked"):
+            lab.sql(lab.vip, port, "orderdb", **lost)
+        lab.sql(lab.vip, port, "orderdb").close()
+    changes(ansible_playbook("playbooks/check.yml"))
+
+
+def test_the_statistics_refuse_the_revoked_certificate(lab: Lab, lost: dict[str, str]) -> None:
+    def status(certificate: str | Path, key: str | Path) -> int:
+        context = ssl.create_default_context(cafile=lab.certificate_authority)
+        context.load_cert_chain(certificate, key)
+        direct = urllib.request.build_opener(
+            urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=context)
+        )
+        with direct.open(f"https://{lab.vip}:7000/metrics", timeout=30) as answer:
+            return int(answer.status)
+
+    assert status(*lab.client_certificate) == 200
+    with pytest.raises(OSError, match=r"revoked|reset|EOF"):
+        status(*lost.values())
+
+
+def test_the_pools_rely_on_the_password(lab: Lab, lost: dict[str, str]) -> None:
+    with pytest.raises(psycopg.OperationalError, match="authentication failed"):
+        lab.sql(lab.vip, 6432, "orderdb", **lost, password="wrong")
+
+
+def test_the_journal_tells_who_came_from_where(lab: Lab) -> None:
+    name = patroni_leader(lab)
+    address = lab.addresses[name]
+    own = f"{address.rpartition('.')[0]}.1:"
+    lab.sql(address, 5000, "orderdb").close()
+    with lab.sql(address, 6432, "orderdb", application_name="till") as connection:
+        assert f"till - {own}" in str(connection.execute("SHOW application_name").fetchone())
+    expected = {
+        "patroni": f"{address} LOG:  connection authorized: user=orderuser database=orderdb",
+        "pgbouncer": f"orderdb/orderuser@{own}.* login attempt",
+        "haproxy": f"{own}.* read_write ",
+    }
+    for unit, line in expected.items():
+        assert lab.hosts[name].check_output("journalctl --quiet --since=-1min --unit %s --grep %s", unit, line)

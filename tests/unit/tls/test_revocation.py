@@ -1,0 +1,96 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Revoked certificates as OpenSSL judges them, through a rotation; and a site that borrows the authorities' keys."""
+
+from __future__ import annotations
+
+import datetime
+import shutil
+import subprocess
+
+import pytest
+from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusals
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls.certificates import Wish
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls.revocation import serial_numbers
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls.rotation import Rotation
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls.store import Store, Terms
+
+NOW = datetime.datetime.now(datetime.UTC)
+IN_USE = ("clients/app.crt", "hosts/node1/etcd.pem")
+
+
+def provide(folder, check_mode=False, **terms):
+    store = Store(str(folder), Terms("lab", NOW, 365, 30, 3650, **terms), check_mode)
+    return store.provide("node1", {"etcd": Wish("lab", "node1")}, {"app": Wish("lab", "app", (), ("client",))})
+
+
+def openssl(folder, *words):
+    done = subprocess.run(["openssl", *words], cwd=folder, capture_output=True, text=True, check=False)
+    return (done.stdout + done.stderr).strip()
+
+
+def verdict(folder, outcome, name):
+    """Return what OpenSSL says with the flags that PostgreSQL and HAProxy set."""
+    (folder / "trusted").write_text(outcome.both + outcome.revoked)
+    return openssl(folder, "verify", "-crl_check_all", "-CAfile", "trusted", name)
+
+
+@pytest.fixture
+def revoked(tmp_path):
+    """The number of the client's certificate, of which somebody has the copy `lost`."""
+    provide(tmp_path)
+    shutil.copy(tmp_path / "clients/app.crt", tmp_path / "lost")
+    return serial_numbers([openssl(tmp_path, "x509", "-noout", "-serial", "-in", "lost").removeprefix("serial=")])
+
+
+def test_a_revoked_certificate_is_refused_and_replaced(tmp_path, revoked):
+    planned = provide(tmp_path, check_mode=True, revoked=revoked)
+    outcome = provide(tmp_path, revoked=revoked)
+    assert set(planned.issued) == set(outcome.issued) == {"clients/app", "revoked.crl"}
+    assert "certificate revoked" in verdict(tmp_path, outcome, "lost")
+    assert [verdict(tmp_path, outcome, name) for name in IN_USE] == [f"{name}: OK" for name in IN_USE]
+
+
+def test_keys_are_needed_only_if_the_list_changes(tmp_path, revoked):
+    first = provide(tmp_path, revoked=revoked)
+    (tmp_path / "ca.key").unlink()
+    again = provide(tmp_path, revoked=revoked)
+    assert (again.issued, again.revoked) == ({}, first.revoked)
+    with pytest.raises(Refusals, match="its key is not there"):
+        provide(tmp_path, revoked=revoked | {7})
+
+
+def test_every_step_of_a_rotation_has_the_lists_that_the_next_one_needs(tmp_path, revoked):
+    before = provide(tmp_path, revoked=revoked)
+    for step in ("begin", "switch", "finish"):
+        rotation = Rotation(str(tmp_path), "lab", NOW, 3650, check_mode=False)
+        rotation.take(step)
+        after = provide(tmp_path, revoked=revoked)
+        rotation.prove(step)
+        for outcome in (before, after):
+            assert [verdict(tmp_path, outcome, name) for name in IN_USE] == [f"{name}: OK" for name in IN_USE]
+            assert "verification failed" in verdict(tmp_path, outcome, "lost")
+        before = after
+
+
+@pytest.mark.parametrize("text", ["orderapp", "", "00", "serial=1F", "F" * 40])
+def test_what_is_no_serial_number_is_refused(text):
+    with pytest.raises(Refusals, match="allowed are serial numbers"):
+        serial_numbers(["0A:1f", text])
+
+
+def test_a_second_site_gets_certificates_and_no_key_of_an_authority(tmp_path):
+    first, second = tmp_path / "first", tmp_path / "second"
+    with pytest.raises(Refusals, match=r"has no ca\.crt"):
+        provide(second, keys=str(first))
+    provide(first)
+    with pytest.raises(Refusals, match="has not the authorities"):
+        provide(second, keys=str(first))
+    second.mkdir()
+    for path in first.glob("*ca.crt"):
+        shutil.copy(path, second)
+    with pytest.raises(Refusals, match="tls_keys_folder"):
+        provide(second)
+    assert set(provide(second, keys=str(first)).issued) == {"etcd", "clients/app"}
+    assert openssl(second, "verify", "-CAfile", first / "ca.crt", "hosts/node1/etcd.pem").endswith(": OK")
+    assert not list(second.glob("*.key"))
+    assert provide(second).issued == {}
