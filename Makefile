@@ -20,6 +20,11 @@ help: ## List the commands
 bootstrap: ## Make .venv and the collection link
 	@tools/bootstrap
 
+.PHONY: lock
+lock: ## Write the hashes of requirements-dev.txt and of all that it needs (takes uv)
+	pins=$$(uv pip compile --universal --python-version 3.11 --generate-hashes --no-header --no-annotate requirements-dev.txt) && \
+		head=$$(head --lines=2 tools/requirements.lock) && printf '%s\n' "$$head" "$$pins" > tools/requirements.lock
+
 .PHONY: lab-hosts
 lab-hosts: bootstrap ## Start the lab's bare hosts
 	@tools/engine

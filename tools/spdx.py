@@ -21,7 +21,7 @@ STYLES = {
     **dict.fromkeys(
         (".py", ".yml", ".yaml", ".yamllint", ".sh", ".mk", ".toml", ".cfg", ".gitignore", "Makefile"), HASH
     ),
-    **dict.fromkeys((".service", ".timer", ".path", ".rb", ".pl", ".txt"), HASH),
+    **dict.fromkeys((".service", ".timer", ".path", ".rb", ".pl", ".txt", ".lock"), HASH),
     **dict.fromkeys((".mjs", ".go", ".java"), SLASHES),
     **dict.fromkeys((".sql", ".lua"), DASHES),
     ".j2": JINJA,

@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import importlib.util
+import re
 import sys
 from pathlib import Path
 from types import ModuleType
@@ -36,7 +37,15 @@ def test_the_collection_requires_what_was_run(matrix: ModuleType) -> None:
     assert numbers == list(range(numbers[0], numbers[-1] + 1))
     runtime = yaml.safe_load((ROOT / "meta/runtime.yml").read_text(encoding="utf-8"))
     assert runtime["requires_ansible"] == f">=2.{numbers[0]}.0,<2.{numbers[-1] + 1}.0"
-    assert f"ansible-core>=2.{numbers[0]}" in (ROOT / "requirements.txt").read_text(encoding="utf-8").splitlines()
+    required = (ROOT / "requirements.txt").read_text(encoding="utf-8").splitlines()
+    assert f"ansible-core>=2.{numbers[0]},<2.{numbers[-1] + 1}" in required
+
+
+def test_every_pin_has_its_hashes() -> None:
+    pins = re.findall(r"^([\w-]+)(?:\[\w+\])?(==\S+)", (ROOT / "requirements-dev.txt").read_text(), re.MULTILINE)
+    locked = (ROOT / "tools/requirements.lock").read_text()
+    assert pins
+    assert [name for name, version in pins if f"\n{name.lower()}{version} " not in locked] == [], "run make lock"
 
 
 @pytest.mark.parametrize("path", sorted((ROOT / "roles").glob("*/meta/main.yml")), ids=lambda path: path.parts[-3])

@@ -262,6 +262,7 @@ def test_passwords_rotate(lab: Lab) -> None:
         "postgresql_replication",
         "postgresql_rewind",
         "pgbouncer",
+        "pgbouncer_console",
         "postgresql_dump",
         "etcd_root",
         "etcd_patroni",

@@ -232,7 +232,14 @@ __patroni_unready: >-
 # An address does not make a member: clients come through HAProxy from a balancer's, which may be a member's. The name in the certificate
 # does (verify-full). Another site may be of an earlier release, whose certificates have the names of hosts.
 __patroni_clientcert: "{{ ' clientcert=verify-ca' if patroni_client_certificates else '' }}"
-__patroni_networks_of: "{{ lookup('ansible.builtin.template', 'networks.j2') | from_json }}"
+# Addresses get a prefix length, names of hosts stay as they are.
+__patroni_networks_of: >-
+  {%- set found = {} -%}
+  {%- for group in ['postgresql', 'balancer', 'backup'] -%}
+  {%- set _ = found.update({group: cluster_groups[group] | map('extract', cluster_addresses)
+        | map('regex_replace', '^([0-9.]+)$', '\\1/32') | map('regex_replace', '^(.*:.*)$', '\\1/128') | list}) -%}
+  {%- endfor -%}
+  {{ found }}
 __patroni_member_networks: "{{ ['127.0.0.1/32', '::1/128'] + __patroni_networks_of.postgresql }}"
 __patroni_hba: "{{ (__patroni_hba_monitor if cluster_monitoring else []) + __patroni_hba_local
   + __patroni_member_networks | map('regex_replace', '^(.*)$', 'hostssl replication replicator \\1 scram-sha-256 ' ~ __patroni_named)
