@@ -110,7 +110,7 @@ def provide(environment: Environment) -> Path:
         shutil.rmtree(folder, ignore_errors=True)
         subprocess.run([python, "-m", "venv", folder], check=True)
         pip = [folder / "bin/python", "-m", "pip", "--quiet", "--disable-pip-version-check"]
-        subprocess.run([*pip, "install", "--no-compile", *wanted], check=True)
+        subprocess.run([*pip, "install", *wanted], check=True)
         wheels = folder / "wheels"
         subprocess.run(
             [*pip, "download", "--no-deps", "--dest", wheels, f"ansible=={environment.package}.*"], check=True

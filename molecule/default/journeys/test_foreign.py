@@ -190,7 +190,7 @@ def test_site_from_bare_hosts_and_again(operator: Operator) -> None:
 
 def test_check_and_status(operator: Operator) -> None:
     assert changes(operator.play("check", "--extra-vars", "check_fail_on=warning")) == {}
-    status = operator.play("status")
+    status = operator.play("status", "--extra-vars", "ansible_pipelining=false")
     assert changes(status) == {}
     assert patroni_leader(operator.lab) in status.stdout
 

@@ -3,6 +3,8 @@
 # What a stranger has beside the lab's hosts: a firewall, and a host that will be taken out. Used beside inventories/lab.
 all:
   vars:
+    # As the inventories that come with the collection have it.
+    ansible_pipelining: true
     host_firewall: true
     # This machine, which connects to the balancers and to PostgreSQL directly.
     host_firewall_clients: ["{{ lab_network }}.1/32"]
