@@ -70,13 +70,13 @@ def read_or_make(folder: str, name: str, length: int, *, check_mode: bool = Fals
         raise ValueError(f"{name!r} is not the name of a secret: give a file name without a folder and a leading dot")
     path = os.path.join(folder, name)
     if not os.path.exists(path):
-        if check_mode:
-            return (PLACEHOLDER * length)[:length]
         if not may_make:
             raise ValueError(
                 f"the file {path} is missing, and only site.yml makes secrets, after a look at the hosts: bring the folder "
                 f"from the controller that has it; for a new cluster run site.yml"
             )
+        if check_mode:
+            return (PLACEHOLDER * length)[:length]
         _make_folder(folder)
         _write_once(path, "".join(secrets.choice(ALPHABET) for _position in range(length)))
     with open(path, encoding="utf-8") as stream:

@@ -119,7 +119,7 @@ def in_the_lab(value: Any) -> Any:
 
 
 def connect(lab: Lab, address: str) -> psycopg.Connection[Any]:
-    """Connect to the primary as the application does."""
+    """Connect as the application does: to a member, or by the virtual address to the primary."""
     password = lab.secret("postgresql_user_orderuser")
     (lab.folder / "connection.env").write_text(f"PGUSER=orderuser\nPGPASSWORD={password}\n")
     return lab.sql(address, 5432 if address != lab.vip else 5000, "orderdb")
@@ -181,7 +181,7 @@ def test_site_from_bare_hosts_and_again(operator: Operator) -> None:
     assert first.returncode == 0, failures(first)
     # By the network of pg_hba.conf, past the balancers and through the firewall.
     lab = operator.lab
-    with connect(lab, lab.addresses[patroni_leader(lab)]) as connection:
+    with connect(lab, lab.addresses["node1"]) as connection:
         assert connection.execute("SELECT 1").fetchone() == (1,)
     assert changes(operator.play("site")) == {}
     checked = operator.play("site", "--check", "--diff")

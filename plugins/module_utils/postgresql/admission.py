@@ -30,7 +30,7 @@ def inheriting(databases: Sequence[Mapping[str, Any]]) -> list[str]:
 
 
 def declaring(databases: Sequence[Mapping[str, Any]]) -> list[str]:
-    """Return what closes databases to PUBLIC, and opens each to the tier's users and its own. No right of a user is taken back.
+    """Return what closes databases to PUBLIC, and opens each to the tier's users and its own. No user loses a right.
 
     Parameters: databases, as patroni_databases has them.
     """

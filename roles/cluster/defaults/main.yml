@@ -41,6 +41,6 @@ cluster_valkey_monitor_password: "{{ lookup('holdfast.persistence.secret', 'valk
 cluster_valkey_watcher_password: "{{ lookup('holdfast.persistence.secret', 'valkey_watcher', dir=cluster_secrets_dir) }}"
 
 # On the hosts.
-cluster_tls_dir: /etc/ssl/holdfast
 cluster_pgbouncer_user: auto
 cluster_audit: false
+cluster_tls_dir: /etc/ssl/holdfast

@@ -80,7 +80,7 @@
         label: "{{ item.name }}"
       register: __patroni_made
 
-    - name: content | Open each database to its own users
+    - name: content | Open the databases to the declared users
       community.postgresql.postgresql_query:
         query: "{{ cluster_declared.patroni_databases | holdfast.persistence.database_admission }}"
       register: __patroni_admission

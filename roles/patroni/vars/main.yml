@@ -237,7 +237,7 @@ __patroni_networks_of: >-
   {%- set found = {} -%}
   {%- for group in ['postgresql', 'balancer', 'backup'] -%}
   {%- set _ = found.update({group: cluster_groups[group] | map('extract', cluster_addresses)
-        | map('regex_replace', '^([0-9.]+)$', '\\1/32') | map('regex_replace', '^(.*:.*)$', '\\1/128') | list}) -%}
+        | map('regex_replace', '^([0-9.]+)$', '\\1/32') | map('regex_replace', '(:.*)$', '\\1/128') | list}) -%}
   {%- endfor -%}
   {{ found }}
 __patroni_member_networks: "{{ ['127.0.0.1/32', '::1/128'] + __patroni_networks_of.postgresql }}"

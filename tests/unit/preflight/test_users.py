@@ -45,7 +45,7 @@ def test_the_exporters_name_is_free_without_metrics(sample) -> None:
 def test_the_list_has_every_user_whom_the_roles_make() -> None:
     declared = yaml.safe_load((ROOT / "roles/patroni/vars/main.yml").read_text(encoding="utf-8"))
     users = {user["name"] for kind in ("cluster", "backup") for user in declared[f"__patroni_{kind}_users"]}
-    assert users | {own_users.MONITOR, own_users.RESTORER} == own_users.POSTGRESQL
+    assert users | {own_users.CONSOLE, own_users.MONITOR, own_users.RESTORER} == own_users.POSTGRESQL
     (line,) = re.findall(r"host all (\S+?)\{\{ ',(\w+)'", "\n".join(declared["__patroni_hba_reserved"]))
     assert {*line[0].split(","), line[1], "pgbouncer"} == own_users.POSTGRESQL
 

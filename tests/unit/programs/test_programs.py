@@ -160,6 +160,9 @@ def test_units_have_one_shape(name: str) -> None:
     parsed.optionxform = str  # type: ignore[assignment, method-assign]
     parsed.read_string(units[f"{name}.service"])
     assert parsed["Service"]["ExecStart"] == " ".join(layout.start_of(name))
+    for file in program.get("files", ()):
+        if f"/{name}.service.d/" in file["path"]:
+            parsed.read_string(file["content"])
     assert parsed["Service"].get("User", "root") == program.get("user", "root")
     # What starts it at boot, and nothing else.
     assert [unit for unit, text in units.items() if "[Install]" in text] == [next(iter(units))]

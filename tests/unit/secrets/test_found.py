@@ -21,7 +21,7 @@ postgresql:
     replication: {username: replicator, password: "r1"}
     rewind: {username: rewinder, password: "w1"}
 """,
-    "/etc/pgbouncer/userlist.txt": '"pgbouncer" "p""1"\n',
+    "/etc/pgbouncer/userlist.txt": '"pgbouncer" "p""1"\n"pgbouncer_console" "c1"\n',
     "/etc/pgbackrest.conf": """
 [global]
 log-path=/var/log/pgbackrest
@@ -66,6 +66,7 @@ def test_every_secret_is_found_under_its_name() -> None:
         "postgresql_replication": "r1",
         "postgresql_rewind": "w1",
         "pgbouncer": 'p"1',
+        "pgbouncer_console": "c1",
         "pgbackrest_disk": "c1",
         "pgbackrest_bucket": "c3",
         "etcd_root": "k1",
