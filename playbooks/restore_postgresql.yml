@@ -83,10 +83,11 @@
             __find_among: "{{ groups['valkey'] }}"
           when: __options.restore_flush_valkey
 
+        # Ansible evaluates delegate_to also for a task that is skipped.
         - name: Refuse a cache that can't be emptied
           holdfast.persistence.valkey_flush:
             nodes: "{{ __restore_caches }}"
-          delegate_to: "{{ __found_host }}"
+          delegate_to: "{{ __found_host | default(inventory_hostname) }}"
           run_once: true
           check_mode: true
           changed_when: false
@@ -190,7 +191,7 @@
             - name: Empty the cache
               holdfast.persistence.valkey_flush:
                 nodes: "{{ __restore_caches }}"
-              delegate_to: "{{ __found_host }}"
+              delegate_to: "{{ __found_host | default(inventory_hostname) }}"
               when: __options.restore_flush_valkey and __restore_here and __restore_before_start
 
             - name: Run the restored host

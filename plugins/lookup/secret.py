@@ -15,7 +15,7 @@ description:
   - Returns the content of the file O(_terms) in O(dir). Where the file is missing it is made first, of mode 0600.
   - It is made only in a run in which the role P(holdfast.persistence.preflight#role) has looked at the hosts, as in C(site.yml), and has
     found no cluster that uses another one; any other run fails.
-  - In check mode nothing is made; a missing secret is a text of the same length.
+  - In check mode nothing is made; a secret that a real run would make is a text of the same length.
   - Where the folder is missing it is made too, of mode 0700 and with a C(.gitignore) that covers all of it.
   - Several processes may ask at once, all get the same secret. A killed run leaves either no file or a whole one.
 options:

@@ -11,7 +11,17 @@ from typing import Any
 import pytest
 from testinfra.host import Host
 
-from .conftest import TLS, Lab, eventually, patroni_leader, patroni_members, psql, segment_number
+from .conftest import (
+    TLS,
+    Lab,
+    ansible_playbook,
+    eventually,
+    failures,
+    patroni_leader,
+    patroni_members,
+    psql,
+    segment_number,
+)
 
 PORT = 8432
 # What jobs that back PostgreSQL up wait for, an hour at most.
@@ -120,6 +130,11 @@ def assert_no_gap(lab: Lab) -> None:
     pgbackrest(lab.backup, lab, "check")
     numbers = archived(lab)
     assert set(range(min(numbers), max(numbers) + 1)) - numbers == set()
+
+
+def test_a_restore_with_nothing_but_defaults_is_planned() -> None:
+    done = ansible_playbook("playbooks/restore_postgresql.yml", "--check")
+    assert done.returncode == 0, failures(done)
 
 
 def test_failover_between_backups_leaves_no_gap_and_needs_no_setup(lab: Lab, superuser: Callable[[str], str]) -> None:

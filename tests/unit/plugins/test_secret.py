@@ -166,3 +166,8 @@ def test_check_mode_makes_no_secret(tmp_path: Path) -> None:
     assert not folder.exists()
     made = read_or_make(str(folder), "one", 40)
     assert read_or_make(str(folder), "one", 40, check_mode=True, may_make=False) == made
+
+
+def test_check_mode_refuses_what_the_real_run_would(tmp_path: Path) -> None:
+    with pytest.raises(ValueError, match="bring the folder"):
+        read_or_make(str(tmp_path), "one", 40, check_mode=True, may_make=False)
