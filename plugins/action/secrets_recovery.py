@@ -13,7 +13,7 @@ from ansible.errors import AnsibleActionFail
 from ansible.plugins.action import ActionBase
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 from ansible_collections.holdfast.persistence.plugins.modules.secrets_recovery import ARGUMENTS
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.secrets.found import secrets
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.secrets.found import is_same, secrets
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls.recovery import recover
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls.store import Terms, read_if_there, write_whole
 
@@ -28,7 +28,7 @@ def keep(folder: str, found: dict[str, str], check_mode: bool) -> list[str]:
             written.append(name)
             if not check_mode:
                 write_whole(path, f"{value}\n".encode())
-        elif there.decode().strip() != value:
+        elif not is_same(there.decode().strip(), value):
             other.append(name)
     if other:
         raise Refusal(

@@ -276,7 +276,7 @@ def test_documented_commands_say_in_check_mode_what_they_would_do(
     told = [line for line in failures(done).splitlines() if line.strip()]
     assert all(
         re.search(r"Nothing (was|is) (changed|done|backed|restored)|no host was changed", line) for line in told[:1]
-    )
+    ), told[0]
     assert done.returncode == 0 or told, done.stdout[-2000:]
 
 

@@ -7,11 +7,13 @@ and nobody but its owner knows it.
 
 from __future__ import annotations
 
+import hashlib
 import json
 import re
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any
 
+from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql import scram
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 from yaml import safe_load
 
@@ -32,6 +34,11 @@ VALKEY = re.compile(r"/etc/valkey/valkey-\d+\.conf")
 _NAME = re.compile(r"\w[\w.@-]*")
 _WORDS = re.compile(r'"((?:[^"]|"")*)"')
 _PASSPHRASE = re.compile(r"^# (\S+)$(?:\n(?!#).*)*?\nrepo\d+-cipher-pass=(.+)$", re.MULTILINE)
+
+
+def is_same(kept: str, found: str) -> bool:
+    """Return whether a host has the folder's secret: as it is, as Valkey's hash of it, or as PostgreSQL's verifier."""
+    return found in (kept, f"#{hashlib.sha256(kept.encode()).hexdigest()}") or scram.matches(found, kept)
 
 
 def secrets(files: Mapping[str, str], valkey_users: Iterable[str] = ()) -> dict[str, str]:

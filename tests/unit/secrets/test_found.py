@@ -8,8 +8,9 @@ import re
 from pathlib import Path
 
 import pytest
+from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.scram import verifier
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.secrets.found import secrets
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.secrets.found import is_same, secrets
 
 FILES = {
     "/etc/patroni/config.yml": """
@@ -106,3 +107,12 @@ def test_a_service_that_keeps_none_gives_none() -> None:
 def test_a_host_writes_no_file_outside_the_folder() -> None:
     with pytest.raises(Refusal, match="can't be a file's name"):
         secrets({"/etc/holdfast/kept-secrets.json": json.dumps({"../elsewhere": "x"})})
+
+
+@pytest.mark.parametrize(
+    "found",
+    ["abc", "#ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad", verifier("abc", b"salt", 4096)],
+)
+def test_a_password_in_the_folder_is_known_in_what_a_host_keeps_of_it(found: str) -> None:
+    assert is_same("abc", found) and is_same(found, found)
+    assert not is_same("abd", found)
