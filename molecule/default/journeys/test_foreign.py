@@ -157,6 +157,10 @@ def operator(lab: Lab, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Ope
     (home / "ansible.cfg").write_text(
         "[defaults]\ninventory = inventory/lab,inventory/foreign\ncollections_path = collections\n"
     )
+    # For tasks on the controller Ansible asks the system for the user's home, and `nobody` has none.
+    own = home / "inventory/foreign/host_vars/localhost.yml"
+    own.parent.mkdir(exist_ok=True)
+    own.write_text(f"ansible_remote_tmp: {home}/.ansible/tmp\n")
     make_hosts(lab)
     built = tmp_path_factory.mktemp("tarball")
     built.chmod(0o755)
