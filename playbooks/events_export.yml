@@ -52,7 +52,7 @@
           rate: "{{ __options.events_export_rate }}"
           source: "{{ __options.events_export_source }}"
       register: __export_done
-      changed_when: (__export_done.stdout | from_json).changed
+      changed_when: __export_done.rc == 0 and (__export_done.stdout | from_json).changed
       check_mode: false
 
     - name: Show what was written

@@ -16,7 +16,7 @@
           {{ groups['postgresql'] | map('extract', hostvars) | map(attribute='__restorer_password', default='') | select | first | default('') }}
       no_log: true
       register: __tell_done
-      changed_when: not __tell_changes or (__tell_done.stdout | from_json).changed
+      changed_when: not __tell_changes or __tell_done.rc == 0 and (__tell_done.stdout | from_json).changed
       check_mode: false
   rescue:
     - name: Show why the command failed

@@ -42,7 +42,11 @@ class ActionModule(Normal):
         if self._task.check_mode or self._task.async_val:
             return super().run(tmp, task_vars)
         with self._telling(task_vars or {}):
-            return super().run(tmp, task_vars)
+            result = super().run(tmp, task_vars)
+        # A program has said why it refuses; the module `command` only that it did.
+        if result.get("rc") and result.get("cmd") and result.get("stderr"):
+            result["msg"] = result["stderr"].strip()
+        return result
 
     @contextlib.contextmanager
     def _telling(self, task_vars):

@@ -80,7 +80,7 @@ SIGNS = {
     "PgBouncer stopped": Sign("RouteDown", critical=_ROUTES),
     "HAProxy stopped": Sign(why="only the master process stands still; its worker routes"),
     "keepalived stopped": Sign(why="only the parent process stands still; its child still holds the address"),
-    "replica stopped": Sign("GuardTookHostOut"),
+    "replica stopped": Sign("PostgreSQLMemberDown", critical=("PostgreSQLReplicaBroken",)),
     "Valkey primary stopped": _VALKEY,
     "Valkey replica stopped": _VALKEY,
     "primary's host killed": _LOST,
