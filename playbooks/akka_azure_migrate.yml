@@ -24,9 +24,11 @@
         quiet: true
 
     - name: Ask what PostgreSQL has
-      ansible.builtin.command:
-        argv: [holdfast-backup, events-known]
-        stdin: "{{ __known_wish | to_json }}"
+      holdfast.persistence.progress:
+        module: ansible.builtin.command
+        options:
+          argv: [holdfast-backup, events-known]
+          stdin: "{{ __known_wish | to_json }}"
       vars:
         __known_wish:
           database: "{{ __options.akka_azure_migrate_database }}"

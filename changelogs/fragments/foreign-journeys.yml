@@ -2,3 +2,5 @@
 bugfixes:
   - secret lookup - check mode refuses a missing secret wherever the real run would.
   - recover_secrets.yml - completes a folder that still has the passwords of applications.
+  - export_inventory.yml - writes inventories whose hosts have ``ansible_port``.
+  - patroni role - the configuration renders under ansible-core 2.18.

@@ -114,9 +114,7 @@ class Tier:
         """Return the wished applications. Raises Refusal for a name that is none."""
         found = {str(entry["name"]): entry for entry in entries(self.value("cluster_applications"))}
         if not found:
-            raise Refusal(
-                "applications is empty: there is nothing to write", "Declare them as docs/applications.md says"
-            )
+            raise Refusal("applications is empty: there is nothing to write", "Declare them as docs/endpoints.md says")
         for name in arguments["names"]:
             if name not in found:
                 near = difflib.get_close_matches(name, found, n=1)

@@ -20,12 +20,12 @@ trust = getattr(template, "trust_as_template", lambda text: text)
 
 
 def plain(value: Any) -> Any:
-    """Return plain dictionaries, lists and text in place of the templating engine's. No two are the same object: YAML needs no anchors."""
+    """Return plain dictionaries, lists, numbers and text in place of the engine's. No two are the same object: YAML needs no anchors."""
     if isinstance(value, Mapping):
         return {str(key): plain(inner) for key, inner in value.items()}
     if isinstance(value, (list, tuple)):
         return [plain(inner) for inner in value]
-    return str(value) if isinstance(value, str) else value
+    return next((kind(value) for kind in (bool, int, float, str) if isinstance(value, kind)), value)
 
 
 def require_types(templar: Any) -> None:

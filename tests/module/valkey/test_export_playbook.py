@@ -25,7 +25,12 @@ def test_an_inventory_is_written_once(tmp_path: Path) -> None:
         def play(*arguments: str, **variables: Any) -> tuple[int, dict[str, int], str]:
             (tmp_path / "hosts.yml").write_text(
                 yaml.safe_dump(
-                    {"all": {"vars": {"ansible_become": False}, "hosts": {"cache1": {"ansible_connection": "local"}}}}
+                    {
+                        "all": {
+                            "vars": {"ansible_become": False, "ansible_port": 2222},
+                            "hosts": {"cache1": {"ansible_connection": "local"}},
+                        }
+                    }
                 )
             )
             # Tests beside this one may run an HAProxy.

@@ -78,3 +78,9 @@ def test_every_turn_of_the_page_is_seen() -> None:
     rows = [row for row in re.findall(r"^\| (.+?) \| (.+?) \|$", table, re.MULTILINE) if row[0] not in {"not", "---"}]
     assert len(rows) > 5
     assert [bad for bad, good in rows if not TURNS.search(bad) or TURNS.search(good)] == []
+
+
+def test_messages_name_pages_that_exist() -> None:
+    named = {page for path in READ for page in re.findall(r"docs/[a-z_/-]+\.md", path.read_text(encoding="utf-8"))}
+    assert named
+    assert [page for page in sorted(named) if not (ROOT / page).exists()] == []

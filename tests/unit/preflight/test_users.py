@@ -47,7 +47,7 @@ def test_the_list_has_every_user_whom_the_roles_make() -> None:
     users = {user["name"] for kind in ("cluster", "backup") for user in declared[f"__patroni_{kind}_users"]}
     assert users | {own_users.CONSOLE, own_users.MONITOR, own_users.RESTORER} == own_users.POSTGRESQL
     (line,) = re.findall(r"host all (\S+?)\{\{ ',(\w+)'", "\n".join(declared["__patroni_hba_reserved"]))
-    assert {*line[0].split(","), line[1], "pgbouncer"} == own_users.POSTGRESQL
+    assert {*line[0].split(","), line[1], "pgbouncer", own_users.CONSOLE} == own_users.POSTGRESQL
 
     valkey = yaml.safe_load((ROOT / "roles/valkey/vars/main.yml").read_text(encoding="utf-8"))
     rules = (ROOT / "roles/valkey/templates/users.acl.j2").read_text(encoding="utf-8")
