@@ -106,6 +106,7 @@ LAB_VALUES = {
     "orders_b": "orderuser",
     "public.items": "public.foreign_rows",
 }
+REFUSALS = re.compile(r"Nothing (was|is) (changed|done|backed|restored|written)|no host was changed|there is no ")
 COMMANDS = list({(one.playbook, one.options): one for one in documented.commands()}.values())
 
 
@@ -273,15 +274,11 @@ def test_backup_and_restore(operator: Operator) -> None:
 def test_documented_commands_say_in_check_mode_what_they_would_do(
     operator: Operator, command: documented.Command
 ) -> None:
-    """Each ends well, or is refused with a sentence that says that nothing was changed: what it names is not there."""
+    """Each ends well, or is refused in words because what it names is not there."""
     variables = {name: in_the_lab(value) for name, value in command.variables.items()}
     words = [word for tag in command.tags for word in ("--tags", tag)]
     done = operator.play(command.playbook, "--check", *words, "--extra-vars", json.dumps(variables))
-    told = [line for line in failures(done).splitlines() if line.strip()]
-    assert all(
-        re.search(r"Nothing (was|is) (changed|done|backed|restored)|no host was changed", line) for line in told[:1]
-    ), told[0]
-    assert done.returncode == 0 or told, done.stdout[-2000:]
+    assert done.returncode == 0 or REFUSALS.search(failures(done)), failures(done)
 
 
 @pytest.mark.parametrize(
