@@ -15,8 +15,14 @@
   serial: 1
   any_errors_fatal: true
   tasks:
+    - name: Know the cluster's variables
+      ansible.builtin.import_role:
+        name: holdfast.persistence.cluster
+        tasks_from: variables.yml
+
     - name: Give the pools new connections
       holdfast.persistence.pgbouncer_pool:
+        socket: "/run/postgresql/.s.PGSQL.{{ cluster_ports.pgbouncer }}"
         state: reconnected
         database: "{{ __options.renew_pools_database }}"
         wait: "{{ __options.renew_pools_wait }}"
@@ -35,6 +41,11 @@
   strategy: ansible.builtin.linear
   become: false
   tasks:
+    - name: Know the cluster's variables
+      ansible.builtin.import_role:
+        name: holdfast.persistence.cluster
+        tasks_from: variables.yml
+
     - name: Refuse a database that nobody declared
       ansible.builtin.assert:
         that: >-

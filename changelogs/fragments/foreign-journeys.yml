@@ -4,3 +4,5 @@ bugfixes:
   - recover_secrets.yml - completes a folder that still has the passwords of applications.
   - export_inventory.yml - writes inventories whose hosts have ``ansible_port``.
   - patroni role - the configuration renders under ansible-core 2.18.
+  - renew_pools.yml - ends well after it has renewed the pools, and heeds ``cluster_port_pgbouncer``.
+  - restore_postgresql.yml - runs without ``restore_flush_valkey``.

@@ -14,7 +14,7 @@ from typing import Any
 import psycopg
 import pytest
 
-from .conftest import TLS, Lab, eventually, patroni_leader
+from .conftest import TLS, Lab, ansible_playbook, changes, eventually, patroni_leader
 
 ENTRANCES = [
     pytest.param(6432, "orderdb", False, id="pgbouncer"),
@@ -182,3 +182,11 @@ def test_what_pgbench_wrote_is_readable_on_every_replica(lab: Lab) -> None:
     replicas = set(lab.addresses.values()) - {lab.addresses[patroni_leader(lab)]}
     expected = dict.fromkeys(replicas, on_primary)
     assert eventually(by_replica, lambda found: found == expected) == expected
+
+
+def test_renew_pools_gives_a_client_another_connection(lab: Lab) -> None:
+    with lab.sql(lab.vip, 6432, "orderdb") as connection:
+        (before,) = connection.execute("SELECT now()").fetchall()
+        assert changes(ansible_playbook("playbooks/renew_pools.yml", "--extra-vars", "renew_pools_database=orderdb"))
+        younger = "SELECT backend_start > %s FROM pg_stat_activity WHERE pid = pg_backend_pid()"
+        assert connection.execute(younger, before).fetchone() == (True,)
