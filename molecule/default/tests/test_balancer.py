@@ -153,7 +153,9 @@ def bench(lab: Lab) -> Any:
 @pytest.mark.usefixtures("bench")
 @pytest.mark.parametrize("protocol", ["simple", "prepared"])
 def test_pgbench_through_pgbouncer_has_no_failed_transaction(lab: Lab, protocol: str) -> None:
-    output = pgbench(lab, f"--client={CLIENTS} --jobs=2 --transactions={TRANSACTIONS} --protocol={protocol}")
+    # PgBouncer 1.18 keeps prepared statements only in pools of sessions.
+    pool = "orderdb_session" if (lab.suite, protocol) == ("bookworm", "prepared") else "orderdb"
+    output = pgbench(lab, f"--client={CLIENTS} --jobs=2 --transactions={TRANSACTIONS} --protocol={protocol} {pool}")
     wanted = CLIENTS * TRANSACTIONS
     assert f"number of transactions actually processed: {wanted}/{wanted}\n" in output, output
     assert "number of failed transactions: 0 " in output, output
