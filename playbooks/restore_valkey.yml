@@ -56,7 +56,7 @@
       ansible.builtin.debug:
         msg: >-
           {{ 'Would restore' if ansible_check_mode else 'Restored' }} {{ __restore.label or 'nothing (the cluster was empty before, and is empty again)' }}:
-          {{ __restore['keys'] }} of {{ __restore.keys_total }} keys in {{ __restore.seconds }} s ({{ __restore.keys_per_second }} keys/s),
+          {{ __restore.key_count }} of {{ __restore.keys_total }} keys in {{ __restore.seconds }} s ({{ __restore.keys_per_second }} keys/s),
           {{ __restore.compared }} compared.
           {{ 'The data from before is kept as the backup ' ~ __restore.before ~ '.' if __restore.before else '' }}
 

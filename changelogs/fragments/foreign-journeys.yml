@@ -6,3 +6,6 @@ bugfixes:
   - patroni role - the configuration renders under ansible-core 2.18.
   - renew_pools.yml - ends well after it has renewed the pools, and heeds ``cluster_port_pgbouncer``.
   - restore_postgresql.yml - runs without ``restore_flush_valkey``.
+  - patroni role - etcd's leadership leaves the primary's host, and is not handed to the same member on loopback.
+deprecated_features:
+  - valkey_cluster_info - the results ``keys`` are named ``key_count``, which templates can read with a dot.

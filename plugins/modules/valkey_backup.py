@@ -119,7 +119,7 @@ bytes:
   type: int
   returned: success
   sample: 51392
-keys:
+key_count:
   description: Number of keys.
   type: int
   returned: success
@@ -235,7 +235,7 @@ def run(module: AnsibleModule) -> dict[str, Any]:
     if module.check_mode:
         with contextlib.closing(Taking(wish, options)) as taking:
             _view, givers = taking.plan()
-        numbers = {"bytes": 0, "keys": 0, "held_ms": 0.0, "skew_ms": 0.0, "attempts": 0, "seconds": 0.0}
+        numbers = {"bytes": 0, "key_count": 0, "held_ms": 0.0, "skew_ms": 0.0, "attempts": 0, "seconds": 0.0}
         return {"changed": True, "label": "", "folder": "", "shards": planned(givers), **numbers}
     with contexts.lock(backup.ENGINE, LOCK_SECONDS, "valkey_backup"):
         taken = take(wish, options)
@@ -245,7 +245,7 @@ def run(module: AnsibleModule) -> dict[str, Any]:
         "label": taken.manifest.label,
         "folder": taken.path,
         "bytes": taken.manifest.bytes,
-        "keys": taken.manifest.extras["keys"],
+        "key_count": taken.manifest.extras["keys"],
         "held_ms": position["held_ms"],
         "skew_ms": position["skew_ms"],
         "attempts": position["attempts"],

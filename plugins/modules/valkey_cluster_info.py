@@ -86,8 +86,9 @@ agree:
   returned: always
   type: bool
   sample: true
-keys:
-  description: Number of keys on all primaries that answered.
+key_count:
+  description: Number of keys on all primaries that answered. Its former name C(keys) is deprecated.
+  version_added: 0.2.0
   returned: always
   type: int
   sample: 600
@@ -113,7 +114,7 @@ nodes:
       link_up: true
       offset: 27873
       lag_bytes: null
-      keys: 208
+      key_count: 208
       used_memory: 3257672
       max_memory: 67108864
   contains:
@@ -166,8 +167,9 @@ nodes:
     lag_bytes:
       description: Bytes that a replica is behind its primary, null when one of them did not answer.
       type: int
-    keys:
-      description: Number of keys.
+    key_count:
+      description: Number of keys. Its former name C(keys) is deprecated.
+      version_added: 0.2.0
       type: int
     used_memory:
       description: Bytes of memory in use.
@@ -195,6 +197,9 @@ def main() -> None:
         result = look(module.params)
     except (ValkeyError, Refusal) as error:
         module.fail_json(msg=str(error))
+    # In a template `.keys` is the dictionary's method.
+    for told in (result, *result["nodes"]):
+        told["key_count"] = told["keys"]
     module.exit_json(changed=False, **result)
 
 

@@ -116,7 +116,7 @@ label:
   type: str
   returned: success
   sample: 20261126T041243Z
-keys:
+key_count:
   description: Keys written so far, by this run and those before it.
   type: int
   returned: success
@@ -210,7 +210,7 @@ def told(state: State, total: int) -> dict[str, Any]:
     ended = sum(part.expired for part in state.parts.values())
     return {
         "label": state.label,
-        "keys": state.keys,
+        "key_count": state.keys,
         "keys_total": total,
         "remaining": 0 if done else max(1, total - ended - state.keys),
         "compared": sum(part.compared for part in state.parts.values()),

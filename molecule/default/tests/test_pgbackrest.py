@@ -106,7 +106,8 @@ def test_backup_is_made_from_a_standby_and_is_whole(lab: Lab, kind: str) -> None
     assert not new[0]["error"]
     leader = lab.addresses[patroni_leader(lab)]
     copied = said.rpartition("from standby")[0] or said
-    assert "wait for replay on the standby" in said, copied
+    # pgBackRest 2.45 can't prefer a standby, only insist on one.
+    assert ("wait for replay on the standby" in said) == (lab.suite != "bookworm"), copied
     assert leader in said or "backup start archive" in said
     pgbackrest(lab.backup, lab, "check")
 
@@ -148,12 +149,13 @@ def test_failover_between_backups_leaves_no_gap_and_needs_no_setup(lab: Lab, sup
 
 def test_failover_during_a_backup_leaves_nothing_half_made(lab: Lab) -> None:
     before = {backup["label"] for backup in info(lab)["backup"]}
+    primary = lab.hosts[patroni_leader(lab)]
     lab.backup.check_output(
         "systemd-run --quiet --unit=holdfast-test-backup --uid=postgres "
         f"pgbackrest --stanza={lab.cluster} --type=full --process-max=1 --compress-level=9 backup"
     )
     # The lab's database is small: the backup stands still in its middle while another member takes over.
-    assert eventually(lambda: backup_runs(lab), bool), "the backup never began"
+    assert eventually(lambda: backup_runs(primary), bool), "the backup never began"
     lab.backup.check_output("systemctl kill --signal=STOP holdfast-test-backup")
     assert state_of_backup(lab) == "active"
     switch_over(lab)
@@ -173,6 +175,6 @@ def state_of_backup(lab: Lab) -> str:
     return str(lab.backup.run("systemctl is-active holdfast-test-backup").stdout).strip()
 
 
-def backup_runs(lab: Lab) -> bool:
-    """Whether a backup holds the stanza's lock."""
-    return bool(info(lab)["status"]["lock"]["backup"]["held"])
+def backup_runs(primary: Host) -> bool:
+    """Whether a backup has its session on the primary. The stanza's lock is held earlier, when a switchover does no harm yet."""
+    return bool(psql(primary, "SELECT pid FROM pg_stat_activity WHERE application_name = 'pgBackRest [backup]'"))

@@ -93,12 +93,13 @@ def move(config: Mapping[str, Any], password: str) -> str:
         return ""
     reasons = []
     for host in store["hosts"]:
-        if host == own:
-            continue
         try:
             candidate = etcd_at(host, store, password).ask("/v3/maintenance/status")
         except EtcdError as error:
             reasons.append(str(error))
+            continue
+        # The list has this host's member twice: by its address, and on loopback.
+        if candidate["header"]["member_id"] == status["leader"]:
             continue
         if candidate.get("isLearner"):
             reasons.append(f"{host} is a learner")

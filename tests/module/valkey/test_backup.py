@@ -281,8 +281,8 @@ def test_a_user_with_the_least_rights_is_enough(tmp_path: Path) -> None:
         fill(servers)
         servers.all("ACL", "SETUSER", "backup", "on", ">word", *declared["__valkey_backup_rules"].split())
         wish = where(servers, tmp_path, username="backup", password="word")
-        assert run_module("valkey_backup", wish)["keys"] > KEYS
-        assert run_module("valkey_backup", {**wish, "kind": "aof"})["keys"] > KEYS
+        assert run_module("valkey_backup", wish)["key_count"] > KEYS
+        assert run_module("valkey_backup", {**wish, "kind": "aof"})["key_count"] > KEYS
         servers.all("ACL", "SETUSER", "backup", "-psync")
         assert "PSYNC" in fail_module("valkey_backup", wish)
         assert len(store.names(str(tmp_path), "valkey")) == 2
@@ -349,8 +349,8 @@ def test_killed_restores_go_on(backup: tuple[Path, str, dict[str, int]], tmp_pat
                 rounds += 1
                 assert rounds < 100
             check_restored(servers, backup[2])
-            if "keys" in result:
-                assert sum(int(size) for size in servers.all("DBSIZE").values()) == result["keys"]
+            if "key_count" in result:
+                assert sum(int(size) for size in servers.all("DBSIZE").values()) == result["key_count"]
         if killed >= KILLS:
             break
     assert killed >= KILLS
@@ -424,7 +424,7 @@ def test_a_server_that_died_meanwhile_begins_again(backup: tuple[Path, str, dict
     with ValkeyServers("9.1", 3, settings=SETTINGS) as servers:
         form(servers)
         wish = restoring(servers, tmp_path, label=backup[1], parallel=1)
-        while not run_module("valkey_restore", {**wish, "time_budget": 0.01})["keys"]:
+        while not run_module("valkey_restore", {**wish, "time_budget": 0.01})["key_count"]:
             continue
         state = json.loads((tmp_path / "restore/valkey.json").read_text())
         assert [part["cursor"] for part in state["parts"].values() if part["cursor"]]

@@ -301,7 +301,7 @@ def test_a_killed_slot_move_is_finished(secure: bool) -> None:
         finished = run_module("valkey_cluster", wish)
         assert any(line.startswith(("finish ", "clear ")) for line in finished["done"]), finished["done"]
         servers.witness()
-        total = sum(node["keys"] for node in _info(servers)["nodes"] if node["role"] == "primary")
+        total = sum(node["key_count"] for node in _info(servers)["nodes"] if node["role"] == "primary")
         assert total == 20000
 
 

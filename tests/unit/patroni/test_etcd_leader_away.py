@@ -61,6 +61,13 @@ def test_it_moves_to_another_member(program: ModuleType) -> None:
     assert etcd.moves == [(HOSTS[0], HOSTS[1])]
 
 
+def test_its_own_member_on_loopback_is_no_other_one(program: ModuleType) -> None:
+    etcd, loopback = Etcd(leader=HOSTS[0]), "127.0.0.1:2379"
+    program.etcd_at = lambda host, *rest: etcd.at(HOSTS[0] if host == loopback else host, *rest)
+    program.move({**CONFIG, "etcd3": {**CONFIG["etcd3"], "hosts": [loopback, *HOSTS]}}, "secret")
+    assert etcd.moves == [(HOSTS[0], HOSTS[1])]
+
+
 def test_it_passes_over_the_dead_and_learners(program: ModuleType) -> None:
     etcd = Etcd(leader=HOSTS[0], down=(HOSTS[1],))
     move(program, etcd)
