@@ -124,7 +124,7 @@ QUESTIONS = {
         _pgbouncer,
         {
             "socket": {"type": "path", "required": True},
-            "user": {"type": "str", "default": "postgres"},
+            "user": {"type": "str", "default": ""},
             "timeout": TIMEOUT,
         },
         is_alone=True,
