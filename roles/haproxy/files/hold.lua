@@ -16,7 +16,6 @@
 -- otherwise: the backend, of one server, that is used while no server of the first counts as up; "none" if there is none.
 -- After `seconds` the connection goes on its way, whatever becomes of it.
 
--- HAProxy 2.6 misses the end of a sleep of 1 or 2 ms now and then, and goes on only when the time for rules is over (inspect-delay).
 local LOOKS = { 5, 5, 10, 20 }        -- milliseconds between the first looks,
 local INTERVAL = 50                   -- and between all others
 local EVERY = 0.1                     -- seconds between two trials of a server, and for which a success holds
@@ -27,6 +26,19 @@ local trials = {}  -- by address: when the last one began, when one succeeded, h
 local function now()
   local time = core.now()
   return time.sec + time.usec / 1e6
+end
+
+-- HAProxy 2.6 misses the end of a short sleep on a busy host, and continues only when the time for rules is over (inspect-delay).
+-- Seen with ten processes waiting for each core: 17 of 88 new connections hung; with a turn of its own for a longer sleep, 1 of 492.
+local oversleeps
+local function rest(look)
+  if oversleeps == nil then
+    oversleeps = core.get_info()["Version"]:find("^2%.") ~= nil
+  end
+  if oversleeps then
+    core.yield()
+  end
+  core.msleep(not oversleeps and LOOKS[look] or INTERVAL)
 end
 
 local function try(trial, address, port)
@@ -91,6 +103,6 @@ core.register_action("hold", { "tcp-req" }, function(txn, backend, seconds, sing
       return
     end
     look = look + 1
-    core.msleep(LOOKS[look] or INTERVAL)
+    rest(look)
   end
 end, 4)
