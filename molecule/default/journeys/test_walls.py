@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What docs/security.md says of a revoked certificate, and of who logged in."""
+"""What docs/security.md says of a revoked certificate, of who logged in, and of PgBouncer's user."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from lab_access import Lab, ansible_playbook, changes, patroni_leader
 SITE = ("playbooks/site.yml", "--tags", "tls,patroni,pgbouncer,haproxy")
 
 
-@pytest.fixture(scope="module", autouse=True)
+@pytest.fixture(scope="module")
 def lost(lab: Lab, tmp_path_factory: pytest.TempPathFactory) -> Iterator[dict[str, str]]:
     """libpq's options for the application's certificate of before, which is revoked now. Logins are recorded meanwhile."""
     certificate, key = (shutil.copy(path, tmp_path_factory.mktemp("lost")) for path in lab.client_certificate)
@@ -28,6 +28,16 @@ def lost(lab: Lab, tmp_path_factory: pytest.TempPathFactory) -> Iterator[dict[st
         yield {"sslcert": str(certificate), "sslkey": str(key)}
     finally:
         changes(ansible_playbook(*SITE))
+
+
+@pytest.mark.parametrize(("wish", "user"), [("postgres", "postgres"), ("auto", "postgres"), ("pgbouncer", "pgbouncer")])
+def test_pgbouncer_changes_its_user_only_if_asked(lab: Lab, wish: str, user: str) -> None:
+    done = ansible_playbook("playbooks/site.yml", "--tags", "tls,pgbouncer", "-e", f"cluster_pgbouncer_user={wish}")
+    assert bool(changes(done)) == (wish != "auto")
+    for name, host in lab.hosts.items():
+        assert host.check_output("ps -C pgbouncer -o user:20=").split() == [user]
+        assert host.service("pgbouncer-renew").is_running
+        lab.sql(lab.addresses[name], 6432, "orderdb").close()
 
 
 def test_postgresql_refuses_the_revoked_certificate_and_takes_the_new_one(lab: Lab, lost: dict[str, str]) -> None:
@@ -58,6 +68,7 @@ def test_the_pools_rely_on_the_password(lab: Lab, lost: dict[str, str]) -> None:
         lab.sql(lab.vip, 6432, "orderdb", **lost, password="wrong")
 
 
+@pytest.mark.usefixtures("lost")
 def test_the_journal_tells_who_came_from_where(lab: Lab) -> None:
     name = patroni_leader(lab)
     address = lab.addresses[name]

@@ -292,7 +292,7 @@ argument_specs:
           users:
             description:
               - Users who may connect, beside the owner, the members of the owner's role and the users of O(patroni_databases[].access).
-              - A user who is taken out of the list keeps the right until C(REVOKE CONNECT).
+              - A user who is taken out of the list keeps the right until C(REVOKE CONNECT). A name that PostgreSQL does not know has no effect.
             type: list
             elements: str
           connection_limit:
