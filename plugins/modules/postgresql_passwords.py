@@ -59,6 +59,10 @@ options:
         description: User of their consoles.
         type: str
         default: pgbouncer_console
+      auth_user:
+        description: User by whom PgBouncer looks passwords up. PgBouncer reads its file again when this one's password changes.
+        type: str
+        default: pgbouncer
       passwords:
         description: Passwords of that user, tried in this order; the one before and the new one.
         type: list
@@ -91,7 +95,7 @@ EXAMPLES = r"""
         password: "{{ vault_app_password }}"
     pools:
       hosts: {node1: 192.0.2.11}
-      passwords: ["{{ vault_pgbouncer_password }}"]
+      passwords: ["{{ vault_pgbouncer_console_password }}"]
       ca_cert: /etc/ssl/holdfast/ca.crt
       client_cert: /etc/ssl/holdfast/postgresql.pem
 
@@ -240,7 +244,7 @@ def run(module: AnsibleModule, driver: Any) -> dict[str, object]:
         if module.check_mode:
             return {"changed": bool(changes), "changed_users": changes, "learnt": []}
         pools = Pools(driver, params["pools"]) if params["pools"] and params["pools"]["hosts"] else None
-        own = params["pools"]["user"] if params["pools"] else ""
+        own = params["pools"]["auth_user"] if params["pools"] else ""
         learnt = pools.pairs(set(wished) - {own}) if pools is not None else []
         # The pools' own user first, so that they can look the others up.
         for name in sorted(wished, key=lambda name: name != own):
@@ -268,6 +272,7 @@ def main() -> None:
         "hosts": {"type": "dict", "required": True},
         "port": {"type": "int", "default": 6432},
         "user": {"type": "str", "default": "pgbouncer_console"},
+        "auth_user": {"type": "str", "default": "pgbouncer"},
         "passwords": {"type": "list", "elements": "str", "required": True, "no_log": True},
         "ca_cert": {"type": "path", "required": True},
         "client_cert": {"type": "path", "required": True},

@@ -40,7 +40,7 @@ CONFIGURATION = """
 listen_addr = 127.0.0.1
 listen_port = {port}
 unix_socket_dir =
-admin_users = pgbouncer
+admin_users = pgbouncer_console
 auth_type = scram-sha-256
 auth_file = {folder}/userlist.txt
 auth_user = pgbouncer
@@ -69,7 +69,7 @@ class Pooler:
 
     def write_password(self, password: str) -> None:
         """Write the file of its own password, as the role does."""
-        (self.folder / "userlist.txt").write_text(f'"pgbouncer" "{password}"\n')
+        (self.folder / "userlist.txt").write_text(f'"pgbouncer" "{password}"\n"pgbouncer_console" "{password}"\n')
 
     def connect(self, password: str, user: str = "app", database: str = "postgres") -> psycopg.Connection[Any]:
         """Log in as a client does."""
@@ -137,7 +137,7 @@ def change(pooler, *, users, passwords, check=False):
             "users": [{"name": name, "password": password} for name, password in users.items()],
             "login_unix_socket": str(pooler.cluster.primary.folder),
             "pools": {
-                "hosts": {"node1": "127.0.0.1"}, "port": pooler.port, "user": "pgbouncer", "passwords": passwords,
+                "hosts": {"node1": "127.0.0.1"}, "port": pooler.port, "passwords": passwords,
                 "ca_cert": str(pooler.cluster.authority.ca), "client_cert": str(pooler.cluster.authority.pem),
             },
         },
