@@ -19,6 +19,7 @@ from lab_access import ROOT, Lab, ansible_playbook, changes, patroni_leader
 sys.path.insert(0, str(ROOT / "tests"))
 import object_stores
 
+SITE = ("playbooks/site.yml", "--tags", "pgbackrest")
 NUMBER = 2
 CA = "/etc/holdfast/object-stores.pem"
 
@@ -57,10 +58,10 @@ def store(lab: Lab, tmp_path: Path) -> Iterator[object_stores.LockedStore]:
         for host in (*lab.hosts.values(), lab.backup):
             host.check_output(f"cat > {CA} <<'END'\n{running.ca_file.read_text()}END")
         try:
-            changes(ansible_playbook("playbooks/site.yml", "--extra-vars", repositories(running)))
+            changes(ansible_playbook(*SITE, "--extra-vars", repositories(running)))
             yield running
         finally:
-            changes(ansible_playbook("playbooks/site.yml"))
+            changes(ansible_playbook(*SITE))
 
 
 def pgbackrest(host: Any, cluster: str, command: str, *options: str, keys: list[str] | None = None) -> str:
@@ -103,9 +104,11 @@ def test_what_a_host_deletes_comes_back(lab: Lab, store: object_stores.LockedSto
 
     # Whoever has taken the primary's host over deletes the repository, and then tries to delete for good what the store still has.
     lost = lab.hosts[patroni_leader(lab)]
-    lost.check_output("runuser -u postgres -- pgbackrest stop")
-    pgbackrest(lost, lab.cluster, "stanza-delete", "--force")
-    lost.check_output("runuser -u postgres -- pgbackrest start")
+    lost.check_output("runuser -u postgres -- pgbackrest --stanza=%s stop", lab.cluster)
+    try:
+        pgbackrest(lost, lab.cluster, "stanza-delete", "--force")
+    finally:
+        lost.check_output("runuser -u postgres -- pgbackrest --stanza=%s start", lab.cluster)
     assert backups(lab) == []
     assert pulled and pulled <= pull(store, tmp_path)
     versions = store.ask("versions", "owner")
