@@ -71,7 +71,8 @@
       ansible.builtin.file:
         path: "{{ backup_dir | default('/var/lib/holdfast/backup') }}/azure/events/{{ __azure_read.label }}"
         state: directory
-        mode: "0700"
+        group: holdfast-backup
+        mode: "0750"
       changed_when: false
       when: not ansible_check_mode
 
@@ -79,8 +80,9 @@
       ansible.builtin.copy:
         src: "{{ __azure_read.path }}/"
         dest: "{{ backup_dir | default('/var/lib/holdfast/backup') }}/azure/events/{{ __azure_read.label }}/"
-        mode: "0600"
-        directory_mode: "0700"
+        group: holdfast-backup
+        mode: "0640"
+        directory_mode: "0750"
       changed_when: false
       when: not ansible_check_mode
 

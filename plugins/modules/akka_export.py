@@ -97,6 +97,7 @@ shape:
 """
 
 from ansible.module_utils.basic import AnsibleModule
+from ansible_collections.holdfast.persistence.plugins.module_utils.backup import account
 from ansible_collections.holdfast.persistence.plugins.module_utils.events import akka, akka_export, arguments, export
 from ansible_collections.holdfast.persistence.plugins.module_utils.events.export import Made, Order, Place
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
@@ -114,7 +115,7 @@ def run(module: AnsibleModule) -> dict[str, object]:
         level=options["level"],
         more={"mapping": options["mapping"], "snapshot_schema": snapshot_schema},
     )
-    with export.in_words(f"archive {order.name}"):
+    with export.in_words(f"archive {order.name}"), account.working_in(options["folder"], module.check_mode):
         place = Place(options["folder"], options["cluster"])
         made = akka_export.export(arguments.reach(options), place, order, check=module.check_mode)
     if not isinstance(made, Made):

@@ -131,6 +131,7 @@ shape:
 """
 
 from ansible.module_utils.basic import AnsibleModule
+from ansible_collections.holdfast.persistence.plugins.module_utils.backup import account
 from ansible_collections.holdfast.persistence.plugins.module_utils.events import arguments, export, ranges
 from ansible_collections.holdfast.persistence.plugins.module_utils.events.export import Made, Order, Place
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
@@ -151,7 +152,7 @@ def run(module: AnsibleModule) -> dict[str, object]:
         rate=options["rate"],
         level=options["level"],
     )
-    with export.in_words(f"archive {order.name}"):
+    with export.in_words(f"archive {order.name}"), account.working_in(options["folder"], module.check_mode):
         place = Place(options["folder"], options["cluster"])
         made = export.export(arguments.reach(options), place, order, check=module.check_mode)
     if not isinstance(made, Made):

@@ -89,8 +89,8 @@ import os
 from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
+from ansible_collections.holdfast.persistence.plugins.module_utils.backup import account, instance, physical
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup import context as contexts
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import instance, physical
 from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest.repository import newest
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.rehearsal import rehearse
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.server import Server
@@ -111,7 +111,7 @@ def run(params: dict[str, Any]) -> dict[str, Any]:
     if backup is None:
         raise Refusal(f"repository {own[0]['name']} has no backup", "Make one by backup.yml")
     arguments = [f"--repo={number}", f"--set={backup.label}", "--type=default"]
-    parent = os.path.join(context.backup_dir, "drill")
+    parent = os.path.join(context.backup_dir, account.SERVERS)
     with (
         contexts.lock("drill", 60, "a rehearsal of an upgrade"),
         instance.restored(context, arguments, parent=parent, port=PORT, timeout=params["timeout"]) as found,

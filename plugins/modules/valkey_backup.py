@@ -170,6 +170,7 @@ import time
 from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule, missing_required_lib
+from ansible_collections.holdfast.persistence.plugins.module_utils.backup import account
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup import context as contexts
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey import connection, ranges
@@ -260,7 +261,8 @@ def main() -> None:
     if connection.library is None:
         module.fail_json(msg=missing_required_lib("valkey or redis"), exception=connection.LIBRARY_ERROR)
     try:
-        result = run(module)
+        with account.working_in(module.params["backup_dir"], module.check_mode):
+            result = run(module)
     except (Refusal, ValkeyError) as error:
         module.fail_json(msg=str(error))
     except OSError as error:

@@ -157,6 +157,7 @@ import contextlib
 from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule, missing_required_lib
+from ansible_collections.holdfast.persistence.plugins.module_utils.backup import account
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup import context as contexts
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.runner import STORE
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
@@ -248,7 +249,8 @@ def main() -> None:
     if connection.library is None:
         module.fail_json(msg=missing_required_lib("valkey or redis"), exception=connection.LIBRARY_ERROR)
     try:
-        result = run(module)
+        with account.working_in(module.params["backup_dir"], module.check_mode):
+            result = run(module)
     except (Refusal, ValkeyError) as error:
         module.fail_json(msg=str(error))
     except OSError as error:

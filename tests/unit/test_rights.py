@@ -25,19 +25,16 @@ SCRIPTS = [
     path for path in (ROOT / "roles").glob("*/files/*") if path.is_file() and path.read_text().startswith("#!/bin/")
 ]
 # Functions that open for writing, or give away, what a path leads to; each with the reason why nobody else can lay a link there.
-STORE = "backup_dir is root's"
+STORE = "work in backup_dir is done as the user who owns its folders"
 RUN = "/run/holdfast is root's"
 UTILS = "plugins/module_utils"
 NOBODY_LAYS_A_LINK = {
     f"{UTILS}/backup/context.py: lock": RUN,
-    f"{UTILS}/backup/context.py: require_space": STORE,
-    f"{UTILS}/backup/instance.py: restored": f"{STORE}; the outer folder is given away after the inner one",
-    f"{UTILS}/backup/restore.py: _physical": STORE,
     f"{UTILS}/backup/store.py: begin": STORE,
     f"{UTILS}/backup/store.py: record": STORE,
     f"{UTILS}/events/azure_read.py: _copied": "a descriptor, whose file is open",
-    f"{UTILS}/events/drill.py: server": STORE,
     f"{UTILS}/events/psql.py: compress": "backup_dir, or the folder that an operator names",
+    f"{UTILS}/files/rights.py: hand_over": "a descriptor, which was opened without following a link",
     f"{UTILS}/valkey/saving/restore_source.py: Source._start": RUN,
     "plugins/modules/kernel_settings.py: write": "/proc/sys and /sys are the kernel's",
     "plugins/modules/package_probe.py: Apt.prepare": "a temporary folder of its own",
@@ -76,7 +73,7 @@ def follows(call: ast.Call) -> bool:
 def has_rights(node: ast.AST) -> bool:
     """Return whether a block works with the rights of a folder's user."""
     calls = [item.context_expr for item in node.items] if isinstance(node, ast.With) else []
-    return any(isinstance(call, ast.Call) and getattr(call.func, "id", "") == "rights_of" for call in calls)
+    return any(isinstance(call, ast.Call) and getattr(call.func, "id", "").startswith("rights_of") for call in calls)
 
 
 def found(node: ast.AST, within: str = "") -> Iterator[str]:
@@ -158,3 +155,17 @@ def test_a_link_in_a_services_folder_leads_root_nowhere() -> None:
             (theirs / "new").write_text("written")
         assert own.read_text() == "untouched"
         assert (theirs / "new").stat().st_uid == theirs.stat().st_uid
+
+
+def test_only_what_lies_in_a_folder_is_handed_over(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    inside, outside = tmp_path / "inside", tmp_path / "outside"
+    for file in (inside / "label/dump", outside / "one", outside / "two"):
+        file.parent.mkdir(parents=True, exist_ok=True)
+        file.touch()
+    (inside / "folder").symlink_to(outside)
+    (inside / "file").symlink_to(outside / "one")
+    (inside / "second name").hardlink_to(outside / "two")
+    given = []
+    monkeypatch.setattr(rights.os, "chown", lambda path, _uid, _gid: given.append(Path(path).resolve()))
+    rights.hand_over(str(inside), os.geteuid() + 1, -1)
+    assert given == [inside / "label/dump", inside / "label", inside]

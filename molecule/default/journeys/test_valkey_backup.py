@@ -114,7 +114,7 @@ def test_a_drill_proves_the_newest_backups(lab: Lab, label: str) -> None:
     assert "pg_amcheck" in proofs
     assert "samples" in proofs
     # Nothing is left running or lying about.
-    assert lab.backup.run("ls -d /run/holdfast/valkey-*").rc != 0
+    assert lab.backup.run("ls -d /run/holdfast/backup/valkey-*").rc != 0
     assert lab.backup.run(f"ls -d {BACKUPS}/drill/*").rc != 0
 
 

@@ -24,7 +24,7 @@ def wal_of(lab: Lab, name: str) -> str:
 
 def streaming(lab: Lab) -> list[str]:
     """Return the members that lead or follow."""
-    return sorted(member["name"] for member in patroni_members(lab) if member["state"] in ("running", "streaming"))
+    return sorted(member["Member"] for member in patroni_members(lab) if member["State"] in ("running", "streaming"))
 
 
 def copy_anew(lab: Lab, name: str) -> None:

@@ -19,10 +19,10 @@ def test_every_job_waits_for_its_next_run(lab: Lab) -> None:
     assert waiting(jobs), jobs
 
 
-def test_secrets_are_for_root_alone(lab: Lab) -> None:
-    for path in ("/etc/holdfast/backup.json", "/etc/ssl/holdfast/backup.pem"):
+def test_secrets_have_one_reader(lab: Lab) -> None:
+    for path, user in (("/etc/holdfast/backup.json", "root"), ("/etc/ssl/holdfast/backup.pem", "holdfast-backup")):
         file = lab.backup.file(path)
-        assert (file.user, oct(file.mode)) == ("root", "0o600")
+        assert (file.user, oct(file.mode)) == (user, "0o600")
     assert "password" not in lab.backup.file("/etc/holdfast/backup-jobs.json").content_string
 
 
@@ -43,3 +43,30 @@ def test_a_job_that_cannot_run_says_why_in_one_line(lab: Lab) -> None:
     assert done.stderr.startswith("holdfast-backup: there is no database nowhere; there are ")
     last = json.loads(lab.backup.check_output("cat /var/lib/holdfast/backup-jobs/verify.json"))
     assert (last["state"], last["ok"]) == ("failed", False)
+
+
+# Lists the processes of a unit until it has ended: name, then real, effective and saved user.
+WATCH = """
+systemctl start "$1" & job=$!
+while kill -0 $job 2>/dev/null; do ps -eo unit:50=,comm=,ruser:20=,euser:20=,suser:20= | grep "^$1 "; sleep 0.05; done
+wait $job
+"""
+
+
+def test_jobs_and_their_servers_work_without_root(lab: Lab) -> None:
+    seen: dict[str, set[tuple[str, ...]]] = {}
+    for job in ("physical-diff", "logical", "valkey", "drill"):
+        for line in lab.backup.check_output("sh -c %s - %s", WATCH, f"holdfast-backup-{job}.service").splitlines():
+            words = line.split()
+            seen.setdefault(words[1], set()).add(tuple(words[-3:]))
+    assert ("postgres", "holdfast-backup", "holdfast-backup") in seen["python3"]
+    assert seen["pgbackrest"] == seen["postgres"] == {("postgres",) * 3}
+    # Each of these may have ended between two looks.
+    own = {users for name in ("psql", "pg_dump", "valkey-server") for users in seen.get(name, ())}
+    assert own - {("postgres",) * 3} == {("holdfast-backup",) * 3}
+    owners = lab.backup.check_output("cd /var/lib/holdfast/backup && find logical valkey proofs -printf '%u\\n'")
+    assert set(owners.split()) == {"holdfast-backup"}
+    assert lab.backup.run("runuser -u postgres -- ls /var/lib/holdfast/backup/logical").rc != 0
+    assert "holdfast_backup" in lab.backup.check_output(
+        "runuser -u nobody -- cat /var/lib/prometheus/node-exporter/holdfast_backup.prom"
+    )

@@ -10,6 +10,7 @@ import os
 import shutil
 import socket
 import subprocess
+import tempfile
 import time
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
@@ -22,6 +23,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.clust
 from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.rest import Client, PatroniError
 from ansible_collections.holdfast.persistence.plugins.module_utils.progress.program import follow
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ansible_collections.holdfast.persistence.plugins.module_utils.running import finished
 
 CONFIG = "/etc/holdfast/backup.json"
 JOBS = "/etc/holdfast/backup-jobs.json"
@@ -67,6 +69,11 @@ class Context:
         """Folder of the jobs' last results."""
         return self.config["state_dir"]
 
+    @property
+    def user(self) -> str:
+        """Who does the work; empty for whoever started it."""
+        return self.config.get("user", "")
+
     def section(self, name: str) -> Mapping[str, Any]:
         """Return a part of the configuration. Raises Refusal where this host has none."""
         found = self.config.get(name)
@@ -102,33 +109,19 @@ def run(
     """Run a program to its end; return what it printed. Raises Refusal with the program's own words, TooLong after `seconds`.
 
     It ends with this process, also where that is killed: the next run finds nobody at work.
-    Parameters: user it runs as, root where empty; environment in addition; seconds it may take; given, its standard input;
+    Parameters: user it runs as, that of this process if empty; environment in addition; seconds it may take; given, its standard input;
     what, words for the error instead of the command's name; progress, what a program does that says how far it is.
     """
     name = what or os.path.basename(command[0])
-    options: dict[str, Any] = {"env": {**os.environ, "LC_ALL": "C.UTF-8", **(environment or {})}}
-    if user:
-        options.update(user=user, group=user, extra_groups=[])
-    if given is None:
-        options["stdin"] = subprocess.DEVNULL
+    options: dict[str, Any] = {"user": user, "env": {**os.environ, "LC_ALL": "C.UTF-8", **(environment or {})}}
     if shutil.which(command[0]) is None:
         raise Refusal(f"{name}: {command[0]} is not installed here")
     whole = ["setpriv", "--pdeathsig=KILL", "--", *command]
     try:
         if progress:
-            status, told = follow(whole, progress, seconds=seconds, **options)
+            status, told = follow(whole, progress, seconds=seconds, stdin=subprocess.DEVNULL, **options)
         else:
-            done = subprocess.run(
-                whole,
-                capture_output=True,
-                text=True,
-                errors="replace",
-                check=False,
-                cwd="/",
-                input=given,
-                timeout=seconds,
-                **options,
-            )
+            done = finished(whole, given, seconds, cwd="/", **options)
             status = done.returncode
             told = done.stderr if status and done.stderr.strip() else done.stdout
     except subprocess.TimeoutExpired as error:
@@ -219,16 +212,12 @@ def require_space(path: str, needed: int, why: str) -> None:
     """Raise Refusal where a folder can't be written or has less room than needed, in bytes."""
     try:
         make_folders(path, 0o750)
-        probe = os.path.join(path, f".write-{os.getpid()}")
-        with open(probe, "wb") as file:
+        with tempfile.TemporaryFile(dir=path) as file:
             file.write(b"x" * 4096)
             file.flush()
             os.fsync(file.fileno())
-        os.unlink(probe)
         free = shutil.disk_usage(path).free
     except OSError as error:
-        with contextlib.suppress(OSError):
-            os.unlink(probe)
         raise Refusal(
             f"{path} can't be written: {error.strerror}. Nothing was begun; free space or mount it, or set backup_dir."
         ) from error

@@ -8,17 +8,17 @@ from __future__ import annotations
 
 import contextlib
 import os
-import pwd
 import re
 import shutil
 import time
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
+from ansible_collections.holdfast.persistence.plugins.module_utils.backup import account
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup import context as contexts
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.context import Context
-from ansible_collections.holdfast.persistence.plugins.module_utils.files.content import make_folders
-from ansible_collections.holdfast.persistence.plugins.module_utils.files.rights import rights_of
+from ansible_collections.holdfast.persistence.plugins.module_utils.files.content import replace_file
+from ansible_collections.holdfast.persistence.plugins.module_utils.files.rights import rights_of_user
 from ansible_collections.holdfast.persistence.plugins.module_utils.progress.work import TELLING
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 
@@ -30,7 +30,6 @@ _LEFT_OUT = re.compile(r"^(tls-server-|pg\d|lock-path|log-path|log-level-file|sp
 _SETTINGS = """
 listen_addresses = ''
 unix_socket_directories = '{folder}'
-unix_socket_permissions = 0700
 port = {port}
 hba_file = '{folder}/pg_hba.conf'
 ident_file = '{folder}/pg_ident.conf'
@@ -122,16 +121,12 @@ def restored(
     """
     folder = os.path.join(parent, f"holdfast-instance-{port}")
     bin_dir = context.section("postgresql")["bin_dir"]
-    owner = pwd.getpwnam(USER)
     data_dir = os.path.join(folder, "data")
     # A folder of this name is what a killed run left: its server is ended, its data belongs to nobody.
-    _remove(folder, data_dir, bin_dir)
-    make_folders(parent)
-    os.mkdir(folder, 0o700)
-    os.mkdir(data_dir, 0o700)
-    # The outer one last: from then on its names are the user's.
-    for path in (data_dir, folder):
-        os.chown(path, owner.pw_uid, owner.pw_gid)
+    remove(folder, bin_dir)
+    account.make_server_folder(folder, USER)
+    with rights_of_user(USER):
+        os.mkdir(data_dir, 0o700)
     try:
         begun = time.monotonic()
         _restore(context, arguments, folder, data_dir)
@@ -141,12 +136,12 @@ def restored(
         _wait(Instance(folder, data_dir, port, bin_dir, 0.0, 0.0), promote, timeout)
         yield Instance(folder, data_dir, port, bin_dir, done - begun, time.monotonic() - done)
     finally:
-        _remove(folder, data_dir, bin_dir)
+        remove(folder, bin_dir)
 
 
 def _restore(context: Context, arguments: Sequence[str], folder: str, data_dir: str) -> None:
     stanza = context.section("pgbackrest")["stanza"]
-    with open(PGBACKREST_CONFIG, encoding="utf-8") as file:
+    with rights_of_user(USER), open(PGBACKREST_CONFIG, encoding="utf-8") as file:
         text = configuration(file.read(), stanza, data_dir, folder)
     config = os.path.join(folder, "pgbackrest.conf")
     _write(config, text)
@@ -167,8 +162,8 @@ def _restore(context: Context, arguments: Sequence[str], folder: str, data_dir: 
 
 
 def _write(path: str, text: str) -> None:
-    with rights_of(os.path.dirname(path)), open(path, "w", encoding="utf-8") as file:
-        file.write(text)
+    with rights_of_user(USER):
+        replace_file(path, text, mode=0o600)
 
 
 def _configure(folder: str, data_dir: str, bin_dir: str, port: int, hot_standby: bool) -> None:
@@ -232,21 +227,21 @@ def _runs(instance: Instance) -> bool:
 
 def _tail(folder: str) -> str:
     try:
-        with rights_of(folder), open(f"{folder}/log", encoding="utf-8", errors="replace") as file:
+        with rights_of_user(USER), open(f"{folder}/log", encoding="utf-8", errors="replace") as file:
             return " ".join(file.read().splitlines()[-8:])
     except FileNotFoundError:
         return "it left no log"
 
 
-def _remove(folder: str, data_dir: str, bin_dir: str) -> None:
-    if os.path.exists(os.path.join(data_dir, "postmaster.pid")):
-        with contextlib.suppress(Refusal):
-            contexts.run(
-                [f"{bin_dir}/pg_ctl", f"--pgdata={data_dir}", "--mode=immediate", "--wait", "stop"],
-                user=USER,
-                seconds=STOP_SECONDS,
-            )
-    if os.path.exists(folder):
+def remove(folder: str, bin_dir: str, user: str = USER) -> None:
+    """Stop the temporary server of a folder, if one runs, and delete the folder. Raises OSError."""
+    if not os.path.exists(folder):
+        return
+    # pg_ctl fails if no server runs.
+    with contextlib.suppress(Refusal):
+        stop = [f"{bin_dir}/pg_ctl", f"--pgdata={folder}/data", "--mode=immediate", "--wait", "stop"]
+        contexts.run(stop, user=user, seconds=STOP_SECONDS)
+    with contextlib.nullcontext() if os.geteuid() == 0 else rights_of_user(user):
         shutil.rmtree(folder)
 
 

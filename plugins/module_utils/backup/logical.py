@@ -55,7 +55,9 @@ def dump(context: Context, *, sections: Sequence[str], databases: Sequence[str],
     labels, size = [], 0
     for section, name in wanted:
         needed = _last_size(known, section, name) * 6 // 5 + _LEAST_SPACE
-        contexts.require_space(context.backup_dir, needed, f"the {section} dump of {name or 'roles'}")
+        contexts.require_space(
+            os.path.join(context.backup_dir, ENGINE), needed, f"the {section} dump of {name or 'roles'}"
+        )
         made = _from_any(context, candidates, section, name, parallel)
         labels.append(made.label)
         size += made.bytes

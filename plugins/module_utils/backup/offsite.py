@@ -13,6 +13,7 @@ import hashlib
 import hmac
 import json
 import os
+import pwd
 import shutil
 import tempfile
 import urllib.parse
@@ -25,7 +26,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.backup import
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup import manifest as manifests
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.context import Context, Result
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.jobs import Job
-from ansible_collections.holdfast.persistence.plugins.module_utils.files.content import make_folders
+from ansible_collections.holdfast.persistence.plugins.module_utils.files.content import give, make_folders
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 
 LIST_SECONDS = 300
@@ -84,6 +85,7 @@ class Target:
             options.append(f"--bwlimit={self._declared['rate']}B")
         return contexts.run(
             ["rclone", *arguments, *options],
+            user=self._context.user,
             environment=self._environment,
             seconds=seconds,
             what=f"off site {self.name}: rclone {arguments[0]}",
@@ -117,6 +119,8 @@ class Target:
     @contextmanager
     def _manifests(self, engine: str, listed: Mapping[str, Mapping[str, int]]) -> Iterator[str]:
         with tempfile.TemporaryDirectory(prefix="holdfast-offsite-") as folder:
+            if self._context.user:
+                give(folder, mode=0o700, uid=pwd.getpwnam(self._context.user).pw_uid)
             if any(manifests.FILE_NAME in sizes for sizes in listed.values()):
                 self.rclone(
                     "copy", f"--include=/*/{manifests.FILE_NAME}", self.path(engine), folder, seconds=LIST_SECONDS

@@ -12,6 +12,7 @@ from typing import Any
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup import context as contexts
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.context import Context, Result
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.jobs import Job
+from ansible_collections.holdfast.persistence.plugins.module_utils.files.rights import rights_of_user
 from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest.gaps import Gap, find
 from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest.repository import (
     Stanza,
@@ -54,7 +55,10 @@ def run(context: Context, job: Job) -> Result:
 def _backup(context: Context, repository: Mapping[str, Any], kind: str) -> tuple[str, int]:
     number = repository["number"]
     if repository.get("local"):
-        contexts.require_space(os.path.join(repository["path"], "backup"), 16 << 20, f"repository {repository['name']}")
+        with rights_of_user("postgres"):
+            contexts.require_space(
+                os.path.join(repository["path"], "backup"), 16 << 20, f"repository {repository['name']}"
+            )
     before = {item.label for item in look(context, number).backups if item.repository == number}
     options = [f"--repo={number}", f"--type={kind}"]
     if context.set:

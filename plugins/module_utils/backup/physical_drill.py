@@ -6,8 +6,8 @@ from __future__ import annotations
 import os
 from collections.abc import Sequence
 
+from ansible_collections.holdfast.persistence.plugins.module_utils.backup import account, instance, physical
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup import context as contexts
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import instance, physical
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.context import Context
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.drill import Seen
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.jobs import Job
@@ -47,7 +47,7 @@ def _recovered(
 ) -> tuple[tuple[Check, ...], float, float | None]:
     """Restore a backup, recover to the end of the archive, look at all of it. Returns checks, RTO and RPO."""
     arguments = [f"--repo={number}", f"--set={label}", "--type=default"]
-    parent = os.path.join(context.backup_dir, "drill")
+    parent = os.path.join(context.backup_dir, account.SERVERS)
     with instance.restored(context, arguments, parent=parent, port=PORT, timeout=RECOVERY_SECONDS) as server:
         checks = [Check("recovery", server.query("SELECT NOT pg_is_in_recovery()") == "t", "to the end of the archive")]
         # What was committed last, by the clock of the primary. An idle cluster has nothing newer.

@@ -11,8 +11,14 @@ import shutil
 import tempfile
 from typing import Any
 
+from ansible_collections.holdfast.persistence.plugins.module_utils.backup import (
+    account,
+    instance,
+    logical,
+    physical,
+    store,
+)
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup import context as contexts
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import instance, logical, physical, store
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.context import Context
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.load import (
     USER_RELATIONS,
@@ -86,17 +92,15 @@ def _physical(context: Context, wish: Wish, server: Server, check: bool) -> dict
     if not check:
         _sweep(parent)
     contexts.require_space(parent, int(plan.backup.size * 1.3), f"the restore of {plan.backup.label}")
-    # PostgreSQL's own user passes through to the folder of the temporary server.
-    os.chmod(parent, 0o711)
     into = wish.into or wish.database
     if check:
         exists = bool(server.query(f"SELECT 1 FROM pg_database WHERE datname = {literal(into)}"))
         return {**done, "database": into, "replaces": exists and bool(server.query(USER_RELATIONS, into))}
     arguments = [*plan.arguments(wish.exclusive), f"--db-include={wish.database}"]
     with tempfile.TemporaryDirectory(prefix=_PREFIX, dir=parent) as scratch:
-        os.chmod(scratch, 0o755)
+        servers = os.path.join(context.backup_dir, account.SERVERS)
         folder = os.path.join(scratch, logical.DUMP)
-        with instance.restored(context, arguments, parent=parent, timeout=wish.timeout) as found:
+        with instance.restored(context, arguments, parent=servers, timeout=wish.timeout) as found:
             properties = logical.read_properties(found.query, wish.database)
             contexts.run(
                 [

@@ -11,7 +11,13 @@ import sys
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import catalogue, collect, offsite, store
+from ansible_collections.holdfast.persistence.plugins.module_utils.backup import (
+    account,
+    catalogue,
+    collect,
+    offsite,
+    store,
+)
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup import context as contexts
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup import manifest as manifests
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.context import Context, Result
@@ -160,7 +166,7 @@ def _after(context: Context, job: Job) -> None:
 
 
 def _metrics(context: Context, _job: Job) -> Result:
-    path = context.config.get("metrics_file")
+    path = account.metrics_path(context)
     if not path:
         return Result("no metrics file is declared", {}, skipped=True)
     collected, found_jobs = collect.collect(context), collect.jobs(context)

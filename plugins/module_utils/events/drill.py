@@ -9,12 +9,10 @@ from __future__ import annotations
 
 import contextlib
 import os
-import pwd
-import shutil
 import time
 from collections.abc import Iterator
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import catalogue, store
+from ansible_collections.holdfast.persistence.plugins.module_utils.backup import account, catalogue, instance, store
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup import context as contexts
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup import manifest as manifests
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.context import Context
@@ -25,8 +23,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.events import
 from ansible_collections.holdfast.persistence.plugins.module_utils.events import export, psql
 from ansible_collections.holdfast.persistence.plugins.module_utils.events.archive import Archive
 from ansible_collections.holdfast.persistence.plugins.module_utils.events.psql import Reach, Session
-from ansible_collections.holdfast.persistence.plugins.module_utils.files.content import make_folders
-from ansible_collections.holdfast.persistence.plugins.module_utils.files.rights import rights_of
+from ansible_collections.holdfast.persistence.plugins.module_utils.files.rights import rights_of_user
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.sql import identifier
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 
@@ -36,7 +33,6 @@ SECONDS = 120
 _SETTINGS = """
 listen_addresses = ''
 unix_socket_directories = '{folder}'
-unix_socket_permissions = 0700
 port = {port}
 fsync = off
 full_page_writes = off
@@ -66,7 +62,7 @@ def _drilled(context: Context, label: str) -> Seen:
         if archive.encoding == archives.JSON_LINES:
             checks = [Check("files", True, f"{len(archive.parts)} files have the SHA-256 they were written with")]
         else:
-            with server(context, os.path.join(context.backup_dir, "drill")) as reach:
+            with server(context, os.path.join(context.backup_dir, account.SERVERS)) as reach:
                 checks, rto = prove(reach, archive, path)
     except Refusal as error:
         checks = [Check("restore", False, str(error)[:400])]
@@ -78,17 +74,15 @@ def server(context: Context, parent: str, user: str = "") -> Iterator[Reach]:
     """Give an empty server of a user in the block, and remove every trace of it afterwards. Raises Refusal."""
     user = user or USER
     bin_dir = context.section("postgresql")["bin_dir"]
-    folder, owner = os.path.join(parent, f"holdfast-events-{PORT}"), pwd.getpwnam(user)
+    folder = os.path.join(parent, f"holdfast-events-{PORT}")
     data_dir = os.path.join(folder, "data")
     # A folder of this name is what a killed run left.
-    _remove(folder, data_dir, bin_dir, user)
-    make_folders(parent, 0o755)
-    os.mkdir(folder, 0o700)
-    os.chown(folder, owner.pw_uid, owner.pw_gid)
+    instance.remove(folder, bin_dir, user)
+    account.make_server_folder(folder, user)
     try:
         options = ["--auth=trust", f"--username={USER}", "--encoding=UTF8", "--locale=C.UTF-8", "--no-sync"]
         contexts.run([f"{bin_dir}/initdb", f"--pgdata={data_dir}", *options], user=user, what="initdb of a drill")
-        with rights_of(data_dir), open(f"{data_dir}/postgresql.auto.conf", "a", encoding="utf-8") as file:
+        with rights_of_user(user), open(f"{data_dir}/postgresql.auto.conf", "a", encoding="utf-8") as file:
             file.write(_SETTINGS.format(folder=folder, port=PORT))
         start = [
             f"{bin_dir}/pg_ctl",
@@ -101,16 +95,7 @@ def server(context: Context, parent: str, user: str = "") -> Iterator[Reach]:
         contexts.run(start, user=user, seconds=SECONDS + 30, what="the server of a drill")
         yield Reach(bin_dir, folder, PORT, USER, "postgres")
     finally:
-        _remove(folder, data_dir, bin_dir, user)
-
-
-def _remove(folder: str, data_dir: str, bin_dir: str, user: str) -> None:
-    if os.path.exists(os.path.join(data_dir, "postmaster.pid")):
-        with contextlib.suppress(Refusal):
-            stop = [f"{bin_dir}/pg_ctl", f"--pgdata={data_dir}", "--mode=immediate", "--wait", "stop"]
-            contexts.run(stop, user=user, seconds=SECONDS)
-    if os.path.exists(folder):
-        shutil.rmtree(folder)
+        instance.remove(folder, bin_dir, user)
 
 
 def prove(reach: Reach, archive: Archive, folder: str) -> tuple[list[Check], float]:

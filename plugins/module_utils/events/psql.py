@@ -23,6 +23,7 @@ from typing import IO, Any
 
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.sql import conninfo, literal
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ansible_collections.holdfast.persistence.plugins.module_utils.running import Process
 
 _BLOCK = 1 << 18
 _LONGEST_ERROR = 1500
@@ -82,7 +83,7 @@ class Session:
             f"--dbname={conninfo(reach.database)}",
         ]
         try:
-            self._process = subprocess.Popen(
+            self._process = Process(
                 ["setpriv", "--pdeathsig=KILL", "--", *command],
                 stdin=subprocess.PIPE,
                 stdout=subprocess.PIPE,
@@ -176,19 +177,34 @@ class Session:
 
     def copy_out(self, query: str, descriptor: int) -> int:
         """Write the rows of a query to a descriptor of this process, as COPY text; return how many. Raises SqlError."""
-        return self._copied(f"\\copy ({_flat(query)}) TO '/proc/{os.getpid()}/fd/{descriptor}'")
+        return self._copied(f"\\copy ({_flat(query)}) TO", descriptor)
 
     def copy_lines(self, query: str, descriptor: int) -> int:
         """Write the one column of a query to a descriptor, a row a line and as it is; no value may hold a control character."""
         options = "WITH (FORMAT csv, QUOTE E'\\x01', DELIMITER E'\\x02')"
-        return self._copied(f"\\copy ({_flat(query)}) TO '/proc/{os.getpid()}/fd/{descriptor}' {options}")
+        return self._copied(f"\\copy ({_flat(query)}) TO", descriptor, options)
 
     def copy_in(self, table: str, columns: str, descriptor: int, options: str = "") -> int:
         """Fill a table with COPY text from a descriptor of this process; return the number of rows. Raises SqlError."""
-        return self._copied(f"\\copy {table} ({columns}) FROM '/proc/{os.getpid()}/fd/{descriptor}' {options}")
+        return self._copied(f"\\copy {table} ({columns}) FROM", descriptor, options)
 
-    def _copied(self, command: str) -> int:
-        return int(self._told(f"{command}\n\\echo :ROW_COUNT"))
+    def _copied(self, command: str, descriptor: int, options: str = "") -> int:
+        with _path_of(descriptor) as path:
+            return int(self._told(f"{command} '{path}' {options}\n\\echo :ROW_COUNT"))
+
+
+@contextlib.contextmanager
+def _path_of(descriptor: int) -> Iterator[str]:
+    """Give a path by which psql opens a descriptor of this process."""
+    if os.getuid() == os.geteuid():
+        yield f"/proc/{os.getpid()}/fd/{descriptor}"
+        return
+    # The kernel hides the descriptors of a process that has two users (proc(5)), so one of psql's user holds a copy.
+    with Process(["cat"], stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0, pass_fds=[descriptor]) as holder:
+        # Its descriptors are hidden as well until it runs.
+        _pipe(holder.stdin).write(b"?")
+        _pipe(holder.stdout).read(1)
+        yield f"/proc/{holder.pid}/fd/{descriptor}"
 
 
 def _flat(query: str) -> str:
@@ -238,7 +254,7 @@ def _pipe(stream: IO[Any] | None) -> IO[Any]:
     return stream
 
 
-def _drain(process: subprocess.Popen[bytes], file: IO[bytes], rate: float) -> Written:
+def _drain(process: Process, file: IO[bytes], rate: float) -> Written:
     """Write what a process prints to a file, no faster than rate."""
     source = _pipe(process.stdout)
     digest, size, begun = hashlib.sha256(), 0, time.monotonic()
@@ -267,9 +283,9 @@ def decompressed(path: str) -> Iterator[int]:
             )
 
 
-def _zstd(options: Sequence[str], stdin: int) -> subprocess.Popen[bytes]:
+def _zstd(options: Sequence[str], stdin: int) -> Process:
     try:
-        return subprocess.Popen(
+        return Process(
             ["setpriv", "--pdeathsig=KILL", "--", "zstd", *options], stdin=stdin, stdout=subprocess.PIPE, cwd="/"
         )
     except OSError as error:

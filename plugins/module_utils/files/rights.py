@@ -6,6 +6,7 @@ from __future__ import annotations
 import contextlib
 import os
 import pwd
+import stat
 from collections.abc import Iterator
 
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
@@ -42,13 +43,47 @@ def rights_of(folder: str) -> Iterator[None]:
         account = pwd.getpwuid(user)
     except KeyError:
         raise Refusal(f"{folder} belongs to the user {user}, who is unknown here", "Give it to its service") from None
-    groups, group = os.getgroups(), os.getegid()
-    try:
-        os.initgroups(account.pw_name, account.pw_gid)
-        os.setegid(account.pw_gid)
-        os.seteuid(user)
+    with rights_of_user(account.pw_name):
         yield
-    finally:
-        os.seteuid(0)
-        os.setegid(group)
-        os.setgroups(groups)
+
+
+@contextlib.contextmanager
+def rights_of_user(name: str) -> Iterator[None]:
+    """Work with the rights of a user: any if this process is root's, else one that leave_root kept. Raises OSError."""
+    account = pwd.getpwnam(name)
+    with contextlib.ExitStack() as back:
+        if os.geteuid() == 0:
+            back.callback(os.setgroups, os.getgroups())
+            os.initgroups(name, account.pw_gid)
+        back.callback(os.setegid, os.getegid())
+        os.setegid(account.pw_gid)
+        back.callback(os.seteuid, os.geteuid())
+        os.seteuid(account.pw_uid)
+        yield
+
+
+def leave_root(user: str, second: str) -> None:
+    """Become a user for good, without any capability. Raises OSError.
+
+    second stays the real user: a process may change between its real and its saved user, start programs as either, and end them
+    (credentials(7)). running.Process gives a program only one of the two.
+    """
+    first, other = pwd.getpwnam(user), pwd.getpwnam(second)
+    os.setgroups([])
+    os.setresgid(other.pw_gid, first.pw_gid, first.pw_gid)
+    os.setresuid(other.pw_uid, first.pw_uid, first.pw_uid)
+
+
+def hand_over(folder: str, uid: int, gid: int) -> None:
+    """Give a user a folder with its files and folders. No link is followed. Raises OSError."""
+    for _path, _folders, names, parent in os.fwalk(folder, topdown=False):
+        for name in (*names, "."):
+            # A job may delete what was listed a moment ago.
+            with contextlib.suppress(FileNotFoundError), contextlib.ExitStack() as opened:
+                descriptor = os.open(name, os.O_PATH | os.O_NOFOLLOW, dir_fd=parent)
+                opened.callback(os.close, descriptor)
+                found = os.fstat(descriptor)
+                # A file with a second name may be any file of this disk.
+                alone = stat.S_ISDIR(found.st_mode) or (stat.S_ISREG(found.st_mode) and found.st_nlink == 1)
+                if found.st_uid != uid and alone:
+                    os.chown(f"/proc/self/fd/{descriptor}", uid, gid)

@@ -17,8 +17,8 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.files.content
 from ansible_collections.holdfast.persistence.plugins.module_utils.files.lock import locked
 from ansible_collections.holdfast.persistence.plugins.module_utils.progress.work import Work, from_dict
 
-# Root's, and that of programs which Patroni calls.
-FOLDERS = ("/run/holdfast/progress", "/run/postgresql")
+# Root's, that of backup jobs, and that of programs which Patroni calls.
+FOLDERS = ("/run/holdfast/progress", "/run/holdfast/backup", "/run/postgresql")
 PREFIX = "holdfast-work-"
 LONGEST = 4096
 WRITE_SECONDS = 1.0

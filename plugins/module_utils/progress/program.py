@@ -11,6 +11,7 @@ from typing import Any
 
 from ansible_collections.holdfast.persistence.plugins.module_utils.progress.note import Note
 from ansible_collections.holdfast.persistence.plugins.module_utils.progress.work import PERCENT, matters, percent
+from ansible_collections.holdfast.persistence.plugins.module_utils.running import Process
 
 # Of what a program says beside its figures, the end is kept.
 KEPT_LINES = 200
@@ -19,13 +20,13 @@ KEPT_LINES = 200
 def follow(command: Sequence[str], operation: str, *, seconds: float | None = None, **options: Any) -> tuple[int, str]:
     """Run a program and note how far it says it is; return its status and the end of what else it said.
 
-    Parameters: operation, as Work has it; seconds that it may take; options of subprocess.Popen.
+    Parameters: operation, as Work has it; seconds that it may take; options of Process.
     Raises OSError, subprocess.SubprocessError.
     """
     told: deque[str] = deque(maxlen=KEPT_LINES)
     with (
         Note(operation, unit=PERCENT, total=100) as note,
-        subprocess.Popen(
+        Process(
             command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, errors="replace", cwd="/", **options
         ) as process,
     ):

@@ -13,6 +13,7 @@ import os
 import sys
 
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup import (
+    account,
     collect,
     context,
     drill,
@@ -216,7 +217,9 @@ def main() -> int:
     """Run the program."""
     options = parser().parse_args()
     try:
-        print(json.dumps(options.function(context.load(options.config), options), indent=1))
+        host = context.load(options.config)
+        account.become(host)
+        print(json.dumps(options.function(host, options), indent=1))
     except (Refusal, OSError) as error:
         print(f"holdfast-backup: {error}", file=sys.stderr)
         return 1

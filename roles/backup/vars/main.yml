@@ -27,12 +27,15 @@ __backup_file_jobs:
 __backup_offsite_jobs:
   - {name: upload, kind: upload, calendar: '04:00'}
 
+# A PostgreSQL host has no jobs but pgBackRest's.
+__backup_user: "{{ 'holdfast-backup' if 'backup' in group_names else 'postgres' }}"
 __backup_certificate: "{{ cluster_tls_dir }}/{{ 'backup' if 'backup' in group_names else 'postgresql' }}.pem"
 __backup_addresses: "{{ dict(cluster_addresses | dict2items | map(attribute='key')
   | zip(cluster_addresses.values() | map('holdfast.persistence.uri_host'))) }}"
 
 __backup_config:
   cluster: "{{ cluster_name }}"
+  user: "{{ __backup_user }}"
   backup_dir: "{{ backup_dir if __backup_keeps else '' }}"
   state_dir: "{{ __backup_state_dir }}"
   metrics_file: "{{ backup_metrics_file }}"
@@ -107,9 +110,10 @@ __backup_own_programs:
 __backup_folders: "{{ __backup_state_folders + (__backup_kept_folders if __backup_keeps else []) }}"
 __backup_state_folders:
   - path: "{{ __backup_state_dir }}"
+    owner: "{{ __backup_user }}"
 __backup_kept_folders:
   - path: "{{ backup_dir }}"
-    # PostgreSQL's own user works in a folder below it during restores.
+    # The users of jobs and of temporary servers pass through to their folders.
     mode: "0711"
 
 __backup_removed: "{{ ['/etc/holdfast/backup-jobs.json', __backup_state_dir] + ([backup_metrics_file] if backup_metrics_file else []) }}"

@@ -38,12 +38,12 @@
       changed_when: true
       when: ansible_check_mode
 
-# Debian's package brings none: its unit runs as postgres, who is the superuser of a PostgreSQL on the same host.
-- name: packages | Create PgBouncer's user
+# Debian's unit of PgBouncer runs as postgres, who is the superuser of a PostgreSQL on the same host.
+- name: packages | Create the users that no package brings
   ansible.builtin.user:
-    name: pgbouncer
+    name: "{{ item }}"
     system: true
     home: /nonexistent
     create_home: false
     shell: /usr/sbin/nologin
-  when: "'balancer' in group_names"
+  loop: "{{ (['pgbouncer'] if 'balancer' in group_names else []) + (['holdfast-backup'] if 'backup' in group_names else []) }}"

@@ -42,8 +42,8 @@ __tls_valkey:
   - {service: valkey, common_name: "{{ inventory_hostname }}", names: "{{ __tls_public_names }}", owner: valkey}
 # What backs up comes as a client of PostgreSQL, Patroni and Valkey.
 __tls_backup:
-  - {service: backup, common_name: "backup-{{ inventory_hostname }}", usages: [client]}
-  - {service: dumper, common_name: dumper, usages: [client]}
+  - {service: backup, common_name: "backup-{{ inventory_hostname }}", usages: [client], owner: holdfast-backup}
+  - {service: dumper, common_name: dumper, usages: [client], owner: holdfast-backup}
 # What scrapes etcd, Patroni and the exporters; Prometheus and Alertmanager show the same.
 __tls_monitoring:
   - service: monitoring

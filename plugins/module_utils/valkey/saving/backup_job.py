@@ -27,7 +27,7 @@ def run(context: Context, job: Job) -> Result:
     if connection.library is None:
         raise Refusal("this host has neither python3-redis nor python3-valkey. Run site.yml.")
     config = context.section("valkey")
-    contexts.require_space(context.backup_dir, ROOM, "a backup of Valkey")
+    contexts.require_space(f"{context.backup_dir}/{backup.ENGINE}", ROOM, "a backup of Valkey")
     try:
         wish = Wish(
             nodes=tuple(Endpoint(node["address"], int(node["port"])) for node in config["nodes"]),

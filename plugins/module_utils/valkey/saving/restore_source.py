@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""A server of this host that holds one shard of a backup, for a restore or a drill. Nobody reaches it but root here."""
+"""A server of this host that holds one shard of a backup, for a restore or a drill. Only its own user and root reach it."""
 
 from __future__ import annotations
 
@@ -13,8 +13,10 @@ import subprocess
 import time
 from collections.abc import Iterator
 
+from ansible_collections.holdfast.persistence.plugins.module_utils.backup import account
 from ansible_collections.holdfast.persistence.plugins.module_utils.files.content import make_folders
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ansible_collections.holdfast.persistence.plugins.module_utils.running import Process, run
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey import connection
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.connection import (
     Client,
@@ -60,8 +62,8 @@ class SourceClient(Client):
 def version(program: str = SERVER) -> tuple[int, ...]:
     """Return the version of this host's server program. Raises Refusal."""
     try:
-        told = subprocess.run([program, "--version"], capture_output=True, text=True, check=True).stdout
-    except (OSError, subprocess.CalledProcessError) as error:
+        _status, told = run(program, "--version")
+    except OSError as error:
         raise Refusal(
             f"{program} can't be run on this host: {error}", "Install valkey-server; site.yml does"
         ) from error
@@ -71,6 +73,11 @@ def version(program: str = SERVER) -> tuple[int, ...]:
     return tuple(int(part) for part in match.groups())
 
 
+def _run_dir() -> str:
+    """Return the folder for servers of the user who works now."""
+    return RUN_DIR if os.geteuid() == 0 else account.RUN_DIR
+
+
 def _mark(folder: str) -> str:
     """Return what folders of servers have in their names for a backup. Sockets have short paths."""
     return hashlib.sha256(folder.encode()).hexdigest()[:10]
@@ -78,7 +85,7 @@ def _mark(folder: str) -> str:
 
 def left(folder: str) -> list[str]:
     """Return the folders of servers that hold a backup's shards on this host now. folder: of the backup."""
-    return sorted(glob.glob(os.path.join(RUN_DIR, f"valkey-{_mark(folder)}-*")))
+    return sorted(glob.glob(os.path.join(_run_dir(), f"valkey-{_mark(folder)}-*")))
 
 
 class Source:
@@ -93,7 +100,7 @@ class Source:
         self._folder = folder
         self._kind = kind
         self._options = options
-        self._home = os.path.join(RUN_DIR, f"valkey-{_mark(folder)}-{shard.name.removeprefix('shard-')}")
+        self._home = os.path.join(_run_dir(), f"valkey-{_mark(folder)}-{shard.name.removeprefix('shard-')}")
         self._socket = os.path.join(self._home, "s")
 
     def client(self) -> SourceClient:
@@ -165,7 +172,7 @@ class Source:
     def _prepare(self) -> None:
         """Lay the file where the server looks for it. What it may write to is a copy."""
         shutil.rmtree(self._home, ignore_errors=True)
-        make_folders(RUN_DIR)
+        make_folders(_run_dir())
         os.mkdir(self._home, 0o700)
         file = os.path.join(self._folder, self.shard.file)
         if self._kind == backup.RDB:
@@ -177,7 +184,7 @@ class Source:
         for name in (backup.AOF_INCREMENT, backup.AOF_MANIFEST):
             shutil.copyfile(os.path.join(os.path.dirname(file), name), os.path.join(target, name))
 
-    def _start(self) -> subprocess.Popen[bytes]:
+    def _start(self) -> Process:
         settings: dict[str, str] = {
             "port": "0",
             "unixsocket": self._socket,
@@ -197,7 +204,7 @@ class Source:
         with open(path, "w", encoding="utf-8") as file:
             file.write("".join(f'{name} "{value}"\n' for name, value in settings.items()))
         with open(os.path.join(self._home, "log"), "ab") as log:
-            return subprocess.Popen(
+            return Process(
                 ["timeout", "--kill-after=10", str(KEEP_SECONDS), self._program, path],
                 stdin=subprocess.DEVNULL,
                 stdout=log,

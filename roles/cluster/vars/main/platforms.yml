@@ -11,7 +11,8 @@ cluster_platforms:
     pgbackrest: {version: "2.45", block: false, prefer_standby: false}
     valkey: {version: "8.0", backports: true}
     packages:
-      common: [ca-certificates, openssl]
+      # Without D-Bus only root can ask systemd, and backup jobs ask for their timers.
+      common: [ca-certificates, dbus, openssl]
       etcd: [etcd-server, etcd-client]
       postgresql: [postgresql-15, patroni, python3-etcd, python3-psycopg2]
       balancer: [haproxy, pgbouncer, python3-psycopg2]
@@ -37,7 +38,7 @@ cluster_platforms:
     pgbackrest: {version: "2.55", block: true, prefer_standby: true}
     valkey: {version: "8.1", backports: false}
     packages:
-      common: [ca-certificates, openssl]
+      common: [ca-certificates, dbus, openssl]
       etcd: [etcd-server, etcd-client]
       postgresql: [postgresql-17, patroni, python3-etcd, python3-psycopg2]
       balancer: [haproxy, pgbouncer, python3-psycopg2]
@@ -63,7 +64,7 @@ cluster_platforms:
     pgbackrest: {version: "2.60", block: true, prefer_standby: true}
     valkey: {version: "9.1", backports: false}
     packages:
-      common: [ca-certificates, openssl]
+      common: [ca-certificates, dbus, openssl]
       etcd: [etcd-server, etcd-client]
       postgresql: [postgresql-18, patroni, python3-etcd, python3-psycopg2]
       balancer: [haproxy, pgbouncer, python3-psycopg2]

@@ -1,0 +1,4 @@
+---
+security_fixes:
+  - backup - jobs and the temporary Valkey server of drills and restores run as the user ``holdfast-backup`` instead of root.
+    Backups that exist are given to that user by the next job, and ``backup_metrics_file`` becomes a link.
