@@ -45,6 +45,7 @@
         maximum_lag: "{{ __options.switchover_maximum_lag }}"
         other_zone: "{{ __options.switchover_other_zone }}"
         zones: "{{ dict(groups['postgresql'] | zip(groups['postgresql'] | map('extract', hostvars) | map(attribute='zone', default=''))) }}"
+        patience: "{{ __options.switchover_patience }}"
         prepare: true
         port: "{{ cluster_ports.postgresql }}"
       register: __switchover_plan
@@ -59,6 +60,19 @@
              ' No host is in the group balancer: connections to the old leader break, because nothing pauses them.') }}
           {{ __switchover_plan.unfit | dict2items | map(attribute='key') | zip(__switchover_plan.unfit.values()) | map('join', ' ') | join('; ') }}
       when: inventory_hostname == __asked_patroni.result.leader
+
+    - name: Keep the locks of daemons on the next leader until their holders have stopped
+      holdfast.persistence.postgresql_lock_delay:
+        locks: "{{ __switchover_chosen.locks }}"
+        seconds: "{{ __options.switchover_lock_delay }}"
+        port: "{{ cluster_ports.postgresql }}"
+      vars:
+        __switchover_chosen: "{{ hostvars[__asked_patroni.result.leader].__switchover_plan }}"
+      any_errors_fatal: true
+      when:
+        - __options.switchover_lock_delay > 0
+        - __switchover_chosen.locks | default({}) | length > 0
+        - inventory_hostname == __switchover_chosen.leader
 
 - name: Switch over while the pools wait
   hosts: postgresql:balancer
@@ -123,6 +137,8 @@
               port: "{{ cluster_ports.pgbouncer }}"
               password: "{{ cluster_pgbouncer_console_password }}"
               pause_timeout: "{{ __options.switchover_pause_timeout }}"
+            # The balancers' timers wait for a pause for 30 s.
+            patience: "{{ [__options.switchover_patience, 5] | min }}"
             wait: "{{ __options.switchover_hold }}"
           register: __switchover_done
           when: >-

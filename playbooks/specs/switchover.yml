@@ -19,6 +19,14 @@ argument_specs:
         description: How far behind a candidate may be, in bytes.
         type: int
         default: 1048576
+      switchover_patience:
+        description: For how many seconds a candidate is awaited that lags or is coming back.
+        type: int
+        default: 30
+      switchover_lock_delay:
+        description: For how many seconds nobody gets the advisory locks by which daemons lead; 0 for no delay.
+        type: int
+        default: 12
       switchover_pause_timeout:
         description: How many seconds transactions may last before the attempt is given up.
         type: int

@@ -79,6 +79,10 @@ options:
     description: How long the whole switchover may take, in seconds.
     type: float
     default: 30
+  patience:
+    description: For how many seconds a candidate is awaited that lags or is coming back. Clients are not touched meanwhile.
+    type: float
+    default: 30
 extends_documentation_fragment:
   - holdfast.persistence.patroni
 attributes:
@@ -129,6 +133,11 @@ checkpoints:
   elements: float
   returned: success
   sample: [0.21, 0.02]
+locks:
+  description: With O(prepare), the advisory locks that outlast transactions, for M(holdfast.persistence.postgresql_lock_delay).
+  type: dict
+  returned: success
+  sample: {orderdb: [[822875848]]}
 seconds:
   description: From the request until the new leader took writes, in seconds.
   type: float
@@ -163,16 +172,19 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.rest 
 from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.switchover import (
     Plan,
     Wish,
+    may_pass,
     plan,
 )
 from ansible_collections.holdfast.persistence.plugins.module_utils.pgbouncer.hold import leads
 from ansible_collections.holdfast.persistence.plugins.module_utils.pgbouncer.remote import OPTION, Pools, open_pools
+from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql import lock_delay
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.reader import (
     find_driver,
 )
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal, Refusals
 
 LOOK_SECONDS = 0.1
+AWAIT_SECONDS = 0.5
 CHECKPOINTS = 3
 SHORT_SECONDS = 1.0
 
@@ -229,8 +241,23 @@ def wish_of(params: dict[str, Any], client: Client) -> Wish:
     )
 
 
-def checkpoint(socket_dir: str, port: int, leader: str) -> list[float]:
-    """Let the primary of this host write its dirty pages; return how long each time took, in seconds. Raises Refusal."""
+def choose(client: Client, wish: Wish, patience: float) -> tuple[Cluster, Plan]:
+    """Return the cluster and who takes over; what passes by itself is awaited for so many seconds. Raises Refusals, PatroniError."""
+    deadline = time.monotonic() + patience
+    while True:
+        cluster = parse_cluster(client.get("/cluster"))
+        try:
+            return cluster, plan(cluster, wish)
+        except Refusals as error:
+            if not patience or not may_pass(cluster, wish):
+                raise
+            if time.monotonic() > deadline:
+                raise Refusals((*error.problems, f"that did not pass in {patience:g} s")) from error
+        time.sleep(AWAIT_SECONDS)
+
+
+def prepare(socket_dir: str, port: int, leader: str) -> dict[str, Any]:
+    """Let the primary of this host write its dirty pages; return the results checkpoints and locks. Raises Refusal."""
     driver = find_driver()
     taken: list[float] = []
     try:
@@ -241,6 +268,7 @@ def checkpoint(socket_dir: str, port: int, leader: str) -> list[float]:
                 cursor.execute("SELECT pg_is_in_recovery()")
                 if cursor.fetchone()[0]:
                     raise Refusal(f"PostgreSQL of this host is a replica: run this on {leader}. Nothing was changed")
+                locks = lock_delay.held(cursor)
                 while len(taken) < CHECKPOINTS and (not taken or taken[-1] > SHORT_SECONDS):
                     begun = time.monotonic()
                     cursor.execute("CHECKPOINT")
@@ -249,7 +277,7 @@ def checkpoint(socket_dir: str, port: int, leader: str) -> list[float]:
             connection.close()
     except driver.Error as error:
         raise Refusal(f"CHECKPOINT on {leader} failed: {' '.join(str(error).split())}") from error
-    return taken
+    return {"checkpoints": taken, "locks": locks}
 
 
 def takes_writes(client: Client) -> bool:
@@ -340,14 +368,14 @@ def missed(client: Client, chosen: Plan, wait: float, request: Request) -> str:
 def run(module: AnsibleModule) -> dict[str, Any]:
     """Read, plan, act, verify; return the result of the module."""
     client = client_of(module.params)
-    cluster = parse_cluster(client.get("/cluster"))
-    chosen = plan(cluster, wish_of(module.params, client))
+    cluster, chosen = choose(client, wish_of(module.params, client), module.params["patience"])
     result: dict[str, Any] = {
         "changed": False,
         "previous_leader": chosen.leader,
         "leader": chosen.candidate,
         "unfit": dict(chosen.unfit),
         "checkpoints": [],
+        "locks": {},
         "seconds": 0.0,
         "pause_took": {},
         "answer": "",
@@ -356,7 +384,7 @@ def run(module: AnsibleModule) -> dict[str, Any]:
         return result
     if module.params["prepare"]:
         if not module.check_mode:
-            result["checkpoints"] = checkpoint(module.params["socket_dir"], module.params["port"], chosen.leader)
+            result |= prepare(module.params["socket_dir"], module.params["port"], chosen.leader)
         return result
     if not module.check_mode:
         result.update(switch_paused(module, client, cluster, chosen))
@@ -377,6 +405,7 @@ def main() -> None:
             socket_dir={"type": "path", "default": "/var/run/postgresql"},
             port={"type": "int", "default": 5432},
             pools=OPTION,
+            patience={"type": "float", "default": 30},
             wait={"type": "float", "default": 30},
         ),
         supports_check_mode=True,

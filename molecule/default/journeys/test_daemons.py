@@ -30,8 +30,6 @@ UPDATED = ["postgresql-17", "haproxy", "pgbouncer"]
 DAEMON_SECONDS = "3000"
 LONGEST_GAP_SECONDS = 30
 PACE_SECONDS = 5
-# Marten's LeadershipPollingTime: so long a deposed node may believe that it leads, which no server can prevent (docs/endpoints.md).
-BELIEF_SECONDS = 5
 
 
 class Pair:
@@ -60,8 +58,8 @@ class Pair:
             assert time.monotonic() < deadline, "no node leads"
             time.sleep(1)
 
-    def judge(self, changes: int) -> None:
-        """Hold it to what is promised for so many changes of the primary."""
+    def judge(self) -> None:
+        """Hold it to what is promised."""
         led = self.leadership()
         written = sum(told["acknowledged"] for told in self.writers.rounds)
         longest = max(told["longestSeconds"] for told in self.writers.rounds)
@@ -70,30 +68,29 @@ class Pair:
             flush=True,
         )
         assert [told["errors"] for told in self.writers.rounds if told["errors"]] == []
-        assert led.both <= changes * BELIEF_SECONDS
+        assert led.both == 0
         assert led.none < LONGEST_GAP_SECONDS
         judged = self.writers.verified()
         assert (judged["missing"], judged["projectedWrongly"]) == (0, 0), judged
 
 
 @contextlib.contextmanager
-def application(lab: Lab, folder: Path, way: str, lock: str, changes: int = 1) -> Iterator[None]:
+def application(lab: Lab, folder: Path, way: str, lock: str) -> Iterator[None]:
     """Let an application work; afterwards judge it. One at a time: stores in one database wait for each other (docs/endpoints.md)."""
     pair = Pair(lab, folder / "application", way, lock)
     with pair.nodes[0], pair.nodes[1]:
         with pair.writers:
             pair.await_leader()
             yield
-        pair.judge(changes)
+        pair.judge()
 
 
 @pytest.mark.usefixtures("unalarmed")
 @pytest.mark.parametrize("lock", LOCKS)
 @pytest.mark.parametrize("way", WAYS)
 def test_switchovers_depose_a_daemon_for_seconds(lab: Lab, tmp_path: Path, way: str, lock: str) -> None:
-    changes = max(1, RUNS // 4)
-    with application(lab, tmp_path, way, lock, changes):
-        for _run in range(changes):
+    with application(lab, tmp_path, way, lock):
+        for _run in range(max(1, RUNS // 4)):
             before = patroni_leader(lab)
             done = ansible_playbook("playbooks/switchover.yml")
             assert done.returncode == 0, failures(done)

@@ -8,7 +8,7 @@ and 4.1.5. Patroni checks a candidate again; what is refused here would have cos
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.cluster import Cluster, Member
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusals
@@ -59,6 +59,27 @@ def plan(cluster: Cluster, wish: Wish) -> Plan:
         found = tuple(f"{name} {reason}" for name, reason in sorted(unfit.items())) or ("there is no replica",)
         raise Refusals((f"no member can take over from {leader.name}", *found))
     return Plan(leader.name, min(fit, key=_preference).name, unfit)
+
+
+def may_pass(cluster: Cluster, wish: Wish) -> bool:
+    """Return whether the wish could be met once every replica has caught up, so that waiting may help."""
+    members = tuple(
+        member
+        if member.is_leader
+        else replace(
+            member,
+            state="streaming",
+            timeline=None,
+            lag=0,
+            role="replica" if _says(member, "nosync") else "sync_standby",
+        )
+        for member in cluster.members
+    )
+    try:
+        plan(replace(cluster, members=members), wish)
+    except Refusals:
+        return False
+    return True
 
 
 def _leader_of(cluster: Cluster) -> Member:

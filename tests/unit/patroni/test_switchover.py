@@ -7,6 +7,7 @@ import pytest
 from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.cluster import Cluster, Member
 from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.switchover import (
     Wish,
+    may_pass,
     plan,
     unfitness,
 )
@@ -127,3 +128,19 @@ def test_only_who_has_all_commits_and_is_fit_ever_takes_over(replicas: list[Memb
     assert chosen.is_synchronous or not wish.synchronous
     # The order of members does not matter.
     assert plan(Cluster((leader, *reversed(replicas))), wish) == found
+
+
+@pytest.mark.parametrize(
+    ("member", "wish", "passes"),
+    [
+        (Member("node2", "quorum_standby", "streaming", timeline=3, lag=6335112), Wish(), True),
+        (Member("node2", "replica", "starting", timeline=2), Wish(candidate="node2"), True),
+        (Member("node2", "replica", "starting", tags={"nofailover": True}), Wish(), False),
+        (Member("node2", "replica", "streaming", lag=0, tags={"nosync": True}), Wish(), False),
+        (NEAR, Wish(candidate="node9"), False),
+        (NEAR, Wish(other_zone=True), False),
+    ],
+)
+def test_only_what_passes_by_itself_is_awaited(member: Member, wish: Wish, passes: bool) -> None:
+    assert refusal(Cluster((LEADER, member)), wish)
+    assert may_pass(Cluster((LEADER, member)), wish) is passes
