@@ -2,3 +2,5 @@
 security_fixes:
   - backup - jobs and the temporary Valkey server of drills and restores run as the user ``holdfast-backup`` instead of root.
     Backups that exist are given to that user by the next job, and ``backup_metrics_file`` becomes a link.
+bugfixes:
+  - backup - a drill of all engines no longer fails on a cluster that has no archive of events.

@@ -49,11 +49,14 @@ def run(drills: Mapping[str, Drill], context: Context, job: Job) -> Result:
     for engine in engines:
         try:
             found = drills[engine](context, job)
-            if not found:
+            # Not every cluster has archives of events: an engine that nobody named may have nothing.
+            if not found and job.options.get("engines"):
                 raise Refusal("nothing was restored")
             seen += found
         except Refusal as error:
             missing.append(f"{engine}: {error}")
+    if not seen and not missing:
+        missing = [f"{engine}: nothing was restored" for engine in engines]
     for item in seen:
         store.write_proof(context.backup_dir, proof_of(item, job.name, contexts.stamp()))
     failed = [f"{item.engine} {item.label}: {_failures(item)}" for item in seen if not _passed(item)]

@@ -33,3 +33,10 @@ def test_a_drill_without_a_verdict_is_not_proved() -> None:
     silent = {"valkey": lambda _context, _job: []}
     with pytest.raises(Refusal, match="valkey: nothing was restored"):
         drill.run(silent, SimpleNamespace(config={"valkey": {"port": 7001}}), SimpleNamespace(options={}, name="drill"))
+
+
+def test_a_cluster_without_archives_of_events_passes_its_drill(tmp_path):
+    seen = drill.Seen("valkey", "20270110T000000Z", "local", (drill.Check("files", True),), 1.0, 1.0)
+    drills = {"valkey": lambda _context, _job: [seen], "events": lambda _context, _job: []}
+    context = SimpleNamespace(config=dict.fromkeys(drill.SECTIONS.values(), True), backup_dir=str(tmp_path))
+    assert drill.run(drills, context, SimpleNamespace(options={}, name="drill")).labels == {"valkey": [seen.label]}
