@@ -4,3 +4,4 @@ security_fixes:
     Backups that exist are given to that user by the next job, and ``backup_metrics_file`` becomes a link.
 bugfixes:
   - backup - a drill of all engines no longer fails on a cluster that has no archive of events.
+  - restore_postgresql - an LSN that the running primary has written but not yet archived is no longer refused.

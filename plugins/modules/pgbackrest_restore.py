@@ -286,6 +286,11 @@ class Postgresql:
         command = ["psql", "-XAtq", "-v", "ON_ERROR_STOP=1", "-h", self._params["socket_dir"]]
         return self.run(*command, "-d", database, "-c", query)
 
+    def written(self) -> int:
+        """Return how far this host's primary has written WAL, in bytes; 0 if none answers."""
+        code, out, _err = self._psql("postgres", "SELECT pg_current_wal_lsn() - '0/0'")
+        return 0 if code else int(out)
+
     def _ask(self, probe: Mapping[str, str]) -> str:
         code, out, err = self._psql(probe["database"], probe["query"])
         if code:
@@ -390,6 +395,7 @@ class Restore:
             history=self._postgresql.history(timeline),
             now=time.time(),
             label=wish["label"],
+            written=self._postgresql.written() if target.kind == "lsn" else 0,
         )
         self.state = {
             "id": time.strftime("%Y%m%dT%H%M%SZ", time.gmtime()),

@@ -23,6 +23,7 @@ from typing import Any
 import documented
 import psycopg
 import pytest
+import yaml
 from lab_access import Lab, ansible_playbook, changes, eventually, failures, outcome, patroni_leader, patroni_members
 
 ROOT = Path(__file__).resolve().parents[3]
@@ -123,7 +124,7 @@ def connect(lab: Lab, address: str) -> psycopg.Connection[Any]:
     """Connect as the application does: to a member, or by the virtual address to the primary."""
     password = lab.secret("postgresql_user_orderuser")
     (lab.folder / "connection.env").write_text(f"PGUSER=orderuser\nPGPASSWORD={password}\n")
-    return lab.sql(address, 5432 if address != lab.vip else 5000, "orderdb")
+    return lab.sql(address, 5432 if address != lab.vip else 15000, "orderdb")
 
 
 def owned(folder: Path) -> None:
@@ -212,7 +213,14 @@ def test_site_changes_nothing_whatever_an_ansible_cfg_says(operator: Operator, c
         # As another project left it before the host was upgraded.
         (cache / host).write_text(json.dumps({"ansible_distribution_release": "buster", "ansible_memtotal_mb": 512}))
     owned(cache)
-    assert changes(operator.play("site", "--check", "--diff", ANSIBLE_CONFIG=str(config))) == {}
+    assert (
+        changes(
+            operator.play(
+                "site", "--check", "--diff", "--extra-vars", "site_all_tiers=true", ANSIBLE_CONFIG=str(config)
+            )
+        )
+        == {}
+    )
 
 
 @pytest.mark.parametrize("options", [["--check"], []], ids=["check-mode", "run"])
@@ -268,6 +276,8 @@ def test_backup_and_restore(operator: Operator) -> None:
     assert done.returncode == 0, failures(done)
     with connect(lab, lab.vip) as connection:
         assert connection.execute("SELECT count(*) FROM foreign_rows").fetchone() == (1000,)
+    for host in lab.hosts.values():
+        assert host.check_output("readlink --canonicalize /var/lib/postgresql/*/lab/pg_wal") == "/srv/wal/lab"
 
 
 @pytest.mark.parametrize("command", COMMANDS, ids=lambda one: " ".join([one.playbook, *one.options]))
@@ -316,8 +326,9 @@ def test_remove(operator: Operator) -> None:
     done = operator.play("remove_node", "--extra-vars", "remove_node_host=node4")
     assert done.returncode == 0, failures(done)
     assert {member["Member"] for member in patroni_members(operator.lab)} == {"node1", "node2", "node3"}
-    left = operator.play("site", "--inventory", "inventory/lab", "--extra-vars", "host_firewall=true")
-    assert changes(left) == {}
+    inventory = operator.home / "inventory/foreign/hosts.yml"
+    inventory.write_text(yaml.safe_dump({"all": {"vars": yaml.safe_load(inventory.read_text())["all"]["vars"]}}))
+    assert changes(operator.play("site")) == {}
 
 
 def test_destroy(operator: Operator) -> None:

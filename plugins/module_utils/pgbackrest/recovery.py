@@ -148,12 +148,14 @@ def plan(
     history: dict[int, int],
     now: float,
     label: str = "",
+    written: int = 0,
 ) -> Plan:
     """Return the restore that reaches a target with the least WAL to replay.
 
     Parameters: timeline, the history to follow, and history, where it left its ancestors; now, seconds since 1970;
     label, the backup to begin with, or empty for the newest before the target. Where the position of a target is not known
     before recovery (a transaction, a name), the newest backup is taken.
+    written, the position of a primary that stops before the restore, and so archives all of its WAL.
     Raises Refusal for a target in the future or before the oldest backup, and says what is possible.
     """
     if target.kind == "backup":
@@ -166,7 +168,8 @@ def plan(
         raise Refusal(f"no backup leads to timeline {timeline}. {possible(_listed(stanza, system_identifier), now)}")
     if target.kind == "time" and target.moment > now:
         raise Refusal(f"{target.value} is in the future. {possible(candidates, now)}")
-    _refuse_future_position(stanza, target, system_identifier, candidates, now)
+    if target.position > written:
+        _refuse_future_position(stanza, target, system_identifier, candidates, now)
     before = [item for item in candidates if _is_before(item, target)]
     if label:
         before = [item for item in before if item.label == label]

@@ -19,7 +19,7 @@ def stanza(*backups, last="0000000100000000000000FF"):
     return repository.parse(answer(list(backups), last), "lab")
 
 
-def plan(found, kind, value="", *, timeline=1, history=None, label=""):
+def plan(found, kind, value="", *, timeline=1, history=None, label="", written=0):
     return recovery.plan(
         found,
         recovery.parse_target(kind, value),
@@ -28,6 +28,7 @@ def plan(found, kind, value="", *, timeline=1, history=None, label=""):
         history=history or {},
         now=NOW,
         label=label,
+        written=written,
     )
 
 
@@ -85,6 +86,7 @@ def test_a_position_is_judged_by_backup_and_archive():
     with pytest.raises(Refusal, match=r"not in the archive, which ends before 1/0"):
         plan(found, "lsn", "1/0")
     assert plan(found, "lsn", "0/FFFFFFFF").backup.label == "B"
+    assert plan(found, "lsn", "1/0", written=1 << 32).backup.label == "B"
 
 
 def test_a_backup_on_a_branch_that_was_left_is_never_taken():

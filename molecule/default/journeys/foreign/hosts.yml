@@ -1,6 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# What a stranger has beside the lab's hosts: a firewall, and a host that will be taken out. Used beside inventories/lab.
+# What a stranger has beside the lab's hosts: a firewall, other ports, a disk for WAL, and a host that will be taken out. Used beside inventories/lab.
 all:
   vars:
     # As the inventories that come with the collection have it.
@@ -9,6 +9,13 @@ all:
     # This machine, which connects to the balancers and to PostgreSQL directly.
     host_firewall_clients: ["{{ lab_network }}.1/32"]
     patroni_application_networks: ["{{ lab_network }}.1/32"]
+    patroni_wal_dir: /srv/wal
+    cluster_port_etcd_client: 12379
+    cluster_port_etcd_peer: 12380
+    cluster_port_patroni: 18008
+    cluster_port_pgbackrest: 18432
+    cluster_port_pgbouncer: 16432
+    cluster_port_haproxy_read_write: 15000
   children:
     postgresql:
       hosts:
