@@ -54,7 +54,10 @@ module-copy: bootstrap ## Test an upgrade by logical replication against real se
 # Keys of 1,000 bytes that are restored: five million are 5 GB, and take three times that much memory.
 SLOW_KEYS ?= 5000000
 .PHONY: slow
-slow: bootstrap ## Read what a restore of 5 GB says of its progress (SLOW_KEYS)
+slow: slow-restore valkey-kills module-copy matrix releases foreign ## Run what has no room in `make test` and needs no running lab; hours
+
+.PHONY: slow-restore
+slow-restore: bootstrap ## Read what a restore of 5 GB says of its progress (SLOW_KEYS)
 	HOLDFAST_SLOW_KEYS=$(SLOW_KEYS) $(PYTEST) tests/slow
 
 # Runs are killed so many times for each version and way of moving.
@@ -210,6 +213,10 @@ release-upgrade-down: bootstrap ## Remove the lab whose hosts went to the next r
 .PHONY: restarts
 restarts: bootstrap ## Change a limit of PgBouncer and reinstall packages on the running lab: no client is refused, nothing fails over
 	$(PYTEST) -s molecule/default/journeys/test_balancer_settings.py molecule/default/journeys/test_reinstalled_packages.py
+
+.PHONY: wal-disk
+wal-disk: bootstrap ## Move WAL of the running lab to a disk of its own, restore, and move it back
+	$(PYTEST) -s molecule/default/journeys/test_wal_disk.py
 
 .PHONY: runbooks
 runbooks: bootstrap ## Do on the running lab what the runbooks say about lost data, members and certificates

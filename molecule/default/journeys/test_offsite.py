@@ -65,6 +65,8 @@ def stores(lab: Lab, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]
     folder = tmp_path_factory.mktemp("stores")
     with object_stores.running(object_stores.own_address(lab.addresses["node1"]), folder) as running:
         lab.backup.check_output(f"cat > {CA} <<'END'\n{running.ca}END")
+        # The tier of hosts would install it for the declared places.
+        lab.backup.check_output("apt-get install --yes --no-install-recommends rclone")
         declared = json.dumps({"backup_offsite": places(running)})
         done = ansible_playbook("playbooks/tiers/schedule.yml", "--limit", "backup1", "--extra-vars", declared)
         assert done.returncode == 0, done.stdout[-3000:]

@@ -8,7 +8,7 @@ The cluster keeps its one authority until `rotate_certificates.yml` brings the s
 from __future__ import annotations
 
 from lab_access import Lab
-from test_rotation import authorities, check, clients, data, play, started, unchanged
+from test_rotation import CERTIFICATES, authorities, check, clients, data, play, started, unchanged
 
 __all__ = ["data"]
 
@@ -23,3 +23,13 @@ def test_the_lab_of_an_earlier_release_is_upgraded_under_load(lab: Lab) -> None:
     assert {name: times.splitlines()[0] for name, times in started(lab).items()} == postmasters
     unchanged()
     check("critical")
+
+
+def test_one_authority_becomes_two_under_load(lab: Lab) -> None:
+    (old,) = authorities(lab)
+    for step in ("begin", "switch", "finish"):
+        with clients(lab):
+            play(CERTIFICATES, "--extra-vars", f"rotate_certificates_ca={step}")
+    assert old not in authorities(lab)
+    assert old in (lab.secrets / "tls/clients-ca.crt").read_text()
+    check()
