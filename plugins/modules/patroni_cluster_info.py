@@ -188,6 +188,9 @@ def observe(client: Client, wish: Expectation | None) -> tuple[Cluster, tuple[st
     """
     try:
         cluster = parse_cluster(client.get("/cluster"))
+        # After a restore Patroni 4.0.7 takes the leader's key one turn before it writes the configuration, which the result tells.
+        if wish and not unmet(cluster, wish):
+            client.get("/config")
     except PatroniError as error:
         if wish is None or isinstance(error, UntrustedError):
             raise
