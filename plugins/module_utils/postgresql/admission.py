@@ -36,6 +36,8 @@ def declaring(databases: Sequence[Mapping[str, Any]]) -> list[str]:
     """
     return [
         _granting("CONNECT", _names(databases), _among("rolname", sorted(own_users.POSTGRESQL))),
+        # The dry run of an import compares events in temporary tables, as the user of dumps.
+        _granting("TEMPORARY", [one["name"] for one in databases], "rolname = 'dumper'"),
         # Frameworks create their database from there.
         _granting("CONNECT", ["postgres"], "rolcreatedb"),
         *(_granting("CONNECT, TEMPORARY", [one["name"]], _among("rolname", _users(one))) for one in databases),

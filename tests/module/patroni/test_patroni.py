@@ -41,6 +41,7 @@ class Patroni(http.server.ThreadingHTTPServer):
         self.config: dict[str, Any] = {**TIMINGS, "postgresql": {"parameters": {"work_mem": "4MB"}}, "pause": True}
         self.patches: list[dict[str, Any]] = []
         self.late = 0
+        self.unconfigured = 0
         self.refuse = 0
         self.login = ""
 
@@ -76,6 +77,10 @@ class Handler(http.server.BaseHTTPRequestHandler):
         self.wfile.write(json.dumps(body).encode())
 
     def do_GET(self) -> None:
+        if self.path == "/config" and self.server.unconfigured:
+            self.server.unconfigured -= 1
+            self.answer(502, "Bad Gateway")
+            return
         answers = {
             "/cluster": lambda: {"members": self.server.members(), "scope": "lab"},
             "/config": lambda: self.server.config,
@@ -215,6 +220,12 @@ def test_cluster_info_waits(patroni: Patroni, connection: dict[str, Any]) -> Non
     patroni.late = 2
     run_module("patroni_cluster_info", {**connection, "wait": 30, "expect": {"members": ["node1", "node2"]}})
     assert patroni.late == -1
+
+
+def test_cluster_info_waits_for_the_configuration(patroni: Patroni, connection: dict[str, Any]) -> None:
+    patroni.unconfigured = 2
+    told = run_module("patroni_cluster_info", {**connection, "expect": {"members": ["node1"]}, "wait": 30})
+    assert told["config"] == patroni.config
 
 
 def test_cluster_info_says_what_is_not_as_expected(connection: dict[str, Any]) -> None:
