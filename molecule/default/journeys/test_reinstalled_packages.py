@@ -23,7 +23,7 @@ def processes(host: Host) -> dict[str, str]:
 
 def postgresql_package(host: Host) -> str:
     """Return the name of the server's package."""
-    return host.check_output("dpkg-query --show --showformat '${Package}\\n' 'postgresql-[0-9]*' | head -1").strip()
+    return "postgresql-" + psql(host, "SELECT current_setting('server_version_num')::int / 10000")
 
 
 def test_reinstalled_packages_restart_nothing(lab: Lab) -> None:
