@@ -6,3 +6,4 @@ bugfixes:
   - backup - a drill of all engines no longer fails on a cluster that has no archive of events.
   - restore_postgresql - an LSN that the running primary has written but not yet archived is no longer refused.
   - patroni_cluster_info - a wait also covers the moment in which a restored cluster has a leader and no configuration yet.
+  - Of two runs that begin at the same moment one works; both could be refused.
