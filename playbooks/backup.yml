@@ -84,4 +84,5 @@
         __backup_now_made: "{{ ansible_play_hosts | map('extract', hostvars, '__backup_now') | selectattr('stdout', 'defined')
           | map(attribute='stdout') | map('from_json') | rejectattr('skipped') }}"
       run_once: true
-      when: not ansible_check_mode
+      # A host that failed has said why.
+      when: not ansible_check_mode and ansible_play_hosts == ansible_play_hosts_all

@@ -81,6 +81,8 @@ def _account(name: str) -> pwd.struct_passwd:
 def _prepare(context: Context) -> None:
     user = _account(context.user)
     make_folders(contexts.LOCKS)
+    # Whoever came first since the boot made that folder, with root's umask.
+    give(os.path.dirname(RUN_DIR), mode=0o755)
     for name in LOCKS:
         _file(os.path.join(contexts.LOCKS, f"{name}.lock"), user)
     _folder(RUN_DIR, user.pw_uid, user.pw_gid)
