@@ -7,3 +7,4 @@ bugfixes:
   - restore_postgresql - an LSN that the running primary has written but not yet archived is no longer refused.
   - patroni_cluster_info - a wait also covers the moment in which a restored cluster has a leader and no configuration yet.
   - Of two runs that begin at the same moment one works; both could be refused.
+  - remove_node - backup jobs no longer name the host that was removed.

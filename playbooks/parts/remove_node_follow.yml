@@ -17,6 +17,9 @@
 - name: Routing, pools and the virtual address
   ansible.builtin.import_playbook: ../tiers/balancer.yml
 
+- name: Backup jobs
+  ansible.builtin.import_playbook: ../tiers/schedule.yml
+
 - name: Metrics and alerts
   ansible.builtin.import_playbook: ../tiers/monitoring.yml
 

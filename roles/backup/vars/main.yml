@@ -67,7 +67,7 @@ __backup_limits: >-
   {%- endfor -%}
   {{ found }}
 __backup_patroni:
-  urls: "{{ groups['postgresql'] | default([]) | map('extract', __backup_addresses)
+  urls: "{{ cluster_groups.postgresql | map('extract', __backup_addresses)
     | map('regex_replace', '^(.*)$', 'https://\\1:' ~ cluster_ports.patroni) }}"
   ca_cert: "{{ cluster_tls_dir }}/ca.crt"
   client_cert: "{{ __backup_certificate }}"
@@ -99,7 +99,7 @@ __backup_valkey:
   password: "{{ cluster_valkey_backup_password }}"
   ca_cert: "{{ cluster_tls_dir }}/ca.crt"
   client_cert: "{{ __backup_certificate }}"
-  nodes: "{{ groups['valkey'] | default([]) | holdfast.persistence.valkey_nodes(hostvars, [{'port': 7001}, {'port': 7002}]) }}"
+  nodes: "{{ cluster_groups.valkey | holdfast.persistence.valkey_nodes(hostvars, [{'port': 7001}, {'port': 7002}]) }}"
 
 __backup_own_programs:
   - name: holdfast-backup
