@@ -48,11 +48,16 @@
     path: "{{ patroni_data_dir }}"
     cluster_name: "{{ cluster_name }}"
     version: "{{ cluster_platform.postgresql.version }}"
-    peers: "{{ cluster_patroni_urls | difference([cluster_patroni_connection.url]) }}"
+    # A Patroni whose host has moved shows the certificate of the former address until the reload that follows.
+    url: "{{ 'localhost' | holdfast.persistence.url(cluster_ports.patroni) if inventory_hostname in __patroni_moved else cluster_patroni_connection.url }}"
+    peers: "{{ cluster_groups.postgresql | reject('in', __patroni_moved + [inventory_hostname]) | map('extract', cluster_addresses)
+      | map('holdfast.persistence.url', cluster_ports.patroni) }}"
     # Peers that are down are the usual case of a first run; waiting longer for each adds up.
     timeout: 2
   module_defaults:
     group/holdfast.persistence.patroni: "{{ cluster_patroni_connection }}"
+  vars:
+    __patroni_moved: "{{ groups['__renumber_moving'] | default([]) }}"
   register: __patroni_data
 
 - name: configure | Refuse settings that the running PostgreSQL would not take
