@@ -23,6 +23,7 @@ NAMESPACE, NAME = "holdfast", "persistence"
 DEVELOPMENT = (
     "Makefile",
     "ansible.cfg",
+    "changelogs/fragments/",
     "findings/",
     "inventories/lab/",
     "molecule/",
