@@ -56,8 +56,6 @@
     timeout: 2
   module_defaults:
     group/holdfast.persistence.patroni: "{{ cluster_patroni_connection }}"
-  vars:
-    __patroni_moved: "{{ groups['__renumber_moving'] | default([]) }}"
   register: __patroni_data
 
 - name: configure | Refuse settings that the running PostgreSQL would not take

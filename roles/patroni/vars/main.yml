@@ -364,3 +364,6 @@ __patroni_all_well:
   minimum_synchronous: "{{ 0 if patroni_synchronous_mode == 'asynchronous'
     else [patroni_synchronous_node_count, cluster_groups.postgresql | length - 1] | min }}"
   maximum_lag: 16777216
+
+# Hosts that renumber.yml carries to another address in this run.
+__patroni_moved: "{{ groups['__renumber_moving'] | default([]) }}"
