@@ -171,6 +171,9 @@ def lag_of(primary: Server, server: Server | None, sender: WalSender | None) -> 
     behind = None if replayed is None else max(0, primary.lsn - replayed)
     if behind == 0:
         return 0, 0.0
+    # The primary's figure grows for as long as the end of the last record is not written (seen with PostgreSQL 15.18).
+    if server and server.replay_idle and not server.replay_paused and (server.received_lsn or 0) >= primary.lsn:
+        return behind, 0.0
     seconds = sender.replay_lag_seconds if sender else None
     if server and (server.replay_stalled or server.replay_paused) and server.replay_age_seconds is not None:
         seconds = max(seconds or 0.0, server.replay_age_seconds)

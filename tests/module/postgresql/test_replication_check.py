@@ -145,14 +145,10 @@ def test_half_a_record_on_a_cluster_at_rest_is_no_lag(run, cluster, replica):
         primary.query("BEGIN; SELECT pg_logical_emit_message(false, 'test', repeat('x', 20000)); ROLLBACK")
         # Long enough for the WAL writer's turn, and for the last commit to be older than the limit below.
         time.sleep(3)
-        received = replica.query("SELECT pg_last_wal_receive_lsn()")
         if replica.query(half):
-            found = rules(run(fail_on="none", settle=0.5, lag_seconds_warning=3))
-            # The primary writes a record of its own every 15 s, and was not at rest if one came meanwhile.
-            if replica.query("SELECT pg_last_wal_receive_lsn()") == received:
-                break
+            break
         assert time.monotonic() < deadline
-    assert found == []
+    assert rules(run(fail_on="none", settle=0.5, lag_seconds_warning=1)) == []
     primary.query("CHECKPOINT")
     replica.catch_up(primary)
 
