@@ -32,4 +32,5 @@ def test_one_authority_becomes_two_under_load(lab: Lab) -> None:
             play(CERTIFICATES, "--extra-vars", f"rotate_certificates_ca={step}")
     assert old not in authorities(lab)
     assert old in (lab.secrets / "tls/clients-ca.crt").read_text()
-    check()
+    # reserved_connections, new since 0.1, waits for update.yml, which is a warning.
+    check("critical")
