@@ -8,3 +8,4 @@ bugfixes:
   - patroni_cluster_info - a wait also covers the moment in which a restored cluster has a leader and no configuration yet.
   - Of two runs that begin at the same moment one works; both could be refused.
   - remove_node - backup jobs no longer name the host that was removed.
+  - renumber - a Patroni that kept running while its host moved no longer stops the playbook.

@@ -253,6 +253,7 @@ def choose(client: Client, wish: Wish, patience: float) -> tuple[Cluster, Plan]:
                 raise
             if time.monotonic() > deadline:
                 raise Refusals((*error.problems, f"that did not pass in {patience:g} s")) from error
+        # Patroni has no call that waits until a member has caught up.
         time.sleep(AWAIT_SECONDS)
 
 

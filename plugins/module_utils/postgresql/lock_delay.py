@@ -55,6 +55,7 @@ def held(cursor: Any) -> Locks:
     cursor.execute(_HELD)
     rows = cursor.fetchall()
     if not all(lasts for _database, _keys, lasts in rows):
+        # Only time tells a leader's young transaction from an ordinary one.
         time.sleep(LASTING_SECONDS)
         cursor.execute(_HELD)
         rows += cursor.fetchall()
@@ -105,5 +106,6 @@ def _keep(connect: Callable[[str], Any], database: str, locks: Sequence[Sequence
             cursor.execute("SELECT 1 FROM pg_stat_activity WHERE pid = %s AND wait_event = 'PgSleep'", (pid,))
             if cursor.fetchone():
                 return
+            # If this process ended before the server runs the wait, the locks would end with it.
             time.sleep(0.02)
     raise Refusal(f"the session that keeps the locks of {database} did not begin in {CONNECT_SECONDS} s")
