@@ -18,4 +18,4 @@ argument_specs:
 # Playbooks that this one runs, whose variables it takes as well.
 includes: [switchover]
 # What --tags may name.
-tags: [balancer, etcd, haproxy, host, monitoring, patroni, pgbackrest, pgbouncer, tls, valkey]
+tags: [backup, balancer, etcd, haproxy, host, monitoring, patroni, pgbackrest, pgbouncer, tls, valkey]
