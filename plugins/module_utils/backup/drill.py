@@ -49,8 +49,8 @@ def run(drills: Mapping[str, Drill], context: Context, job: Job) -> Result:
     for engine in engines:
         try:
             found = drills[engine](context, job)
-            # Not every cluster has archives of events: an engine that nobody named may have nothing.
-            if not found and job.options.get("engines"):
+            # Not every cluster has archives of events, so they are missed only if the job names them.
+            if not found and (engine != "events" or job.options.get("engines")):
                 raise Refusal("nothing was restored")
             seen += found
         except Refusal as error:

@@ -40,3 +40,11 @@ def test_a_cluster_without_archives_of_events_passes_its_drill(tmp_path):
     drills = {"valkey": lambda _context, _job: [seen], "events": lambda _context, _job: []}
     context = SimpleNamespace(config=dict.fromkeys(drill.SECTIONS.values(), True), backup_dir=str(tmp_path))
     assert drill.run(drills, context, SimpleNamespace(options={}, name="drill")).labels == {"valkey": [seen.label]}
+
+
+def test_one_engine_that_is_proved_does_not_excuse_another(tmp_path):
+    seen = drill.Seen("valkey", "20270110T000000Z", "local", (drill.Check("files", True),), 1.0, 1.0)
+    drills = {"valkey": lambda _context, _job: [seen], "postgresql": lambda _context, _job: []}
+    context = SimpleNamespace(config=dict.fromkeys(drill.SECTIONS.values(), True), backup_dir=str(tmp_path))
+    with pytest.raises(Refusal, match="postgresql: nothing was restored"):
+        drill.run(drills, context, SimpleNamespace(options={}, name="drill"))
