@@ -172,6 +172,7 @@
     group/holdfast.persistence.patroni: "{{ cluster_patroni_connection }}"
     community.postgresql.postgresql_query:
       login_unix_socket: /var/run/postgresql
+      login_port: "{{ cluster_ports.postgresql }}"
       login_user: postgres
       login_db: postgres
   tasks:

@@ -53,6 +53,7 @@
     - name: Look at the own server
       community.postgresql.postgresql_query:
         login_unix_socket: /var/run/postgresql
+        login_port: "{{ cluster_ports.postgresql }}"
         login_user: postgres
         login_db: postgres
         query: >-

@@ -93,6 +93,7 @@
     - name: Wait until all that the other site has is here
       community.postgresql.postgresql_query:
         login_unix_socket: /var/run/postgresql
+        login_port: "{{ cluster_ports.postgresql }}"
         login_user: postgres
         login_db: postgres
         query: SELECT pg_last_wal_replay_lsn() >= %s::pg_lsn AS caught_up, pg_last_wal_replay_lsn()::text AS position
@@ -111,6 +112,7 @@
     - name: Wait until the new primary takes writes
       community.postgresql.postgresql_query:
         login_unix_socket: /var/run/postgresql
+        login_port: "{{ cluster_ports.postgresql }}"
         login_user: postgres
         login_db: postgres
         query: SELECT pg_is_in_recovery() AS replica, current_setting('transaction_read_only') AS read_only

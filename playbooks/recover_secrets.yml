@@ -42,6 +42,7 @@
         tls_dir: "{{ cluster_tls_dir }}"
         organization: "{{ cluster_name }}"
         ca_days: "{{ tls_ca_days }}"
+        postgresql_port: "{{ cluster_ports.postgresql }}"
         postgresql_users: "{{ cluster_declared.patroni_users | rejectattr('password', 'defined') | map(attribute='name') }}"
         valkey_users: "{{ cluster_declared.valkey_users | rejectattr('password', 'defined') | map(attribute='name') }}"
       register: __recovered

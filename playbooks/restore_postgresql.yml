@@ -29,6 +29,7 @@
       data_dir: "{{ patroni_data_dir | default('/var/lib/postgresql/' ~ cluster_platform.postgresql.version ~ '/' ~ cluster_name) }}"
       wal_dir: "{{ cluster_wal_dir }}"
       bin_dir: "{{ cluster_platform.postgresql.bin_dir }}"
+      port: "{{ cluster_ports.postgresql }}"
       spool_dir: "{{ pgbackrest_spool_dir | default('/var/spool/pgbackrest') }}"
     group/holdfast.persistence.valkey: "{{ cluster_valkey_connection }}"
   vars:

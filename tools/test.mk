@@ -157,6 +157,7 @@ walls: bootstrap ## Revoke a certificate and record logins on the running lab
 FOREIGN_LAB = $(TEST_LAB) HOLDFAST_LAB_CONNECTION=ssh
 .PHONY: foreign
 foreign: bootstrap ## Walk through the operator's journeys over SSH as an unprivileged user with the installed collection, on a lab of their own
+	@. tools/lib.sh && install_packages ssh=openssh-client
 	@tools/engine
 	@$(FOREIGN_LAB) $(ANSIBLE_PLAYBOOK) --inventory molecule/default/journeys/foreign molecule/default/create.yml
 	$(FOREIGN_LAB) $(PYTEST) -s -x $(FOREIGN) molecule/default/journeys/test_foreign.py; status=$$?; \

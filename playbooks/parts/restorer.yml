@@ -11,6 +11,7 @@
   module_defaults:
     community.postgresql.postgresql_user:
       login_unix_socket: /var/run/postgresql
+      login_port: "{{ cluster_ports.postgresql }}"
       login_user: postgres
       login_db: postgres
   tasks:

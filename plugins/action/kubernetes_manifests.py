@@ -119,6 +119,7 @@ class Inventory:
             users=self._with_passwords(value("cluster_declared")["patroni_users"], "postgresql_user_"),
             databases=value("cluster_declared")["patroni_databases"],
             hosts=[self.value(host, "cluster_address") for host in hosts],
+            port=int(value("cluster_port_postgresql")),
             repositories=self._repositories(hosts[0]),
             synchronous_mode=value("patroni_synchronous_mode"),
             synchronous_strict=value("patroni_synchronous_mode_strict"),

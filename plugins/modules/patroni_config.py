@@ -37,6 +37,11 @@ options:
       - Folder of the socket of a PostgreSQL server on this host. Its settings are checked against what that server takes, and those that
         it would refuse are refused before anything is sent. Not checked if not given, or if the server does not answer.
     type: path
+  login_port:
+    description: Port of PostgreSQL, which is a part of its socket's name.
+    type: int
+    default: 5432
+    version_added: 0.2.0
   login_user:
     description: Superuser of that server, as which it accepts the system user.
     type: str
@@ -122,7 +127,7 @@ def check_settings(params: dict[str, Any], config: Mapping[str, Any]) -> None:
     """Refuse settings of PostgreSQL that a running server would not take. Raises Refusals."""
     if not params["login_unix_socket"]:
         return
-    settings = read_settings(params["login_unix_socket"], params["login_user"])
+    settings = read_settings(params["login_unix_socket"], params["login_port"], params["login_user"])
     parameters = (config.get("postgresql") or {}).get("parameters") or {}
     if settings is None:
         return
@@ -164,6 +169,7 @@ def main() -> None:
             config={"type": "dict", "required": True},
             purge={"type": "bool", "default": False},
             login_unix_socket={"type": "path"},
+            login_port={"type": "int", "default": 5432},
             login_user={"type": "str", "default": "postgres"},
             extension_prefixes={"type": "list", "elements": "str", "default": []},
         ),

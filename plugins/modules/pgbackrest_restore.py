@@ -52,6 +52,10 @@ options:
     description: Folder of PostgreSQL's socket.
     type: path
     default: /var/run/postgresql
+  port:
+    description: Port of PostgreSQL, which is a part of its socket's name.
+    type: int
+    default: 5432
   spool_dir:
     description: Folder in which pgBackRest keeps WAL on its way; what was fetched for the old data is dropped from it.
     type: path
@@ -258,6 +262,8 @@ class Postgresql:
         # Without listeners nobody writes; hot_standby would refuse settings smaller than the backed up primary's.
         options = "-c listen_addresses= -c hot_standby=off -c synchronous_standby_names="
         options += f" -c unix_socket_directories={self._params['socket_dir']} -c logging_collector=off"
+        # The backup may be of a cluster that had another port.
+        options += f" -c port={self._params['port']}"
         if os.path.exists(self._log):
             os.unlink(self._log)
         self._pg_ctl("-W", "-l", self._log, "-o", options, "start")
@@ -284,7 +290,7 @@ class Postgresql:
 
     def _psql(self, database: str, query: str) -> tuple[int, str, str]:
         command = ["psql", "-XAtq", "-v", "ON_ERROR_STOP=1", "-h", self._params["socket_dir"]]
-        return self.run(*command, "-d", database, "-c", query)
+        return self.run(*command, "-p", str(self._params["port"]), "-d", database, "-c", query)
 
     def written(self) -> int:
         """Return how far this host's primary has written WAL, in bytes; 0 if none answers."""
@@ -489,6 +495,7 @@ def main() -> None:
             "wal_dir": {"type": "path", "default": ""},
             "bin_dir": {"type": "path", "required": True},
             "socket_dir": {"type": "path", "default": "/var/run/postgresql"},
+            "port": {"type": "int", "default": 5432},
             "spool_dir": {"type": "path", "default": "/var/spool/pgbackrest"},
             "state_file": {"type": "path", "default": "/var/lib/postgresql/holdfast-restore.json"},
             "type": {"type": "str", "default": "latest", "choices": list(recovery.KINDS)},

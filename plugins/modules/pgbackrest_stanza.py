@@ -40,6 +40,10 @@ options:
     description: Whether to do nothing on a host whose PostgreSQL is a replica.
     type: bool
     default: false
+  port:
+    description: Port of this host's PostgreSQL, which O(primary_only) asks.
+    type: int
+    default: 5432
 attributes:
   check_mode:
     description: Says what would be created.
@@ -108,7 +112,8 @@ def read(module: AnsibleModule) -> Stanza:
 
 def is_replica(module: AnsibleModule) -> bool:
     """Whether PostgreSQL of this host is in recovery; failure ends the module."""
-    query = ["psql", "-XAtq", "-U", "postgres", "-d", "postgres", "-c", "SELECT pg_is_in_recovery()"]
+    port = str(module.params["port"])
+    query = ["psql", "-XAtq", "-p", port, "-U", "postgres", "-d", "postgres", "-c", "SELECT pg_is_in_recovery()"]
     code, out, err = module.run_command(["runuser", "--user", "postgres", "--", *query], cwd="/")
     if code:
         module.fail_json(msg=f"PostgreSQL of this host does not say whether it is the primary: {err.strip()}")
@@ -152,6 +157,7 @@ def main() -> None:
             "postgresql_version": {"type": "str", "required": True},
             "adopt": {"type": "bool", "default": False},
             "primary_only": {"type": "bool", "default": False},
+            "port": {"type": "int", "default": 5432},
         },
         supports_check_mode=True,
     )

@@ -39,6 +39,10 @@ options:
     description: Folder of PostgreSQL's socket.
     type: path
     default: /var/run/postgresql
+  login_port:
+    description: Port of PostgreSQL, which is a part of its socket's name.
+    type: int
+    default: 5432
   login_user:
     description: Superuser to log in as.
     type: str
@@ -236,7 +240,11 @@ def run(module: AnsibleModule, driver: Any) -> dict[str, object]:
     params = module.params
     wished = {user["name"]: user["password"] for user in params["users"]}
     connection = driver.connect(
-        host=params["login_unix_socket"], user=params["login_user"], dbname="postgres", connect_timeout=CONNECT_SECONDS
+        host=params["login_unix_socket"],
+        port=params["login_port"],
+        user=params["login_user"],
+        dbname="postgres",
+        connect_timeout=CONNECT_SECONDS,
     )
     connection.autocommit = True
     with connection.cursor() as cursor:
@@ -281,6 +289,7 @@ def main() -> None:
         argument_spec={
             "users": {"type": "list", "elements": "dict", "required": True, "options": user},
             "login_unix_socket": {"type": "path", "default": "/var/run/postgresql"},
+            "login_port": {"type": "int", "default": 5432},
             "login_user": {"type": "str", "default": "postgres"},
             "pools": {"type": "dict", "options": pools},
         },

@@ -37,6 +37,10 @@ options:
     description: Folder of PostgreSQL's socket.
     type: path
     default: /var/run/postgresql
+  login_port:
+    description: Port of PostgreSQL, which is a part of its socket's name.
+    type: int
+    default: 5432
   login_user:
     description: Superuser to log in as.
     type: str
@@ -249,7 +253,11 @@ def run(module: AnsibleModule, driver: Any) -> dict[str, Any]:
     params = module.params
     wish = wished(params["databases"], params["roles"])
     connection = driver.connect(
-        host=params["login_unix_socket"], user=params["login_user"], dbname="postgres", connect_timeout=CONNECT_SECONDS
+        host=params["login_unix_socket"],
+        port=params["login_port"],
+        user=params["login_user"],
+        dbname="postgres",
+        connect_timeout=CONNECT_SECONDS,
     )
     with connection.cursor() as cursor:
         before = read(cursor)
@@ -300,6 +308,7 @@ def main() -> None:
             "databases": {"type": "list", "elements": "dict", "default": []},
             "roles": {"type": "list", "elements": "dict", "default": []},
             "login_unix_socket": {"type": "path", "default": "/var/run/postgresql"},
+            "login_port": {"type": "int", "default": 5432},
             "login_user": {"type": "str", "default": "postgres"},
             "pools": {"type": "dict", "options": pools},
         },

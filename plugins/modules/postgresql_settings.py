@@ -37,6 +37,10 @@ options:
     description: Folder of PostgreSQL's socket.
     type: path
     default: /var/run/postgresql
+  login_port:
+    description: Port of PostgreSQL, which is a part of its socket's name.
+    type: int
+    default: 5432
   login_user:
     description: User to log in as.
     type: str
@@ -112,12 +116,13 @@ def main() -> None:
             "extension_prefixes": {"type": "list", "elements": "str", "default": []},
             "library_dir": {"type": "path"},
             "login_unix_socket": {"type": "path", "default": "/var/run/postgresql"},
+            "login_port": {"type": "int", "default": 5432},
             "login_user": {"type": "str", "default": "postgres"},
         },
         supports_check_mode=True,
     )
     params = module.params
-    settings = read_settings(params["login_unix_socket"], params["login_user"])
+    settings = read_settings(params["login_unix_socket"], params["login_port"], params["login_user"])
     found = list(problems(params["parameters"], settings, params["extension_prefixes"])) if settings is not None else []
     if params["library_dir"]:
         found += of_host(params["parameters"], params["library_dir"])

@@ -41,6 +41,10 @@ options:
     description: Days for which the new authority is valid.
     type: int
     default: 3650
+  postgresql_port:
+    description: Port of PostgreSQL, which is a part of its socket's name.
+    type: int
+    default: 5432
   postgresql_users:
     description: Users of PostgreSQL whose passwords the folder keeps.
     type: list
@@ -110,6 +114,7 @@ ARGUMENTS: dict[str, Any] = {
     "tls_dir": {"type": "path", "default": "/etc/ssl/holdfast"},
     "organization": {"type": "str", "required": True},
     "ca_days": {"type": "int", "default": 3650},
+    "postgresql_port": {"type": "int", "default": 5432},
     "postgresql_users": {"type": "list", "elements": "str", "default": []},
     "valkey_users": {"type": "list", "elements": "str", "default": [], "no_log": False},
 }
@@ -124,11 +129,11 @@ def read(patterns: tuple[str, ...]) -> dict[str, str]:
     return found
 
 
-def verifiers(users: list[str]) -> dict[str, str]:
+def verifiers(port: int, users: list[str]) -> dict[str, str]:
     """Return what PostgreSQL checks the passwords of users with, by name. Raises Refusal."""
     driver = find_driver()
     try:
-        connection = driver.connect(host=SOCKET, user="postgres", dbname="postgres", connect_timeout=5)
+        connection = driver.connect(host=SOCKET, port=port, user="postgres", dbname="postgres", connect_timeout=5)
         with connection.cursor() as cursor:
             cursor.execute(VERIFIERS, (users,))
             return dict(cursor.fetchall())
@@ -143,7 +148,9 @@ def main() -> None:
     try:
         files = read((*SETTINGS, os.path.join(params["tls_dir"], "*")))
         users = params["postgresql_users"] if "/etc/patroni/config.yml" in files else []
-        module.exit_json(changed=False, files=files, verifiers=verifiers(users) if users else {})
+        module.exit_json(
+            changed=False, files=files, verifiers=verifiers(params["postgresql_port"], users) if users else {}
+        )
     except (Refusal, OSError, UnicodeDecodeError) as error:
         module.fail_json(msg=f"secrets_recovery: {error}")
 

@@ -59,10 +59,7 @@ class RoleFiles:
     def _ports(self):
         """Return every port by its name as it is where the operator set none."""
         variable = "cluster_port_"
-        chosen = {
-            name.removeprefix(variable): port for name, port in self.defaults.items() if name.startswith(variable)
-        }
-        return {**templates.plain(self.fixed.get("cluster_ports", {})), **chosen}
+        return {name.removeprefix(variable): port for name, port in self.defaults.items() if name.startswith(variable)}
 
     def _load(self, role, *patterns):
         """Return the merged content of a role's files. Raises AnsibleError where one is no mapping."""

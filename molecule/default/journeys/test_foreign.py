@@ -124,7 +124,7 @@ def connect(lab: Lab, address: str) -> psycopg.Connection[Any]:
     """Connect as the application does: to a member, or by the virtual address to the primary."""
     password = lab.secret("postgresql_user_orderuser")
     (lab.folder / "connection.env").write_text(f"PGUSER=orderuser\nPGPASSWORD={password}\n")
-    return lab.sql(address, 5432 if address != lab.vip else 15000, "orderdb")
+    return lab.sql(address, 25432 if address != lab.vip else 15000, "orderdb")
 
 
 def owned(folder: Path) -> None:

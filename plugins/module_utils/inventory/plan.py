@@ -26,7 +26,6 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.preflight.mod
 from ansible_collections.holdfast.persistence.plugins.module_utils.preflight.network import parse_address
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 
-POSTGRESQL_PORT = 5432
 # Patroni's sections for stores that are not etcd.
 _STORES = ("consul", "exhibitor", "kubernetes", "raft", "zookeeper")
 _OWN_SECRETS = (
@@ -267,16 +266,20 @@ def _members(patroni: Mapping[str, Host], defaults: Mapping[str, Any], fixed: Ma
 
 def _ports(config: Mapping[str, Any]) -> dict[str, Any]:
     """Return the ports by which members know each other, None where the configuration has none, or several."""
-    address = str((config.get("restapi") or {}).get("connect_address") or "")
     etcd = config.get("etcd3") or {}
     hosts = etcd.get("hosts") or etcd.get("host") or []
     hosts = hosts.split(",") if isinstance(hosts, str) else hosts
     ports = {port for port in (str(host).strip().rpartition(":")[2] for host in hosts) if port.isdigit()}
-    patroni = address.rpartition(":")[2]
     return {
-        "cluster_port_patroni": int(patroni) if patroni.isdigit() else None,
+        "cluster_port_postgresql": _port(config.get("postgresql") or {}),
+        "cluster_port_patroni": _port(config.get("restapi") or {}),
         "cluster_port_etcd_client": int(ports.pop()) if len(ports) == 1 else None,
     }
+
+
+def _port(section: Mapping[str, Any]) -> int | None:
+    port = str(section.get("connect_address") or "").rpartition(":")[2]
+    return int(port) if port.isdigit() else None
 
 
 def _watchdog(mode: Any) -> str:
@@ -299,13 +302,6 @@ def _member_notes(name: str, config: Mapping[str, Any]) -> list[Note]:
             "lost",
             "namespace",
             f"Patroni's namespace is /{namespace}/, the role's is /service/: the cluster's keys have to be moved in etcd",
-        )
-    found = str((config.get("postgresql") or {}).get("connect_address") or "").rpartition(":")[2]
-    if found.isdigit() and int(found) != POSTGRESQL_PORT:
-        note(
-            "lost",
-            "postgresql",
-            f"PostgreSQL of {name} listens on {found}; the role's port is {POSTGRESQL_PORT}, which no variable changes",
         )
     store = next((name for name in _STORES if name in config), "")
     if store:

@@ -23,7 +23,7 @@ class Postgresql:
     """PostgreSQL of the inventory.
 
     instances: number of members. parameters: those of the whole cluster. users, databases and repositories: as the roles patroni and
-    pgbackrest have them, a password in every user. hosts: addresses of the members, for the way over. pools: settings of PgBouncer.
+    pgbackrest have them, a password in every user. hosts and port: of the members, for the way over. pools: settings of PgBouncer.
     """
 
     instances: int
@@ -33,6 +33,7 @@ class Postgresql:
     users: Sequence[Mapping[str, Any]]
     databases: Sequence[Mapping[str, Any]]
     hosts: Sequence[str]
+    port: int = 5432
     repositories: Sequence[Mapping[str, Any]] = ()
     synchronous_mode: str = "quorum"
     synchronous_strict: bool = False

@@ -246,7 +246,7 @@ def _external(tier: Tier, postgresql: Postgresql) -> dict[str, Any]:
         "name": MACHINES,
         "connectionParameters": {
             "host": ",".join(postgresql.hosts),
-            "port": ",".join(["5432"] * len(postgresql.hosts)),
+            "port": ",".join([str(postgresql.port)] * len(postgresql.hosts)),
             "target_session_attrs": "read-write",
             "sslmode": "verify-full",
             **login,

@@ -113,10 +113,10 @@ def find_driver() -> Any:
     return driver_library
 
 
-def read_settings(socket: str, user: str) -> dict[str, Setting] | None:
+def read_settings(socket: str, port: int, user: str) -> dict[str, Setting] | None:
     """Return the settings of this host's server, None where there is none that answers.
 
-    Parameters: socket, the folder of its socket; user, as which the server accepts the system user.
+    Parameters: socket, the folder of its socket; port, which names the socket; user, as which the server accepts the system user.
     """
     try:
         driver = find_driver()
@@ -124,7 +124,9 @@ def read_settings(socket: str, user: str) -> dict[str, Setting] | None:
         # Nothing is installed here yet.
         return None
     try:
-        connection = driver.connect(host=socket, user=user, dbname="postgres", connect_timeout=CONNECT_SECONDS)
+        connection = driver.connect(
+            host=socket, port=port, user=user, dbname="postgres", connect_timeout=CONNECT_SECONDS
+        )
     except driver.OperationalError:
         return None
     try:

@@ -27,7 +27,8 @@ _BUS = "cluster bus"
 
 # Ports that an inventory may choose.
 PORT_VARIABLE = "cluster_port_"
-MEMBER_PORT_NAMES = ("etcd_client", "etcd_peer", "patroni", "pgbackrest")
+MEMBER_PORT_NAMES = ("etcd_client", "etcd_peer", "postgresql", "postgresql_copy", "patroni", "pgbackrest")
+MONITORING_PORT_NAMES = ("node_exporter", "postgresql_exporter", "prometheus", "alertmanager", "alertmanager_peers")
 BALANCER_PORT_NAMES = (
     "pgbouncer",
     "haproxy_read_write",
@@ -35,7 +36,7 @@ BALANCER_PORT_NAMES = (
     "haproxy_synchronous",
     "haproxy_statistics",
 )
-PORT_NAMES = (*MEMBER_PORT_NAMES, *BALANCER_PORT_NAMES)
+PORT_NAMES = (*MEMBER_PORT_NAMES, *BALANCER_PORT_NAMES, *MONITORING_PORT_NAMES)
 _PORT_READS = (
     "haproxy_liveness_port",
     "pgbackrest_repositories",
@@ -59,6 +60,7 @@ _GROUP_PORTS = {
     "haproxy_statistics": ("balancer", "haproxy"),
     "prometheus": ("monitoring", "prometheus"),
     "alertmanager": ("monitoring", "prometheus"),
+    "alertmanager_peers": ("monitoring", "prometheus"),
 }
 
 
@@ -155,6 +157,8 @@ def services(host: Host, inventory: Inventory) -> list[tuple[int, str, str]]:
         ports.append((declared["pgbackrest"], "pgbackrest", "pgbackrest"))
     if inventory.members("monitoring") and "node_exporter" in declared:
         ports.append((declared["node_exporter"], "node exporter", "prometheus"))
+        if "postgresql" in host.groups:
+            ports.append((declared["postgresql_exporter"], "postgresql exporter", "prometheus"))
     liveness = as_int(host.value("haproxy_liveness_port"))
     if "balancer" in host.groups and liveness:
         ports.append((liveness, "haproxy liveness", "haproxy"))
@@ -178,6 +182,9 @@ def port_clashes(inventory: Inventory) -> Iterator[Problem]:
         users: dict[int, list[str]] = defaultdict(list)
         for port, service, _process in services(host, inventory):
             users[port].append(service)
+        # The copy listens only during an upgrade, so its port has to differ from ours but need not be free now.
+        if "postgresql" in host.groups:
+            users[ports_of(host, inventory)["postgresql_copy"]].append("postgresql copy")
         for port, names in users.items():
             twice_the_same = len(set(names)) == 1 and names[0].startswith(_BUS)  # said at the instance's own port
             if len(names) > 1 and not twice_the_same:
@@ -243,7 +250,11 @@ def port_moved(inventory: Inventory) -> Iterator[Problem]:
     for host, probe in inventory.probed():
         declared = ports_of(host, inventory)
         for name, process in _standing(host, probe):
-            ports = sorted({item.port for item in probe.listeners if item.process.startswith(process)})
+            own = [item for item in probe.listeners if item.process.startswith(process)]
+            # A host may run other servers of PostgreSQL.
+            ports = sorted(
+                {item.port for item in own if name != "postgresql" or item.directory == probe.patroni_real_dir}
+            )
             port = declared.get(name)
             if ports and port not in ports:
                 yield Problem(
@@ -262,7 +273,7 @@ def _standing(host: Host, probe: Probe) -> Iterator[tuple[str, str]]:
     if any(item.populated and item.configured and item.owner == name for item in probe.etcd_dirs):
         yield from (("etcd_client", "etcd"), ("etcd_peer", "etcd"))
     if name and probe.patroni_scope == name:
-        yield from (("patroni", "patroni"), ("pgbackrest", "pgbackrest"))
+        yield from (("postgresql", "postgres"), ("patroni", "patroni"), ("pgbackrest", "pgbackrest"))
 
 
 def _choice(port: int, host: Host, inventory: Inventory) -> str:

@@ -12,6 +12,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.preflight.mod
     as_int,
     rule,
 )
+from ansible_collections.holdfast.persistence.plugins.module_utils.preflight.network import PORT_NAMES, PORT_VARIABLE
 
 # Patroni raises smaller values without a word (patroni/config.py, validators of the dynamic configuration).
 MINIMUM = {"ttl": 20, "loop_wait": 1, "retry_timeout": 3}
@@ -19,15 +20,7 @@ MINIMUM = {"ttl": 20, "loop_wait": 1, "retry_timeout": 3}
 # Variables that describe the cluster, not a host.
 CLUSTER_WIDE = (
     "cluster_name",
-    "cluster_port_etcd_client",
-    "cluster_port_etcd_peer",
-    "cluster_port_haproxy_read_only",
-    "cluster_port_haproxy_read_write",
-    "cluster_port_haproxy_statistics",
-    "cluster_port_haproxy_synchronous",
-    "cluster_port_patroni",
-    "cluster_port_pgbackrest",
-    "cluster_port_pgbouncer",
+    *(PORT_VARIABLE + name for name in PORT_NAMES),
     "cluster_postgresql_version",
     "cluster_vip",
     "patroni_client_certificates",

@@ -44,6 +44,7 @@ ARGUMENTS: dict[str, Any] = {
         "type": "dict",
         "options": {
             "socket": {"type": "path", "default": "/var/run/postgresql"},
+            "port": {"type": "int", "default": 5432},
             # As the inventory declares them.
             "databases": {"type": "list", "elements": "dict", "required": True},
         },
@@ -97,7 +98,7 @@ ARGUMENTS: dict[str, Any] = {
 def look(digest: Digester, run: Run, asked: Mapping[str, Options | None]) -> Iterator[Look]:
     """Yield what each engine of the host tells. Parameters: asked, as ARGUMENTS have it."""
     if options := asked["postgresql"]:
-        yield postgresql.look(digest, options["socket"], options["databases"])
+        yield postgresql.look(digest, options["socket"], options["port"], options["databases"])
     if options := asked["patroni"]:
         yield patroni(digest, options)
     if options := asked["etcd"]:

@@ -56,22 +56,22 @@ UNION ALL SELECT 'schemas', jsonb_agg(jsonb_build_array(nspname, nspowner::pg_ca
 PENDING = "SELECT name FROM pg_catalog.pg_settings WHERE pending_restart ORDER BY name"
 
 
-def look(digest: Digester, socket: str, databases: Sequence[Mapping[str, Any]]) -> Look:
+def look(digest: Digester, socket: str, port: int, databases: Sequence[Mapping[str, Any]]) -> Look:
     """Return what the server holds and is set to, and which settings wait for a restart.
 
-    Parameters: socket, its folder; databases, as the inventory declares them (`patroni_databases`).
+    Parameters: socket, its folder; port, which names the socket; databases, as the inventory declares them (`patroni_databases`).
     """
     seen: dict[str, dict[str, str]] = {}
     try:
         driver = find_driver()
-        things, waiting = _ask(driver, socket, "postgres", CLUSTER, PENDING)
+        things, waiting = _ask(driver, socket, port, "postgres", CLUSTER, PENDING)
         for thing, name, value in things:
             seen.setdefault(thing, {})[name] = digest(json.dumps(value))
         for database in ({"name": "postgres"}, *databases):
             of_database = seen.setdefault(f"the database {database['name']}", {})
             of_database |= {
                 name: digest(json.dumps(value))
-                for rows in _ask(driver, socket, database["name"], *_statements(database))
+                for rows in _ask(driver, socket, port, database["name"], *_statements(database))
                 for name, value in rows
             }
     except Refusal as error:
@@ -86,10 +86,12 @@ def _statements(database: Mapping[str, Any]) -> Iterator[str]:
         yield f"SELECT 'rights in schemas', to_jsonb(found.state) FROM ({state([each['schema'] for each in access])}) found"
 
 
-def _ask(driver: Any, socket: str, database: str, *statements: str) -> list[list[tuple[Any, ...]]]:
+def _ask(driver: Any, socket: str, port: int, database: str, *statements: str) -> list[list[tuple[Any, ...]]]:
     """Return the rows of each statement. Raises Refusal where the server does not answer."""
     try:
-        connection = driver.connect(host=socket, user="postgres", dbname=database, connect_timeout=CONNECT_SECONDS)
+        connection = driver.connect(
+            host=socket, port=port, user="postgres", dbname=database, connect_timeout=CONNECT_SECONDS
+        )
         try:
             with connection.cursor() as cursor:
                 found = []

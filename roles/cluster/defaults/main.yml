@@ -22,6 +22,14 @@ cluster_port_etcd_client: 2379
 cluster_port_etcd_peer: 2380
 cluster_port_patroni: 8008
 cluster_port_pgbackrest: 8432
+cluster_port_postgresql: 5432
+# Of upgrades and of monitoring.
+cluster_port_postgresql_copy: 15432
+cluster_port_node_exporter: 9100
+cluster_port_postgresql_exporter: 9187
+cluster_port_prometheus: 9090
+cluster_port_alertmanager: 9093
+cluster_port_alertmanager_peers: 9094
 
 # Secrets: generated once on the controller, each replaceable by a vaulted variable of the same name.
 cluster_secrets_dir: "{{ inventory_dir }}/.secrets"

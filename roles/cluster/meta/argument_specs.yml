@@ -109,6 +109,34 @@ argument_specs:
         description: TCP port of pgBackRest's server. All hosts have the same; a running cluster keeps the one that it has.
         type: int
         default: 8432
+      cluster_port_postgresql:
+        description: TCP port of PostgreSQL. All hosts have the same; a running cluster keeps the one that it has.
+        type: int
+        default: 5432
+      cluster_port_postgresql_copy:
+        description: TCP port of the copy that an upgrade of PostgreSQL makes beside the present version. All hosts have the same.
+        type: int
+        default: 15432
+      cluster_port_node_exporter:
+        description: TCP port of the node exporter. All hosts have the same.
+        type: int
+        default: 9100
+      cluster_port_postgresql_exporter:
+        description: TCP port of PostgreSQL's exporter. All hosts have the same.
+        type: int
+        default: 9187
+      cluster_port_prometheus:
+        description: TCP port of Prometheus. All hosts have the same.
+        type: int
+        default: 9090
+      cluster_port_alertmanager:
+        description: TCP port of Alertmanager. All hosts have the same.
+        type: int
+        default: 9093
+      cluster_port_alertmanager_peers:
+        description: TCP port of the gossip between Alertmanagers. All hosts have the same.
+        type: int
+        default: 9094
       cluster_secrets_dir:
         description: Folder on the controller for generated secrets and the internal CA, of mode 0700.
         type: path

@@ -64,6 +64,7 @@
     extension_prefixes: "{{ patroni_extension_prefixes }}"
     library_dir: "{{ cluster_platform.postgresql.bin_dir | dirname }}/lib"
     login_unix_socket: "{{ __patroni_socket_dir }}"
+    login_port: "{{ cluster_ports.postgresql }}"
   # What one host can't start with is sent to none: the settings are the whole cluster's.
   any_errors_fatal: true
 

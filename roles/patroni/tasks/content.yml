@@ -7,11 +7,13 @@
   module_defaults:
     community.postgresql.postgresql_user: &login
       login_unix_socket: "{{ __patroni_socket_dir }}"
+      login_port: "{{ cluster_ports.postgresql }}"
       login_user: postgres
       login_db: postgres
     community.postgresql.postgresql_membership: *login
     community.postgresql.postgresql_db:
       login_unix_socket: "{{ __patroni_socket_dir }}"
+      login_port: "{{ cluster_ports.postgresql }}"
       login_user: postgres
     community.postgresql.postgresql_query: *login
     community.postgresql.postgresql_ext: *login
@@ -59,6 +61,7 @@
       holdfast.persistence.postgresql_passwords:
         users: "{{ __patroni_passwords }}"
         login_unix_socket: "{{ __patroni_socket_dir }}"
+        login_port: "{{ cluster_ports.postgresql }}"
 
     - name: content | Grant the memberships
       community.postgresql.postgresql_membership:
@@ -192,6 +195,7 @@
 - name: content | Read the identity of every server
   community.postgresql.postgresql_query:
     login_unix_socket: "{{ __patroni_socket_dir }}"
+    login_port: "{{ cluster_ports.postgresql }}"
     login_user: postgres
     login_db: postgres
     query: >-

@@ -5,6 +5,7 @@
 - name: demand | Wait until the member shows certificates of users
   community.postgresql.postgresql_query:
     login_unix_socket: "{{ __patroni_socket_dir }}"
+    login_port: "{{ cluster_ports.postgresql }}"
     login_user: postgres
     login_db: postgres
     # A row where Patroni has read its new configuration, and a replica no longer comes with the server's own certificate.

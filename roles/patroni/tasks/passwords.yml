@@ -10,6 +10,7 @@
   holdfast.persistence.postgresql_passwords:
     users: "{{ __patroni_passwords }}"
     login_unix_socket: "{{ __patroni_socket_dir }}"
+    login_port: "{{ cluster_ports.postgresql }}"
     pools:
       hosts: "{{ dict(__patroni_balancers | zip(__patroni_balancers | map('extract', cluster_addresses))) }}"
       port: "{{ cluster_ports.pgbouncer }}"

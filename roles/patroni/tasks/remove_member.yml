@@ -24,6 +24,7 @@
 - name: remove_member | Wait until the member's slot is gone
   community.postgresql.postgresql_query:
     login_unix_socket: "{{ __patroni_socket_dir }}"
+    login_port: "{{ cluster_ports.postgresql }}"
     login_user: postgres
     login_db: postgres
     query: SELECT slot_name FROM pg_replication_slots WHERE slot_name = %s

@@ -4,6 +4,7 @@
 - name: retire | Look for users of applications that are gone
   community.postgresql.postgresql_query:
     login_unix_socket: "{{ __patroni_socket_dir }}"
+    login_port: "{{ cluster_ports.postgresql }}"
     login_user: postgres
     login_db: postgres
     query: SELECT rolname AS name FROM pg_catalog.pg_roles WHERE rolcanlogin AND rolname = ANY (string_to_array(%(names)s, ','))
@@ -15,6 +16,7 @@
 - name: retire | Lock the users of applications that are gone
   community.postgresql.postgresql_query:
     login_unix_socket: "{{ __patroni_socket_dir }}"
+    login_port: "{{ cluster_ports.postgresql }}"
     login_user: postgres
     login_db: postgres
     query: ALTER ROLE "{{ item }}" NOLOGIN PASSWORD NULL
@@ -25,6 +27,7 @@
 - name: retire | End the sessions of applications that are gone
   community.postgresql.postgresql_query:
     login_unix_socket: "{{ __patroni_socket_dir }}"
+    login_port: "{{ cluster_ports.postgresql }}"
     login_user: postgres
     login_db: postgres
     query: SELECT pg_catalog.pg_terminate_backend(pid) FROM pg_catalog.pg_stat_activity WHERE usename = ANY (string_to_array(%(names)s, ','))

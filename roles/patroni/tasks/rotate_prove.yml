@@ -3,7 +3,8 @@
 # Replicas that lost their connection come back with the new password, or the primary misses them here.
 - name: rotate_prove | Log in as the user that checks, and see that every replica streams
   holdfast.persistence.postgresql_replication_check:
-    members: "{{ dict(groups['postgresql'] | zip(groups['postgresql'] | map('extract', cluster_addresses))) | dict2items(key_name='name', value_name='host') }}"
+    members: "{{ dict(groups['postgresql'] | zip(groups['postgresql'] | map('extract', cluster_addresses))) | dict2items(key_name='name', value_name='host')
+      | map('combine', {'port': cluster_ports.postgresql}) }}"
     patroni_urls: "{{ cluster_patroni_urls }}"
     login_user: rewinder
     login_password: "{{ cluster_postgresql_rewind_password }}"

@@ -24,6 +24,7 @@
     config: "{{ __patroni_dynamic | combine(__patroni_standby_keys) }}"
     purge: "{{ patroni_purge }}"
     login_unix_socket: "{{ __patroni_socket_dir }}"
+    login_port: "{{ cluster_ports.postgresql }}"
     extension_prefixes: "{{ patroni_extension_prefixes }}"
   module_defaults:
     group/holdfast.persistence.patroni: "{{ cluster_patroni_connection }}"
@@ -66,6 +67,7 @@
     config: "{{ __patroni_dynamic | combine(__patroni_standby_keys) }}"
     purge: "{{ patroni_purge }}"
     login_unix_socket: "{{ __patroni_socket_dir }}"
+    login_port: "{{ cluster_ports.postgresql }}"
     extension_prefixes: "{{ patroni_extension_prefixes }}"
   module_defaults:
     group/holdfast.persistence.patroni: "{{ cluster_patroni_connection }}"

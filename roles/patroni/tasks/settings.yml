@@ -14,6 +14,7 @@
     databases: "{{ cluster_declared.patroni_databases | selectattr('settings', 'defined') }}"
     roles: "{{ __patroni_role_settings }}"
     login_unix_socket: "{{ __patroni_socket_dir }}"
+    login_port: "{{ cluster_ports.postgresql }}"
     pools: >-
       {{ {'hosts': dict(groups['balancer'] | zip(groups['balancer'] | map('extract', cluster_addresses))),
           'port': cluster_ports.pgbouncer, 'password': cluster_pgbouncer_console_password,

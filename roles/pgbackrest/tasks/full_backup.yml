@@ -4,6 +4,7 @@
 - name: full_backup | Ask whether this host's PostgreSQL is the primary
   community.postgresql.postgresql_query:
     login_unix_socket: /var/run/postgresql
+    login_port: "{{ cluster_ports.postgresql }}"
     login_user: postgres
     login_db: postgres
     query: SELECT pg_is_in_recovery() AS replica

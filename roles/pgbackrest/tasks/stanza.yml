@@ -7,6 +7,7 @@
     repositories: "{{ __pgbackrest_own }}"
     postgresql_version: "{{ cluster_platform.postgresql.version | string }}"
     adopt: "{{ pgbackrest_adopt }}"
+    port: "{{ cluster_ports.postgresql }}"
     primary_only: "{{ 'postgresql' in group_names }}"
   when:
     - cluster_archiving

@@ -214,6 +214,7 @@ def test_what_the_role_was_told_comes_back(cluster, found) -> None:
     variables = {area: dict(values) for area, values in made.variables.items()}
     # Where the test keeps its data, and where its Patroni listens.
     assert variables["cluster"].pop("cluster_port_patroni") > 1024
+    assert variables["cluster"].pop("cluster_port_postgresql") == cluster.primary.port
     assert variables["postgresql"].pop("patroni_data_dir") == str(cluster.primary.folder)
     assert {area: values for area, values in variables.items() if area in WISH} == WISH
     assert made.hosts["node2"]["patroni_tags"] == {"nofailover": True}

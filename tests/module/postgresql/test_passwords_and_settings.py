@@ -19,16 +19,17 @@ from run_module import ModuleFailedError, fail_module, run_module
 
 
 @pytest.fixture
-def server(cluster, monkeypatch):
-    """The primary, which the modules find by libpq's own variable: they know one port only."""
-    monkeypatch.setenv("PGPORT", str(cluster.primary.port))
+def server(cluster):
+    """The primary."""
     return cluster.primary
 
 
+def socket_of(server):
+    return {"login_unix_socket": str(server.folder), "login_port": server.port}
+
+
 def ask(server, parameters, **options):
-    return run_module(
-        "postgresql_settings", {"parameters": parameters, "login_unix_socket": str(server.folder), **options}
-    )
+    return run_module("postgresql_settings", {"parameters": parameters, **socket_of(server), **options})
 
 
 def test_every_setting_takes_what_it_has(server):
@@ -78,7 +79,7 @@ def test_the_verdict_is_the_servers_own(server, name, value):
 def test_all_problems_come_at_once(server):
     message = fail_module(
         "postgresql_settings",
-        {"parameters": {"wrok_mem": 1, "wal_level": "full"}, "login_unix_socket": str(server.folder)},
+        {"parameters": {"wrok_mem": 1, "wal_level": "full"}, **socket_of(server)},
     )
     assert message.startswith("Settings are refused, nothing was changed: ")
     assert "did you mean work_mem?" in message
@@ -106,7 +107,7 @@ def test_passwords_change_and_are_in_no_log(cluster, server):
     server.query("ALTER SYSTEM SET log_statement = 'all'")
     server.query("SELECT pg_reload_conf()")
     new = "quotes ' and \" and \\ too"
-    arguments = {"users": [{"name": "app user", "password": new}], "login_unix_socket": str(server.folder)}
+    arguments = {"users": [{"name": "app user", "password": new}], **socket_of(server)}
     assert run_module("postgresql_passwords", arguments, check=True)["changed_users"] == ["app user"]
     login(cluster, "the old one").close()
     done = run_module("postgresql_passwords", arguments)
@@ -128,7 +129,7 @@ def test_a_role_that_is_missing_stops_it_before_anything_changes(cluster, server
         {"name": "app user", "password": "a new password"},
         {"name": "nobody at all", "password": "another long one"},
     ]
-    message = fail_module("postgresql_passwords", {"users": users, "login_unix_socket": str(server.folder)})
+    message = fail_module("postgresql_passwords", {"users": users, **socket_of(server)})
     assert "nothing was changed: roles nobody at all do not exist" in message
     login(cluster, "the old one").close()
 
@@ -140,9 +141,7 @@ def test_a_pool_that_cannot_be_reached_stops_it_before_anything_changes(cluster,
         "client_cert": str(cluster.authority.pem),
     }  # fmt: skip
     users = [{"name": "app user", "password": "a new password"}]
-    message = fail_module(
-        "postgresql_passwords", {"users": users, "login_unix_socket": str(server.folder), "pools": pools}
-    )
+    message = fail_module("postgresql_passwords", {"users": users, **socket_of(server), "pools": pools})
     assert "nothing was changed: PgBouncer of node9 cannot be reached" in message
     login(cluster, "the old one").close()
 

@@ -82,9 +82,8 @@ class Pooler:
 
 
 @pytest.fixture
-def pooler(cluster, monkeypatch):
+def pooler(cluster):
     """A PgBouncer of trixie that has the old passwords."""
-    monkeypatch.setenv("PGPORT", str(cluster.primary.port))
     program = subprocess.run(
         [ROOT / "tools/servers", "trixie", "pgbouncer"],
         env={**os.environ, **({"XDG_CACHE_HOME": "/var/tmp"} if os.geteuid() == 0 else {})},
@@ -136,6 +135,7 @@ def change(pooler, *, users, passwords, check=False):
         {
             "users": [{"name": name, "password": password} for name, password in users.items()],
             "login_unix_socket": str(pooler.cluster.primary.folder),
+            "login_port": pooler.cluster.primary.port,
             "pools": {
                 "hosts": {"node1": "127.0.0.1"}, "port": pooler.port, "passwords": passwords,
                 "ca_cert": str(pooler.cluster.authority.ca), "client_cert": str(pooler.cluster.authority.pem),

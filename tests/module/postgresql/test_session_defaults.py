@@ -25,9 +25,8 @@ def bouncer(tier: Tier) -> Bouncer:
 
 
 @pytest.fixture
-def declare(tier, bouncer, monkeypatch):
+def declare(tier, bouncer):
     """Run the module."""
-    monkeypatch.setenv("PGPORT", str(tier.primary.port))
     access = tier.access(bouncer.port, "pgbouncer", "pgbouncer_console")
     pools = {
         "hosts": {"node1": "127.0.0.1"}, "port": bouncer.port, "password": access["password"],
@@ -35,7 +34,7 @@ def declare(tier, bouncer, monkeypatch):
     }  # fmt: skip
 
     def run(*, check: bool = False, **wish):
-        words = {"login_unix_socket": str(tier.primary.folder), "pools": pools, **wish}
+        words = {"login_unix_socket": str(tier.primary.folder), "login_port": tier.primary.port, "pools": pools, **wish}
         return run_module("postgresql_session_defaults", words, check=check)
 
     return run

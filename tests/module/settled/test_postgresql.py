@@ -37,9 +37,8 @@ def server(cluster: Cluster) -> Iterator[Database]:
         primary.query(f"DROP ROLE sealed_{name}")
 
 
-def see(server: Database, monkeypatch: pytest.MonkeyPatch) -> Look:
-    monkeypatch.setenv("PGPORT", str(server.port))
-    return postgresql.look(Digester("key"), str(server.folder), DATABASES)
+def see(server: Database) -> Look:
+    return postgresql.look(Digester("key"), str(server.folder), server.port, DATABASES)
 
 
 def function(body: int) -> str:
@@ -70,51 +69,49 @@ DRIFTS = [
 
 
 @pytest.mark.parametrize(("drift", "back", "found"), DRIFTS, ids=[drift[:40] for drift, _back, _found in DRIFTS])
-def test_a_change_is_seen_and_so_is_its_end(
-    server: Database, monkeypatch: pytest.MonkeyPatch, drift: str, back: str, found: str
-) -> None:
-    before = see(server, monkeypatch)
+def test_a_change_is_seen_and_so_is_its_end(server: Database, drift: str, back: str, found: str) -> None:
+    before = see(server)
     assert before.open == ()
     server.query(drift, "sealed")
-    assert found in list(differences(before.seen, see(server, monkeypatch).seen))
+    assert found in list(differences(before.seen, see(server).seen))
     server.query(back, "sealed")
-    assert see(server, monkeypatch) == before
+    assert see(server) == before
 
 
-def test_a_password_is_seen_as_another_one_and_never_told(server: Database, monkeypatch: pytest.MonkeyPatch) -> None:
-    before = see(server, monkeypatch)
+def test_a_password_is_seen_as_another_one_and_never_told(server: Database) -> None:
+    before = see(server)
     server.query("ALTER ROLE sealed_owner PASSWORD 'second'")
-    after = see(server, monkeypatch)
+    after = see(server)
     assert list(differences(before.seen, after.seen)) == ["the role sealed_owner has other password"]
     assert "SCRAM" not in str(after)
 
 
-def test_what_migrations_do_by_themselves_is_nobodys_drift(server: Database, monkeypatch: pytest.MonkeyPatch) -> None:
-    before = see(server, monkeypatch)
+def test_what_migrations_do_by_themselves_is_nobodys_drift(server: Database) -> None:
+    before = see(server)
     server.query("ALTER DATABASE sealed SET holdfast.pools_renewed TO 'now'")
     server.query("CREATE TABLE plain.added (id int)", "sealed")
-    assert see(server, monkeypatch) == before
+    assert see(server) == before
 
 
-def test_a_setting_that_waits_for_a_restart_is_named(server: Database, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_setting_that_waits_for_a_restart_is_named(server: Database) -> None:
     server.query("ALTER SYSTEM SET max_connections TO 77")
     server.query("SELECT pg_reload_conf()")
     server.wait("EXISTS (SELECT FROM pg_settings WHERE pending_restart)")
-    assert see(server, monkeypatch).open == ("max_connections of PostgreSQL waits for a restart",)
+    assert see(server).open == ("max_connections of PostgreSQL waits for a restart",)
     server.query("ALTER SYSTEM RESET max_connections")
     server.query("SELECT pg_reload_conf()")
     server.wait("NOT EXISTS (SELECT FROM pg_settings WHERE pending_restart)")
 
 
-def test_a_switchover_changes_nothing(cluster: Cluster, server: Database, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_switchover_changes_nothing(cluster: Cluster, server: Database) -> None:
     replica = cluster.add_replica("promoted")
     replica.catch_up(server)
-    before = see(replica, monkeypatch)
+    before = see(replica)
     replica.query("SELECT pg_promote()")
     replica.wait("NOT pg_is_in_recovery()")
-    assert see(replica, monkeypatch) == before
+    assert see(replica) == before
 
 
 def test_a_server_that_is_down_is_told(tmp_path: Path) -> None:
-    (told,) = postgresql.look(Digester("key"), str(tmp_path), []).open
+    (told,) = postgresql.look(Digester("key"), str(tmp_path), 5432, []).open
     assert told.startswith("the database postgres does not tell: ")

@@ -306,10 +306,9 @@ def test_valkey_is_kept(made: Plan) -> None:
 
 
 def test_what_has_no_place_is_told_of(made: Plan) -> None:
-    lost, decide, secret = (texts(made, kind) for kind in ("lost", "decide", "secret"))
+    decide, secret = (texts(made, kind) for kind in ("decide", "secret"))
     # The network has the members themselves, whose lines the role writes.
     assert "patroni_replication_networks" not in made.variables["postgresql"]
-    assert "no variable changes" not in lost
     assert "archive_command is the cluster's own" in decide
     assert "carries a password" in secret
     assert "postgresql_user_shop in cluster_secrets_dir" in secret

@@ -150,7 +150,7 @@ class TestNetwork:
 
     @pytest.mark.parametrize(
         ("ports", "clash"),
-        [((7001, 17001), 17001), ((7000, 7001), 7000), ((5432, 7001), 5432), ((2379, 7001), 2379)],
+        [((7001, 17001), 17001), ((7000, 7001), 7000), ((8008, 7001), 8008), ((2379, 7001), 2379)],
     )
     def test_an_instance_on_the_port_of_another_service(self, sample, ports, clash):
         problem = sample.variables(valkey_instances=[{"port": port} for port in ports]).only("port_clash")
@@ -666,6 +666,7 @@ def test_backups_cross_no_network_in_the_clear(sample, endpoint, refused):
         ({"cluster_port_haproxy_statistics": 17002}, "port 17002"),
         ({"cluster_port_etcd_peer": 2379}, "port 2379"),
         ({"cluster_port_patroni": 7002}, "port 7002"),
+        ({"cluster_port_postgresql": 15432}, "port 15432"),
     ],
 )
 def test_a_chosen_port_that_something_else_of_ours_has_is_refused(sample, chosen, where):
@@ -674,13 +675,13 @@ def test_a_chosen_port_that_something_else_of_ours_has_is_refused(sample, chosen
     assert problem.hosts == ("node1", "node2", "node3")
 
 
-def test_a_taken_port_of_a_balancer_names_the_variable_that_moves_ours(sample):
+def test_a_taken_port_names_the_variable_that_moves_ours(sample):
     taken = sample.probe("node2", listeners=(Listener(6432, "0.0.0.0", "nginx", "/"),))
     assert "or set cluster_port_pgbouncer to another port" in taken.only("port_taken").remedy
     moved = taken.variables(cluster_port_pgbouncer=6433)
     assert "port_taken" not in moved.rules()
     postgresql = sample.probe(listeners=(Listener(5432, "0.0.0.0", "nginx", "/"),)).only("port_taken")
-    assert "cluster_port" not in postgresql.remedy
+    assert "set cluster_port_postgresql to" in postgresql.remedy
 
 
 def test_a_member_of_a_running_cluster_keeps_its_ports(sample):
@@ -699,6 +700,16 @@ def test_a_member_of_a_running_cluster_keeps_its_ports(sample):
     # Another etcd on the host is no member of this cluster: the port leads past it.
     beside = sample.variables(cluster_name=name, cluster_port_etcd_client=12379, cluster_port_etcd_peer=12380)
     assert "port_moved" not in beside.probe("node2", listeners=listeners[:2]).rules()
+
+
+def test_postgresql_keeps_its_port_but_may_begin_beside_another_server(sample):
+    def beside(folder):
+        listeners = (Listener(5432, "0.0.0.0", "postgres", folder),)
+        moved = sample.variables(cluster_name="shop", cluster_port_postgresql=5433)
+        return moved.probe("node2", patroni_scope="shop", patroni_real_dir="/srv/shop", listeners=listeners)
+
+    assert beside("/srv/shop").only("port_moved").subject == "cluster_port_postgresql"
+    assert not {"port_moved", "port_taken"} & set(beside("/srv/other").rules())
 
 
 def test_another_address_for_a_host_that_the_cluster_knows_is_refused(sample):

@@ -12,6 +12,7 @@ all:
     patroni_wal_dir: /srv/wal
     cluster_port_etcd_client: 12379
     cluster_port_etcd_peer: 12380
+    cluster_port_postgresql: 25432
     cluster_port_patroni: 18008
     cluster_port_pgbackrest: 18432
     cluster_port_pgbouncer: 16432

@@ -61,7 +61,7 @@ __cluster_routes:
   ca_cert: "{{ cluster_tls_dir }}/ca.crt"
   client_cert: "{{ cluster_tls_dir }}/postgresql.pem"
 __cluster_replication:
-  members: "{{ __cluster_servers | dict2items(key_name='name', value_name='host') }}"
+  members: "{{ __cluster_servers | dict2items(key_name='name', value_name='host') | map('combine', {'port': cluster_ports.postgresql}) }}"
   patroni_urls: "{{ cluster_patroni_urls }}"
   synchronous_mode: "{{ {'quorum': 'quorum', 'synchronous': 'on', 'asynchronous': 'off'}[patroni_synchronous_mode] }}"
   without_quorum: "{{ cluster_platforms | dict2items | rejectattr('value.patroni.quorum') | map(attribute='key') | list }}"

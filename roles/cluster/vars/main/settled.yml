@@ -12,7 +12,7 @@ cluster_settled:
   open: "{{ ['applications are gone from the inventory: ' ~ __cluster_retired | join(', ')] if __cluster_retired | length > 0 else [] }}"
   # The first host of a group tells of its whole cluster.
   engines:
-    postgresql: "{{ {'databases': cluster_declared.patroni_databases} if 'postgresql' in group_names else none }}"
+    postgresql: "{{ {'port': cluster_ports.postgresql, 'databases': cluster_declared.patroni_databases} if 'postgresql' in group_names else none }}"
     patroni: "{{ cluster_patroni_connection | combine(__cluster_members) if 'postgresql' in group_names else none }}"
     etcd: "{{ cluster_etcd_connection | combine(__cluster_etcd) if inventory_hostname == cluster_groups.etcd | first | default('') else none }}"
     valkey: "{{ cluster_valkey_connection | combine({'ports': __valkey_ports}) if 'valkey' in group_names else none }}"

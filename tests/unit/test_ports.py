@@ -1,0 +1,29 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Ports come from the inventory: a task that leaves one to a module's default works only on hosts with the usual ports."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+import yaml
+from ansible_collections.holdfast.persistence.plugins.module_utils.preflight.network import PORT_NAMES
+
+ROOT = Path(__file__).resolve().parents[2]
+LOGINS = {
+    str(path.relative_to(ROOT)): text
+    for folder in ("roles", "playbooks")
+    for path in sorted((ROOT / folder).rglob("*.yml"))
+    if "login_unix_socket:" in (text := path.read_text())
+}
+
+
+def test_every_port_is_a_variable_that_preflight_knows():
+    ports = yaml.safe_load((ROOT / "roles/cluster/vars/main/ports.yml").read_text())["cluster_ports"]
+    assert ports == {name: f"{{{{ cluster_port_{name} | int }}}}" for name in PORT_NAMES}
+
+
+@pytest.mark.parametrize("file", LOGINS)
+def test_a_login_by_the_socket_names_the_port(file):
+    text = LOGINS[file]
+    assert text.count("login_unix_socket:") == text.count('login_port: "{{ cluster_ports.postgresql }}"')
