@@ -127,10 +127,12 @@ def switch_over(lab: Lab) -> None:
 
 
 def assert_no_gap(lab: Lab) -> None:
-    """Segments from the oldest kept one to the newest are all there."""
+    """Segments from the start of the oldest backup to the newest are all there."""
     pgbackrest(lab.backup, lab, "check")
     numbers = archived(lab)
-    assert set(range(min(numbers), max(numbers) + 1)) - numbers == set()
+    # Not from the oldest segment: a promoted replica archives one again that may have expired.
+    first = min(segment_number(backup["archive"]["start"]) for backup in info(lab)["backup"])
+    assert set(range(first, max(numbers) + 1)) - numbers == set()
 
 
 def test_a_restore_with_nothing_but_defaults_is_planned() -> None:

@@ -13,7 +13,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.backup import
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.context import Context, Result
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.jobs import Job
 from ansible_collections.holdfast.persistence.plugins.module_utils.files.rights import rights_of_user
-from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest.gaps import Gap, find
+from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest.gaps import Gap, find, in_the_way
 from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest.repository import (
     Stanza,
     newest,
@@ -113,14 +113,15 @@ def look(context: Context, number: int = 0) -> Stanza:
 
 
 def gaps(context: Context) -> dict[str, list[Gap]]:
-    """Return the WAL that is missing inside each repository that this host reads, by its name. Raises Refusal."""
+    """Return the WAL that restores would miss in each repository that this host reads, by its name. Raises Refusal."""
     stanza = context.section("pgbackrest")["stanza"]
     found = {}
     for item in context.section("pgbackrest")["repositories"]:
         if item["own"]:
             options = [f"--repo={item['number']}", "--log-level-console=error", "--recurse"]
             listing = command(context, [*options, "repo-ls", f"archive/{stanza}"], INFO_SECONDS)
-            found[item["name"]] = find(listing.splitlines())
+            starts = [backup.start_lsn for backup in look(context, item["number"]).backups]
+            found[item["name"]] = in_the_way(find(listing.splitlines()), starts)
     return found
 
 

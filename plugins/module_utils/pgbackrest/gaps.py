@@ -57,3 +57,12 @@ def find(listing: Iterable[str]) -> list[Gap]:
 def after(gaps: Sequence[Gap], lsn: int) -> list[Gap]:
     """Return the gaps that a restore meets which begins at an LSN (bytes)."""
     return [gap for gap in gaps if gap.first >= lsn // SEGMENT_BYTES]
+
+
+def in_the_way(gaps: Sequence[Gap], starts: Sequence[int]) -> list[Gap]:
+    """Return the gaps that a restore of any backup meets. starts: the LSN (bytes) at which each backup of the repository begins.
+
+    WAL before the oldest backup is not whole: a promoted replica archives a segment from the time of its own copy, even if that has
+    expired since (seen with PostgreSQL 17 and pgBackRest 2.55.1).
+    """
+    return after(gaps, min(starts, default=0))

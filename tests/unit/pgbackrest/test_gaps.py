@@ -8,6 +8,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest.ga
     Gap,
     after,
     find,
+    in_the_way,
     name,
 )
 from hypothesis import given
@@ -48,3 +49,9 @@ def test_timelines_are_apart_and_other_files_are_none_of_them() -> None:
 def test_a_restore_meets_the_gaps_behind_its_beginning() -> None:
     gaps = [Gap(1, 4, 5), Gap(1, 9, 9)]
     assert after(gaps, 6 * SEGMENT_BYTES + 1) == [Gap(1, 9, 9)]
+
+
+def test_an_expired_segment_that_a_promoted_replica_archives_again_makes_no_gap() -> None:
+    gaps = find(f"00000001{number:016X}" for number in (2, 7, 8, 10, 11))
+    assert in_the_way(gaps, [11 * SEGMENT_BYTES + 40, 7 * SEGMENT_BYTES + 40]) == [Gap(1, 9, 9)]
+    assert in_the_way(gaps, []) == [Gap(1, 3, 6), Gap(1, 9, 9)]
