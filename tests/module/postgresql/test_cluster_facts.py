@@ -196,7 +196,8 @@ def planned(result: dict[str, Any]) -> Plan:
         }
         config = facts["patroni"]["config"]
         config["name"] = name
-        config["postgresql"]["connect_address"] = f"{address}:5432"
+        port = config["postgresql"]["connect_address"].rpartition(":")[2]
+        config["postgresql"]["connect_address"] = f"{address}:{port}"
         if name == "node2":
             config["tags"] = {"nofailover": True}
         if name != "node1":
