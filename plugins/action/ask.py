@@ -8,6 +8,8 @@ from __future__ import annotations
 
 from ansible.errors import AnsibleActionFail, AnsibleConnectionFailure
 from ansible.plugins.action import ActionBase
+from ansible_collections.holdfast.persistence.plugins.modules.ask import DOCUMENTATION
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.arguments import documented
 
 
 class ActionModule(ActionBase):
@@ -15,13 +17,7 @@ class ActionModule(ActionBase):
 
     def run(self, tmp=None, task_vars=None):
         result = super().run(tmp, task_vars)
-        _spec, options = self.validate_argument_spec(
-            {
-                "module": {"type": "str", "required": True},
-                "options": {"type": "dict", "default": {}},
-                "candidates": {"type": "dict", "default": {}},
-            }
-        )
+        _spec, options = self.validate_argument_spec(documented(DOCUMENTATION))
         errors = []
         for candidate in rows(options["candidates"]):
             name = ":".join(str(value) for value in candidate.values())

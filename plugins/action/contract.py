@@ -17,7 +17,9 @@ from ansible.utils.display import Display
 from ansible.utils.vars import load_extra_vars
 from ansible_collections.holdfast.persistence.plugins.module_utils.preflight import typed, variables
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ansible_collections.holdfast.persistence.plugins.modules.contract import DOCUMENTATION
 from ansible_collections.holdfast.persistence.plugins.plugin_utils import templates
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.arguments import documented
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.contract import model, names, usage, values
 
 DISPLAY = Display()
@@ -34,7 +36,7 @@ class ActionModule(ActionBase):
     def run(self, tmp=None, task_vars=None):
         """Return `options`: every option of the playbook and of those that it runs, with its value in its type."""
         result = super().run(tmp, task_vars)
-        _checked, arguments = self.validate_argument_spec({"playbook": {"type": "str", "required": True}})
+        _checked, arguments = self.validate_argument_spec(documented(DOCUMENTATION))
         try:
             templates.require_types(self._templar)
         except Refusal as error:

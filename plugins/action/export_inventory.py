@@ -18,6 +18,8 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.inventory imp
 from ansible_collections.holdfast.persistence.plugins.module_utils.inventory.model import Host
 from ansible_collections.holdfast.persistence.plugins.module_utils.inventory.plan import plan
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ansible_collections.holdfast.persistence.plugins.modules.export_inventory import DOCUMENTATION
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.arguments import documented
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.roles import RoleFiles
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.templates import plain
 
@@ -46,14 +48,7 @@ class ActionModule(ActionBase):
     def run(self, tmp=None, task_vars=None):
         """Plan, and write what differs. Returns folder, changed_paths, notes and stale."""
         super().run(tmp, task_vars)
-        _spec, arguments = self.validate_argument_spec(
-            {
-                "folder": {"type": "path", "required": True},
-                "overwrite": {"type": "bool", "default": False},
-                "facts": {"type": "str", "default": "__export_facts"},
-                "probe": {"type": "str", "default": "__export_probe"},
-            }
-        )
+        _spec, arguments = self.validate_argument_spec(documented(DOCUMENTATION))
         folder = os.path.abspath(os.path.expanduser(arguments["folder"]))
         roles = RoleFiles(self._loader)
         try:

@@ -18,6 +18,8 @@ from ansible_collections.holdfast.persistence.plugins.lookup.secret import read_
 from ansible_collections.holdfast.persistence.plugins.module_utils.kubernetes import render
 from ansible_collections.holdfast.persistence.plugins.module_utils.kubernetes.model import Postgresql, Tier, Valkey
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal, Refusals
+from ansible_collections.holdfast.persistence.plugins.modules.kubernetes_manifests import DOCUMENTATION
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.arguments import documented
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.roles import RoleFiles
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.templates import plain
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls.certificates import IMPORT_ERROR, Wish
@@ -51,7 +53,7 @@ class ActionModule(ActionBase):
             raise AnsibleActionFail(
                 f"certificates: {IMPORT_ERROR}: install the Python package cryptography, 42 or newer, for ansible-playbook"
             )
-        _spec, arguments = self.validate_argument_spec({"options": {"type": "dict", "required": True}})
+        _spec, arguments = self.validate_argument_spec(documented(DOCUMENTATION))
         inventory = Inventory(self._loader, task_vars, arguments["options"]["kubernetes_release"])
         try:
             tier = inventory.tier(arguments["options"])

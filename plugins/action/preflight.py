@@ -28,11 +28,10 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.preflight.mod
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 from ansible_collections.holdfast.persistence.plugins.module_utils.settled.files import Digester
 from ansible_collections.holdfast.persistence.plugins.module_utils.tls.authority import digests
+from ansible_collections.holdfast.persistence.plugins.modules.preflight import DOCUMENTATION
 from ansible_collections.holdfast.persistence.plugins.plugin_utils import templates, wish
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.arguments import documented
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.roles import HostScope, RoleFiles
-
-_DEFAULT_PROBE = "__preflight_probe"
-_DEFAULT_PACKAGES = "__preflight_packages"
 
 
 class ActionModule(ActionBase):
@@ -45,17 +44,7 @@ class ActionModule(ActionBase):
         """Judge the inventory. Returns problems, advice and accepted problems; failed if there are problems."""
         result = super().run(tmp, task_vars)
         _validation, arguments = self.validate_argument_spec(
-            argument_spec={
-                "skip_rules": {"type": "list", "elements": "str", "default": []},
-                "extra_groups": {"type": "list", "elements": "str", "default": []},
-                "extra_variables": {"type": "list", "elements": "str", "default": []},
-                "free_mib": {"type": "int", "default": 2048},
-                "details": {"type": "bool", "default": True},
-                "probe": {"type": "str", "default": _DEFAULT_PROBE},
-                "leaving_host": {"type": "str", "default": ""},
-                "leaving_groups": {"type": "list", "elements": "str", "default": []},
-                "packages": {"type": "str", "default": _DEFAULT_PACKAGES},
-            },
+            documented(DOCUMENTATION),
             required_together=[("leaving_host", "leaving_groups")],
         )
         try:

@@ -16,6 +16,8 @@ from ansible.errors import AnsibleError
 from ansible.plugins.action.normal import ActionModule as Normal
 from ansible.utils.display import Display
 from ansible_collections.holdfast.persistence.plugins.module_utils.figures import span
+from ansible_collections.holdfast.persistence.plugins.modules.progress import DOCUMENTATION
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.arguments import documented
 
 DISPLAY = Display()
 # From one question to the next. A line comes at least every 10 s: an answer takes a moment.
@@ -33,9 +35,7 @@ class ActionModule(Normal):
 
     def run(self, tmp=None, task_vars=None):
         if self._task.action == OWN:
-            _spec, options = self.validate_argument_spec(
-                {"module": {"type": "str", "required": True}, "options": {"type": "dict", "default": {}}}
-            )
+            _spec, options = self.validate_argument_spec(documented(DOCUMENTATION))
             # From here on it is a task of that module.
             self._task = copy.copy(self._task)
             self._task.action, self._task.args = options["module"], dict(options["options"])

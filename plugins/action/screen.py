@@ -16,7 +16,6 @@ from ansible.plugins.action import ActionBase
 from ansible.utils.display import Display
 from ansible_collections.holdfast.persistence.plugins.module_utils.files.content import replace_file
 from ansible_collections.holdfast.persistence.plugins.module_utils.findings import (
-    FAIL_ON,
     at_least,
     by_severity,
     to_dict,
@@ -27,6 +26,8 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.programs impo
 from ansible_collections.holdfast.persistence.plugins.module_utils.programs.layout import path_of
 from ansible_collections.holdfast.persistence.plugins.module_utils.status import model, render, verdict
 from ansible_collections.holdfast.persistence.plugins.module_utils.tls.authority import digests
+from ansible_collections.holdfast.persistence.plugins.modules.screen import DOCUMENTATION
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.arguments import documented
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.programs import collection
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.report import page
 
@@ -42,7 +43,7 @@ class ActionModule(ActionBase):
 
     def run(self, tmp=None, task_vars=None):
         result = super().run(tmp, task_vars)
-        _spec, options = self.validate_argument_spec(argument_spec())
+        _spec, options = self.validate_argument_spec(documented(DOCUMENTATION))
         answers = model.by_question(options["answers"], options["again"] or [{}] * len(options["answers"]))
         seen = model.build(
             cluster=options["cluster"],
@@ -82,28 +83,6 @@ class ActionModule(ActionBase):
         except OSError as error:
             raise AnsibleActionFail(f"{path}: {error.strerror}; name another file in report_file") from error
         return {"changed": True, "path": path, "msg": f"Wrote {path}. {told}"}
-
-
-def argument_spec():
-    """Return the argument spec."""
-    return {
-        "view": {"type": "str", "choices": ["status", "check", "report"], "default": "status"},
-        "format": {"type": "str", "choices": ["text", "json"], "default": "text"},
-        "file": {"type": "path", "default": "report.html"},
-        "cluster": {"type": "str", "required": True},
-        "timing": {"type": "str", "required": True},
-        "vip": {"type": "str", "default": ""},
-        "addresses": {"type": "dict", "required": True},
-        "zones": {"type": "dict", "default": {}},
-        "declared": {"type": "dict", "default": {}},
-        "authority": {"type": "path", "default": ""},
-        "engines": {"type": "list", "elements": "str", "choices": list(model.ENGINES), "required": True},
-        "answers": {"type": "list", "elements": "dict", "required": True},
-        "again": {"type": "list", "elements": "dict", "default": []},
-        "certificate_days_warning": {"type": "int", "default": 30},
-        "certificate_days_critical": {"type": "int", "default": 7},
-        "fail_on": {"type": "str", "choices": list(FAIL_ON), "default": "critical"},
-    }
 
 
 def read_authorities(path):
