@@ -5,7 +5,7 @@
   holdfast.persistence.valkey_failover:
     host: "{{ cluster_address }}"
     port: "{{ item.port }}"
-    away_from: "{{ '[' ~ cluster_address ~ ']' if ':' in cluster_address else cluster_address }}:{{ item.port }}"
+    away_from: "{{ cluster_address | holdfast.persistence.uri_host }}:{{ item.port }}"
   module_defaults:
     group/holdfast.persistence.valkey: "{{ cluster_valkey_connection }}"
   loop: "{{ valkey_instances }}"

@@ -18,7 +18,7 @@
 
     - name: restart_instance | Fail over to a replica for the restart
       holdfast.persistence.valkey_failover:
-        away_from: "{{ '[' ~ cluster_address ~ ']' if ':' in cluster_address else cluster_address }}:{{ __valkey_step.port }}"
+        away_from: "{{ cluster_address | holdfast.persistence.uri_host }}:{{ __valkey_step.port }}"
       when: __valkey_step.hand_over
 
     - name: restart_instance | Restart the server
@@ -34,5 +34,5 @@
     # Primaries stay where the placement wants them: hosts would otherwise gather replicas with every restart.
     - name: restart_instance | Fail back to the restarted instance
       holdfast.persistence.valkey_failover:
-        target: "{{ '[' ~ cluster_address ~ ']' if ':' in cluster_address else cluster_address }}:{{ __valkey_step.port }}"
+        target: "{{ cluster_address | holdfast.persistence.uri_host }}:{{ __valkey_step.port }}"
       when: __valkey_step.hand_over

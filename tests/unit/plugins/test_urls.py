@@ -44,4 +44,8 @@ def test_roles_and_playbooks_leave_brackets_to_the_filters() -> None:
         for path in (ROOT / folder).rglob(f"*.{suffix}")
     ]
     assert files
-    assert [str(path) for path in files if "^(.*:.*)$" in path.read_text()] == []
+    assert [
+        str(path)
+        for path in files
+        if any(idiom in path.read_text() for idiom in ("^(.*:.*)$", "'[' ~ cluster_address"))
+    ] == []
