@@ -67,7 +67,9 @@
       new: "{{ __upgrade_new }}"
       wal_dir: "{{ cluster_wal_dir }}"
       port: "{{ cluster_ports.postgresql }}"
-    holdfast.persistence.postgresql_upgrade_copy: *where
+    holdfast.persistence.postgresql_upgrade_copy:
+      <<: *where
+      beside: "{{ cluster_ports.postgresql_copy }}"
   vars:
     __upgrade_states: "{{ groups['postgresql'] | map('extract', hostvars) | map(attribute='__upgrade_look') | map(attribute='state') }}"
     __upgrade_copied: "{{ __upgrade_states | selectattr('way', 'defined') | length > 0 }}"

@@ -121,7 +121,9 @@
       wal_dir: "{{ cluster_wal_dir }}"
       port: "{{ cluster_ports.postgresql }}"
       accept: "{{ __options.upgrade_accept }}"
-    holdfast.persistence.postgresql_upgrade_copy: *where
+    holdfast.persistence.postgresql_upgrade_copy:
+      <<: *where
+      beside: "{{ cluster_ports.postgresql_copy }}"
   vars:
     __upgrade_hosts: "{{ groups['postgresql'] | map('extract', hostvars) }}"
     __upgrade_wanted: "{{ (__upgrade_hosts | first).__upgrade_begins }}"

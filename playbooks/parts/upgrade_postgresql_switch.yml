@@ -14,7 +14,9 @@
       new: "{{ __upgrade_new }}"
       wal_dir: "{{ cluster_wal_dir }}"
       port: "{{ cluster_ports.postgresql }}"
-    holdfast.persistence.postgresql_upgrade_copy: *where
+    holdfast.persistence.postgresql_upgrade_copy:
+      <<: *where
+      beside: "{{ cluster_ports.postgresql_copy }}"
     holdfast.persistence.pgbouncer_pool:
       socket: "/run/postgresql/.s.PGSQL.{{ cluster_ports.pgbouncer }}"
   vars:

@@ -10,6 +10,7 @@ import yaml
 from ansible_collections.holdfast.persistence.plugins.module_utils.preflight.network import PORT_NAMES
 
 ROOT = Path(__file__).resolve().parents[2]
+COPY = "holdfast.persistence.postgresql_upgrade_copy"
 LOGINS = {
     str(path.relative_to(ROOT)): text
     for folder in ("roles", "playbooks")
@@ -21,6 +22,17 @@ LOGINS = {
 def test_every_port_is_a_variable_that_preflight_knows():
     ports = yaml.safe_load((ROOT / "roles/cluster/vars/main/ports.yml").read_text())["cluster_ports"]
     assert ports == {name: f"{{{{ cluster_port_{name} | int }}}}" for name in PORT_NAMES}
+
+
+def test_the_copy_of_an_upgrade_is_asked_at_its_port():
+    plays = [
+        play
+        for path in (ROOT / "playbooks").rglob("upgrade_postgresql*.yml")
+        if path.parent.name != "specs"
+        for play in yaml.safe_load(path.read_text())
+    ]
+    defaults = [found for play in plays if (found := play.get("module_defaults", {}).get(COPY))]
+    assert {found.get("beside") for found in defaults} == {"{{ cluster_ports.postgresql_copy }}"}
 
 
 @pytest.mark.parametrize("file", LOGINS)

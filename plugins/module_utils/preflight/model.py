@@ -13,6 +13,7 @@ KNOWN_GROUPS = ("etcd", "postgresql", "balancer", "valkey", "backup", "monitorin
 
 # Added to an instance's port for the cluster bus (the server's default for `cluster-port`).
 VALKEY_BUS_OFFSET = 10000
+VALKEY_EXPORTER_OFFSET = 20000
 
 _SHOWN_HOSTS = 6
 

@@ -10,6 +10,7 @@ from typing import TypeAlias
 
 from ansible_collections.holdfast.persistence.plugins.module_utils.preflight.model import (
     VALKEY_BUS_OFFSET,
+    VALKEY_EXPORTER_OFFSET,
     Host,
     Inventory,
     Probe,
@@ -23,7 +24,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.preflight.mod
 Address: TypeAlias = "ipaddress.IPv4Address | ipaddress.IPv6Address"
 Network: TypeAlias = "ipaddress.IPv4Network | ipaddress.IPv6Network"
 
-_BUS = "cluster bus"
+_OF_INSTANCE = " of Valkey instance "
 
 # Ports that an inventory may choose.
 PORT_VARIABLE = "cluster_port_"
@@ -165,8 +166,24 @@ def services(host: Host, inventory: Inventory) -> list[tuple[int, str, str]]:
     if "valkey" in host.groups:
         for port in valkey_ports(host):
             ports.append((port, f"Valkey instance {port}", "valkey-server"))
-            ports.append((port + VALKEY_BUS_OFFSET, f"{_BUS} of Valkey instance {port}", "valkey-server"))
+            ports += [
+                (port + offset, f"{name}{_OF_INSTANCE}{port}", process)
+                for offset, name, process in _beside_valkey(inventory)
+            ]
     return ports
+
+
+def _beside_valkey(inventory: Inventory) -> list[tuple[int, str, str]]:
+    """Return (distance from an instance's port, service, process) for what listens beside each Valkey instance, the farthest last."""
+    exporter = [(VALKEY_EXPORTER_OFFSET, "exporter", "prometheus")] if inventory.members("monitoring") else []
+    return [(VALKEY_BUS_OFFSET, "cluster bus", "valkey-server"), *exporter]
+
+
+def _reserved(host: Host, inventory: Inventory) -> list[tuple[int, str]]:
+    """Return (port, service) for all ports that the collection may ever take on a host."""
+    # The copy listens only during an upgrade, so its port has to differ from ours but need not be free now.
+    copy = [(ports_of(host, inventory)["postgresql_copy"], "postgresql copy")] if "postgresql" in host.groups else []
+    return [*((port, service) for port, service, _process in services(host, inventory)), *copy]
 
 
 def ports_of(host: Host, inventory: Inventory) -> dict[str, int]:
@@ -178,42 +195,42 @@ def ports_of(host: Host, inventory: Inventory) -> dict[str, int]:
 @rule("port_clash", "port_range", reads=_PORT_READS)
 def port_clashes(inventory: Inventory) -> Iterator[Problem]:
     """Refuse two services on one port of a host, and ports that Valkey can't use."""
+    beside = _beside_valkey(inventory)
+    taken = " and ".join(f"its port + {offset} for the {name}" for offset, name, _process in beside)
+    highest = _HIGHEST_PORT - beside[-1][0]
     for host in inventory.stack:
         users: dict[int, list[str]] = defaultdict(list)
-        for port, service, _process in services(host, inventory):
+        for port, service in _reserved(host, inventory):
             users[port].append(service)
-        # The copy listens only during an upgrade, so its port has to differ from ours but need not be free now.
-        if "postgresql" in host.groups:
-            users[ports_of(host, inventory)["postgresql_copy"]].append("postgresql copy")
         for port, names in users.items():
-            twice_the_same = len(set(names)) == 1 and names[0].startswith(_BUS)  # said at the instance's own port
+            twice_the_same = len(set(names)) == 1 and _OF_INSTANCE in names[0]  # said at the instance's own port
             if len(names) > 1 and not twice_the_same:
                 yield Problem(
                     rule="port_clash",
                     hosts=(host.name,),
                     subject=f"port {port}",
                     found=" and ".join(names if len(set(names)) > 1 else [f"{len(names)} times {names[0]}"]),
-                    allowed="one service a port (a Valkey instance also takes its port + 10000 for the cluster bus)",
+                    allowed=f"one service a port (a Valkey instance also takes {taken})",
                     remedy="give each entry of valkey_instances and each cluster_port_... a port that nothing else on the host uses",
                 )
         yield from _chosen_out_of_range(host, inventory)
         if "valkey" not in host.groups:
             continue
         for port in valkey_ports(host):
-            if not _LOWEST_PORT <= port <= _HIGHEST_PORT - VALKEY_BUS_OFFSET:
+            if not _LOWEST_PORT <= port <= highest:
                 yield Problem(
                     rule="port_range",
                     hosts=(host.name,),
                     subject="valkey_instances",
                     found=f"port {port}",
-                    allowed=f"{_LOWEST_PORT} to {_HIGHEST_PORT - VALKEY_BUS_OFFSET}; the bus takes port + 10000",
+                    allowed=f"{_LOWEST_PORT} to {highest}; an instance also takes {taken}",
                     remedy="choose a port in the range, such as 7001",
                 )
 
 
 def _chosen_out_of_range(host: Host, inventory: Inventory) -> Iterator[Problem]:
     declared = ports_of(host, inventory)
-    used = {port for port, _service, _process in services(host, inventory)}
+    used = {port for port, _service in _reserved(host, inventory)}
     for name in PORT_NAMES:
         port = declared.get(name, _LOWEST_PORT)
         if port in used and not _LOWEST_PORT <= port <= _HIGHEST_PORT:

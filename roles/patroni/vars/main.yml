@@ -83,7 +83,7 @@ __patroni_own_programs:
       command: "{{ patroni_fencing_command }}"
       silence: "{{ patroni_fencing_silence | float }}"
       timeout: "{{ patroni_fencing_timeout | float }}"
-      ports: "{{ [cluster_ports.patroni | int, cluster_ports.postgresql | int, 22] }}"
+      ports: "{{ [cluster_ports.patroni | int, cluster_ports.postgresql | int, 22, ansible_port | default(22, true) | int] | unique }}"
       # The store is no authority about which machine is powered off.
       members: "{{ dict(cluster_groups.postgresql | zip(cluster_groups.postgresql | map('extract', cluster_addresses))) }}"
 

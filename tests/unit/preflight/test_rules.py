@@ -729,6 +729,21 @@ def test_a_chosen_port_is_in_the_range(sample, port):
     )
 
 
+def test_the_port_of_an_upgrades_copy_is_in_the_range(sample):
+    problem = sample.variables(cluster_port_postgresql_copy=80).only("port_range")
+    assert problem.subject == "cluster_port_postgresql_copy"
+
+
+def test_exporters_of_valkey_have_ports_where_the_cluster_is_watched(sample):
+    near = sample.variables(cluster_port_postgresql=27001)
+    assert "port_clash" not in near.rules()
+    problem = near.groups(monitoring=("node1",)).only("port_clash")
+    assert problem.found == "postgresql and exporter of Valkey instance 7001"
+    high = sample.variables(valkey_instances=[{"port": 7001}, {"port": 50000}])
+    assert high.rules() == []
+    assert high.groups(monitoring=("node1",)).only("port_range").allowed.startswith("1024 to 45535")
+
+
 def test_balancers_have_the_same_ports(sample):
     alike = sample.variables(cluster_port_pgbouncer=6432)
     assert "cluster_wide" not in alike.rules()
