@@ -15,6 +15,9 @@
 - name: Refuse addresses that can't be told apart, and show which hosts move
   ansible.builtin.import_playbook: parts/renumber_check.yml
 
+- name: Refuse beside an alarm of etcd
+  ansible.builtin.import_playbook: parts/refuse_etcd_full.yml
+
 - name: One run at a time
   ansible.builtin.import_playbook: parts/lock.yml
 

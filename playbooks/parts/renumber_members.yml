@@ -13,6 +13,10 @@
         name: holdfast.persistence.etcd
         tasks_from: renumber.yml
 
+# If all members have moved, etcd could not be asked until now.
+- name: Refuse beside an alarm of etcd
+  ansible.builtin.import_playbook: refuse_etcd_full.yml
+
 - name: Carry Patroni
   hosts: postgresql
   gather_facts: false

@@ -74,7 +74,9 @@ def _leads_to(task: Task, path: Path) -> Iterator[Path]:
         name = task[module] if isinstance(task[module], str) else task[module]["file"]
         yield from path.parent.glob("*.yml") if "{{" in name else [path.parent / name]
     for module in ROLES & task.keys():
-        yield from _of_role(task[module])
+        listed = task[module].get("tasks_from") == "{{ item }}" and isinstance(task["loop"], list)
+        for which in [{**task[module], "tasks_from": name} for name in task["loop"]] if listed else [task[module]]:
+            yield from _of_role(which)
 
 
 def _of_role(which: dict[str, Any]) -> Iterator[Path]:
