@@ -52,7 +52,9 @@ options:
     description: Its password. Nobody is asked without it.
     type: str
   unit:
-    description: Name of Patroni's systemd unit on this host; the last lines of its journal become part of the error.
+    description:
+      - Name of Patroni's systemd unit on this host.
+      - The last lines of its journal, and PostgreSQL's last FATAL messages, become part of the error.
     type: str
 extends_documentation_fragment:
   - holdfast.persistence.patroni
@@ -174,11 +176,11 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.ob
 from ansible_collections.holdfast.persistence.plugins.module_utils.progress.note import Note
 from ansible_collections.holdfast.persistence.plugins.module_utils.progress.work import BYTES
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ansible_collections.holdfast.persistence.plugins.module_utils.systemd import journal
 
 PAUSE_SECONDS = 0.5
 # How often the leader's PostgreSQL is asked for its copies.
 ASK_SECONDS = 5.0
-JOURNAL_LINES = 20
 
 
 def observe(client: Client, wish: Expectation | None) -> tuple[Cluster, tuple[str, ...]]:
@@ -221,13 +223,12 @@ def observe_until(
             time.sleep(PAUSE_SECONDS)
 
 
-def journal(module: AnsibleModule, unit: str | None) -> str:
+def end_of_journal(module: AnsibleModule, unit: str | None) -> str:
     """Return the last lines of a unit's journal as the end of an error message."""
     if not unit:
         return ""
-    command = [module.get_bin_path("journalctl", required=True), "--unit", unit, "--lines", str(JOURNAL_LINES)]
-    code, out, err = module.run_command([*command, "--no-pager", "--output", "cat"])
-    return f" The last lines of the journal of {unit}:\n{out.strip() if code == 0 else err.strip()}"
+    code, out, err = module.run_command([module.get_bin_path("journalctl", required=True), *journal.command(unit)])
+    return f" The last lines of the journal of {unit}:\n{journal.excerpt(out) if code == 0 else err.strip()}"
 
 
 def main() -> None:
@@ -257,7 +258,7 @@ def main() -> None:
         cluster, lines = observe_until(client, wish, module.params["wait"], copies)
         if lines:
             message = "The cluster is not as expected: " + "; ".join(lines) + "."
-            module.fail_json(msg=message + journal(module, module.params["unit"]), unmet=list(lines))
+            module.fail_json(msg=message + end_of_journal(module, module.params["unit"]), unmet=list(lines))
         result = tell(client, cluster, module.params)
     except (PatroniError, Refusal) as error:
         module.fail_json(msg=str(error), unmet=[])

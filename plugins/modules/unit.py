@@ -144,6 +144,7 @@ from dataclasses import replace
 
 from ansible.module_utils.basic import AnsibleModule
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ansible_collections.holdfast.persistence.plugins.module_utils.systemd import journal
 from ansible_collections.holdfast.persistence.plugins.module_utils.systemd.disk import (
     is_unloaded,
     read_file_state,
@@ -161,7 +162,6 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.systemd.unit 
     parse_status,
 )
 
-JOURNAL_LINES = 20
 # A process of Type=simple counts as started before it has read its configuration.
 SETTLE_SECONDS = 0.5
 GUARD_PAUSE_SECONDS = 1.0
@@ -204,10 +204,9 @@ class Systemd:
     def failure(self, found: str) -> Refusal:
         """Return an error that carries the last lines of the unit's journal."""
         journalctl = self._module.get_bin_path("journalctl", required=True)
-        command = [journalctl, "--unit", self._name, "--lines", str(JOURNAL_LINES), "--no-pager", "--output", "cat"]
-        code, out, err = self._run(command)
-        journal = out.strip() if code == 0 else f"(journalctl failed: {err.strip()})"
-        return Refusal(f"{self._name}: {found}", f"The last lines of its journal:\n{journal or '(empty)'}")
+        code, out, err = self._run([journalctl, *journal.command(self._name)])
+        told = journal.excerpt(out) if code == 0 else f"(journalctl failed: {err.strip()})"
+        return Refusal(f"{self._name}: {found}", f"The last lines of its journal:\n{told or '(empty)'}")
 
     def _run(self, command: list[str]) -> tuple[int, str, str]:
         return self._module.run_command(command, environ_update={"LC_ALL": "C", "SYSTEMD_COLORS": "0"})

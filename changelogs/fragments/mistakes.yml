@@ -1,0 +1,6 @@
+---
+bugfixes:
+  - patroni_cluster_info, unit - the excerpt of the journal in an error has PostgreSQL's last FATAL messages, however much Patroni wrote after them.
+  - renumber.yml - refuses beside an alarm of etcd, as the other playbooks that restart Patroni do.
+  - preflight - judges the ports of Valkey's exporters, and the range of ``cluster_port_postgresql_copy``.
+  - patroni - fencing takes an answer at ``ansible_port`` for a sign of life, too.
