@@ -13,7 +13,7 @@ SHELL_FILES = $(shell grep --files-with-matches --extended-regexp '^\#!/bin/(ba)
 .PHONY: test
 test: bootstrap ## Run every test, the lab included
 	@python tools/stages.py --logs $(TEST_LOGS) \
-		--chain "test-lab-down test-lab-hosts test-lab-bare test-lab-up" \
+		--chain "test-lab-down test-lab-foreign test-lab-hosts test-lab-bare test-lab-up" \
 		--each "module lint docs-lint unit packaging sanity" \
 		--last "test-lab-verify test-lab-faults" --finally test-lab-down
 
@@ -155,13 +155,14 @@ walls: bootstrap ## Revoke a certificate and record logins on the running lab
 
 # Hosts as people have them; their inventory is that of the journey. FOREIGN narrows it: make foreign FOREIGN='-k "bare or switchover"'.
 FOREIGN_LAB = $(TEST_LAB) HOLDFAST_LAB_CONNECTION=ssh
+FOREIGN_PLAYBOOK = $(ANSIBLE_PLAYBOOK) --inventory molecule/default/journeys/foreign
 .PHONY: foreign
 foreign: bootstrap ## Walk through the operator's journeys over SSH as an unprivileged user with the installed collection, on a lab of their own
 	@. tools/lib.sh && install_packages ssh=openssh-client
 	@tools/engine
-	@$(FOREIGN_LAB) $(ANSIBLE_PLAYBOOK) --inventory molecule/default/journeys/foreign molecule/default/create.yml
+	@$(FOREIGN_LAB) $(FOREIGN_PLAYBOOK) molecule/default/create.yml
 	$(FOREIGN_LAB) $(PYTEST) -s -x $(FOREIGN) molecule/default/journeys/test_foreign.py; status=$$?; \
-		$(FOREIGN_LAB) $(ANSIBLE_PLAYBOOK) --inventory molecule/default/journeys/foreign molecule/default/destroy.yml && exit $$status
+		$(FOREIGN_LAB) $(FOREIGN_PLAYBOOK) molecule/default/destroy.yml && exit $$status
 
 # One release after the other: from bare hosts, a second run that changes nothing, a check, the tests of the lab.
 RELEASES ?= forky bookworm
@@ -223,6 +224,10 @@ wal-disk: bootstrap ## Move WAL of the running lab to a disk of its own, restore
 runbooks: bootstrap ## Do on the running lab what the runbooks say about lost data, members and certificates
 	$(PYTEST) -s molecule/default/journeys/test_runbooks.py
 
+.PHONY: mistakes
+mistakes: bootstrap ## Give the running lab settings that can't work, take a right away, raise etcd's alarm: each is refused or healed
+	$(PYTEST) -s molecule/default/journeys/test_mistakes.py
+
 .PHONY: renumber
 renumber: bootstrap ## Give hosts of the running lab other addresses, one and all at once, and carry the cluster there
 	$(PYTEST) -s molecule/default/journeys/test_renumber.py
@@ -275,6 +280,10 @@ valkey-backups: bootstrap ## Back up, restore and drill Valkey on the running la
 backup-kills: bootstrap ## Kill backups and restores of Valkey at random points, ten times each
 	HOLDFAST_KILLS=10 $(PYTEST) tests/module/valkey/test_backup.py -k killed
 
+.PHONY: test-lab-foreign
+test-lab-foreign: # The short ones of the stranger's journeys.
+	@$(MAKE) --no-print-directory foreign FOREIGN='-k "from_bare_hosts or check_and_status or without_one_secret or test_switchover"'
+
 .PHONY: test-lab-hosts
 test-lab-hosts:
 	@$(TEST_LAB) $(MAKE) --no-print-directory lab-hosts
@@ -296,8 +305,9 @@ test-lab-faults:
 	@$(TEST_LAB) $(MAKE) --no-print-directory faults FAULTS='--minutes 10'
 
 .PHONY: test-lab-down
-test-lab-down:
-	@$(TEST_LAB) $(MAKE) --no-print-directory lab-down
+test-lab-down: bootstrap # With the stranger's fifth host, which a run that was killed leaves behind.
+	@tools/engine
+	@$(TEST_LAB) $(FOREIGN_PLAYBOOK) molecule/default/destroy.yml
 
 # A fixed set of faults, each once; the lab has to stand. FAULTS narrows it: make faults FAULTS='--only postmaster Valkey'.
 .PHONY: faults

@@ -1,0 +1,110 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What people get wrong on a running cluster is refused in words, or healed by one run. `make mistakes` runs it on the lab that stands."""
+
+from __future__ import annotations
+
+import json
+import subprocess
+from typing import Any
+
+import pytest
+from lab_access import TLS, Lab, ansible_playbook, eventually, failures, patroni_leader, patroni_members, psql
+from test_runbooks import PATRONICTL, assert_as_declared, site
+
+ABSENT = "no_such_library"
+REWIND = "FUNCTION pg_catalog.pg_read_binary_file(text)"
+
+
+def run(playbook: str, *options: str, **variables: Any) -> subprocess.CompletedProcess[str]:
+    """Run a playbook with extra variables."""
+    return ansible_playbook(f"playbooks/{playbook}.yml", *options, "--extra-vars", json.dumps(variables))
+
+
+def refusal(playbook: str, *options: str, **variables: Any) -> str:
+    """Return what a playbook says, which has to fail."""
+    done = run(playbook, *options, **variables)
+    assert done.returncode != 0
+    return str(failures(done))
+
+
+def dynamic(lab: Lab) -> str:
+    """Return Patroni's dynamic configuration."""
+    return str(lab.hosts["node1"].check_output(f"{PATRONICTL} show-config"))
+
+
+def states(lab: Lab) -> dict[str, str]:
+    """Return the state of each member."""
+    return {member["Member"]: member["State"] for member in patroni_members(lab)}
+
+
+@pytest.mark.parametrize(("name", "value"), [("shared_preload_libraries", ABSENT), ("huge_pages", "on")])
+def test_a_setting_with_which_postgresql_cannot_start_is_not_sent(lab: Lab, name: str, value: str) -> None:
+    before = dynamic(lab)
+    assert name in refusal("site", "--tags", "patroni", patroni_parameters={name: value})
+    assert dynamic(lab) == before
+
+
+def test_such_a_setting_made_by_hand_is_named_and_one_run_takes_it_back(lab: Lab) -> None:
+    replica = min(set(lab.hosts) - {patroni_leader(lab)})
+    host = lab.hosts[replica]
+    host.check_output(f"{PATRONICTL} edit-config --force --pg shared_preload_libraries={ABSENT}")
+    written = "grep --quiet %s /var/lib/postgresql/*/*/postgresql.conf"
+    assert eventually(lambda: host.run(written, ABSENT).rc, lambda status: status == 0) == 0
+    host.run(f"{PATRONICTL} restart {lab.cluster} {replica} --force")
+    assert states(lab)[replica] != "streaming"
+    told = refusal("update", "--tags", "patroni", update_packages=False, patroni_start_timeout=10)
+    assert f'FATAL:  could not access file "{ABSENT}"' in told
+    site("--tags", "patroni")
+    assert states(lab)[replica] == "streaming"
+    assert ABSENT not in dynamic(lab)
+
+
+def test_an_extension_waits_with_a_word_until_its_library_is_loaded(lab: Lab) -> None:
+    done = run(
+        "site",
+        *("--tags", "patroni"),
+        patroni_parameters={"shared_preload_libraries": "pg_prewarm"},
+        patroni_databases=[{"name": "orderdb", "owner": "orderuser", "extensions": ["pg_prewarm"]}],
+    )
+    assert done.returncode == 0, failures(done)
+    assert "pg_prewarm need libraries of shared_preload_libraries" in done.stdout
+    made = "SELECT count(*) FROM pg_extension WHERE extname = 'pg_prewarm'"
+    assert psql(lab.hosts[patroni_leader(lab)], made, "orderdb") == "0"
+    site("--tags", "patroni")
+
+
+def test_a_right_that_rewinding_needs_is_missed_and_granted_again(lab: Lab) -> None:
+    psql(lab.hosts[patroni_leader(lab)], f"REVOKE EXECUTE ON {REWIND} FROM rewinder")
+    assert "rewind_rights" in run("check").stdout
+    site("--tags", "patroni")
+    assert "rewind_rights" not in run("check").stdout
+
+
+def test_nothing_restarts_patroni_beside_an_alarm_of_etcd(lab: Lab) -> None:
+    """The alarm is raised as a member raises it at its quota."""
+    host = lab.hosts["node1"]
+
+    def ask(path: str, token: str = "", **body: str) -> Any:
+        script = (
+            "import ssl, sys, urllib.request as web;"
+            f"tls = ssl.create_default_context(cafile='{TLS}/ca.crt'); tls.load_cert_chain('{TLS}/etcd-client.pem');"
+            "headers = {'Authorization': sys.argv[3]} if sys.argv[3] else {};"
+            "print(web.urlopen(web.Request(sys.argv[1], sys.argv[2].encode(), headers), context=tls).read().decode())"
+        )
+        url = f"https://127.0.0.1:2379/v3/{path}"
+        return json.loads(host.check_output("python3 -c %s %s %s %s", script, url, json.dumps(body), token))
+
+    login = ask("auth/authenticate", name="root", password=lab.secret("etcd_root"))
+    member = login["header"]["member_id"]
+    ask("maintenance/alarm", login["token"], action="ACTIVATE", alarm="NOSPACE", memberID=member)
+    try:
+        for playbook, *options in (["switchover"], ["update", "--tags", "patroni"], ["renumber"]):
+            assert "etcd has an alarm" in refusal(playbook, *options), playbook
+    finally:
+        done = run("reclaim_etcd")
+    assert done.returncode == 0, failures(done)
+
+
+def test_all_is_as_declared_afterwards() -> None:
+    site()
+    assert_as_declared()

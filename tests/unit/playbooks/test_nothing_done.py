@@ -1,0 +1,32 @@
+# SPDX-License-Identifier: Apache-2.0
+"""An operation that has done nothing of what it was called for says so, and fails."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+import sys
+from pathlib import Path
+
+from .play_files import PLAYBOOKS, ROOT
+
+
+def test_a_backup_without_a_backup_host_or_a_repository(tmp_path: Path) -> None:
+    inventory = tmp_path / "hosts"
+    inventory.write_text(
+        "[postgresql]\nnode1 ansible_connection=local ansible_become=False cluster_address=192.0.2.1\n"
+    )
+    done = subprocess.run(
+        [Path(sys.executable).parent / "ansible-playbook", "--inventory", inventory, PLAYBOOKS / "backup.yml"],
+        env={
+            **os.environ,
+            "ANSIBLE_CONFIG": str(ROOT / "ansible.cfg"),
+            "ANSIBLE_COLLECTIONS_PATH": str(ROOT / ".link"),
+        },
+        capture_output=True,
+        text=True,
+        timeout=300,
+        check=False,
+    )
+    assert done.returncode != 0
+    assert "Nothing was backed up. Requested: every engine; the hosts can back up none" in " ".join(done.stdout.split())
