@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import os
+import re
 import subprocess
 import sys
 from pathlib import Path
@@ -16,6 +17,9 @@ def test_a_backup_without_a_backup_host_or_a_repository(tmp_path: Path) -> None:
     inventory.write_text(
         "[postgresql]\nnode1 ansible_connection=local ansible_become=False cluster_address=192.0.2.1\n"
     )
+    (tmp_path / ".secrets").mkdir()
+    for name in re.findall(r"secret', '(\w+)'", (ROOT / "roles/cluster/defaults/main.yml").read_text()):
+        (tmp_path / ".secrets" / name).write_text("x" * 32)
     done = subprocess.run(
         [Path(sys.executable).parent / "ansible-playbook", "--inventory", inventory, PLAYBOOKS / "backup.yml"],
         env={
