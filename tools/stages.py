@@ -2,8 +2,9 @@
 """Run make targets in lanes, side by side, and show what each said in order, with timings.
 
 Every stage is `make TARGET`; what it says goes to a log of its own, which is shown when the stages before it are done.
+--each stages all run, in their order, two at a time.
 --chain stages run one after the other and stop at the first that fails: each needs what the one before it made.
---each stages run beside the chain, all of them: in their order, two at a time as soon as the chain has ended.
+They get the first lane that --each leaves free, and no earlier one: a lab that stands and waits takes half a core of a slow machine.
 --last stages run alone after the table of timings, if the chain succeeded, each if the one before it did, straight to the terminal.
 --finally runs at the very end whatever happened; only a failure of it is shown.
 After all that the ends of the logs that were shown and failed are repeated.
@@ -167,11 +168,14 @@ def main() -> int:
     for stage in each:
         waiting.put(stage)
 
-    def chain_first() -> None:
-        runner.run_chain(chain)
-        runner.run_each(waiting)
+    first_free = threading.Lock()
 
-    lanes = [threading.Thread(target=chain_first), threading.Thread(target=runner.run_each, args=(waiting,))]
+    def work() -> None:
+        runner.run_each(waiting)
+        if first_free.acquire(blocking=False):
+            runner.run_chain(chain)
+
+    lanes = [threading.Thread(target=work) for _lane in range(2)]
     for lane in lanes:
         lane.start()
     for stage in each + chain:

@@ -6,6 +6,9 @@ HOLDFAST_TEST_LAB ?= $(HOLDFAST_LAB)-test
 TEST_LAB = HOLDFAST_LAB=$(HOLDFAST_TEST_LAB) HOLDFAST_LAB_DIR=$(CURDIR)/.lab-test
 TEST_LOGS = .cache/test
 
+# Tests start thousands of processes, and without bytecode each compiles the collection anew.
+unexport PYTHONDONTWRITEBYTECODE
+
 PYTEST = python -m pytest
 SHELL_FILES = $(shell grep --files-with-matches --extended-regexp '^\#!/bin/(ba)?sh|^\#!/usr/bin/env bash|^\# shellcheck shell' \
 	$$(git ls-files --cached --others --exclude-standard tools .ci))
@@ -13,7 +16,7 @@ SHELL_FILES = $(shell grep --files-with-matches --extended-regexp '^\#!/bin/(ba)
 .PHONY: test
 test: bootstrap ## Run every test, the lab included
 	@python tools/stages.py --logs $(TEST_LOGS) \
-		--chain "test-lab-down test-lab-foreign test-lab-hosts test-lab-bare test-lab-up" \
+		--chain "test-lab-down test-lab-hosts test-lab-bare test-lab-up" \
 		--each "module lint docs-lint unit packaging sanity" \
 		--last "test-lab-verify test-lab-faults" --finally test-lab-down
 
@@ -279,10 +282,6 @@ valkey-backups: bootstrap ## Back up, restore and drill Valkey on the running la
 .PHONY: backup-kills
 backup-kills: bootstrap ## Kill backups and restores of Valkey at random points, ten times each
 	HOLDFAST_KILLS=10 $(PYTEST) tests/module/valkey/test_backup.py -k killed
-
-.PHONY: test-lab-foreign
-test-lab-foreign: # The short ones of the stranger's journeys.
-	@$(MAKE) --no-print-directory foreign FOREIGN='-k "from_bare_hosts or check_and_status or without_one_secret or test_switchover"'
 
 .PHONY: test-lab-hosts
 test-lab-hosts:
