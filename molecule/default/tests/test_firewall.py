@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The ports between the services answer the hosts of the inventory, and nobody else."""
+"""The ports between the services answer the hosts of the tier that need them, and nobody else."""
 
 from __future__ import annotations
 
@@ -9,7 +9,8 @@ import pytest
 
 from .conftest import Lab
 
-INTERNAL = [2379, 2380, 8008, 8432, 17001, 17002]
+INTERNAL = [2379, 2380, 8008, 8432]
+BUS = [17001, 17002]
 # An address of the lab's network that no host of the inventory has.
 STRANGER = 99
 KNOCK = "import socket; socket.create_connection(('%s', %d), 2, ('%s', 0))"
@@ -35,6 +36,13 @@ def knock(lab: Lab, node: str, port: int, source: str) -> str:
 def test_an_internal_port_answers_members_alone(lab: Lab, stranger: str, node: str, port: int) -> None:
     assert knock(lab, node, port, "") == ""
     assert "timed out" in knock(lab, node, port, stranger)
+
+
+@pytest.mark.parametrize("port", BUS)
+def test_the_bus_answers_hosts_with_valkey_alone(lab: Lab, node: str, port: int) -> None:
+    other = next(host for name, host in lab.hosts.items() if name != node)
+    other.check_output("python3 -c %s", KNOCK % (lab.addresses[node], port, ""))
+    assert "timed out" in knock(lab, node, port, "")
 
 
 def test_other_ports_stay_as_they_are(lab: Lab, stranger: str, node: str) -> None:

@@ -67,7 +67,8 @@ argument_specs:
         default: auto
         description:
           - Whether an nftables table of its own closes the ports by which the tier's services talk to each other (etcd, Patroni, pgBackRest, Valkey's bus)
-            to all but the hosts of the inventory, and VRRP to all but the balancers. All other ports stay as they are.
+            to all but the hosts of the tier, and VRRP to all but the balancers. All other ports stay as they are.
+          - The groups C(application) and C(standalone) are not of the tier. Valkey's bus is open to the group C(valkey) alone.
           - V(auto) closes them where no host has anything of the tier yet, and keeps them closed from then on. A standing cluster has to ask by V(closed),
             also if O(host_firewall) was true before.
           - O(host_firewall_open) lets others in.

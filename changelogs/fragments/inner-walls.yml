@@ -1,0 +1,5 @@
+---
+security_fixes:
+  - >-
+    host - the internal ports were open to hosts of the groups ``application`` and ``standalone``, and Valkey's bus to hosts without Valkey.
+    ``host_firewall_open`` admits such a host where it needs one of these ports.

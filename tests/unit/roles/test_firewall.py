@@ -1,0 +1,47 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Whom the firewall's rules let in."""
+
+from __future__ import annotations
+
+import re
+
+import pytest
+
+from .rendering import ADDRESSES, render
+
+TIER = {"db1", "db2", "cache1", "backup1"}
+
+
+def rules(host: str = "db1", **variables: object) -> str:
+    return render("host", "firewall.nft.j2", host, __host_closes=True, cluster_archiving=True, **variables)
+
+
+def admitted(text: str, port: int) -> set[str]:
+    """Return the hosts that rules accept by name at a port."""
+    lines = re.findall(r"saddr \{ (.*) \} tcp dport \{ (.*) \} accept", text)
+    sources = {source for found, ports in lines if str(port) in ports.split(", ") for source in found.split(", ")}
+    return {host for host, address in ADDRESSES.items() if address in sources}
+
+
+@pytest.mark.parametrize("firewall", [False, True])
+def test_internal_ports_are_for_the_tier_and_the_bus_for_hosts_with_valkey(firewall: bool) -> None:
+    text = rules(host_firewall=firewall)
+    expected = dict.fromkeys([2379, 2380, 8008, 8432, 15432], TIER) | {
+        port: {"db1", "cache1"} for port in (17001, 17002)
+    }
+    assert {port: admitted(text, port) for port in expected} == expected
+    assert ("policy drop" if firewall else "tcp dport { 2379, 2380, 8008, 8432, 15432, 17001, 17002 } drop") in text
+
+
+def test_a_host_with_valkey_alone_closes_its_bus() -> None:
+    assert "tcp dport { 17001, 17002 } drop" in rules("cache1")
+
+
+def test_a_removed_host_is_a_stranger() -> None:
+    text = rules(remove_node_host="cache1")
+    assert (admitted(text, 2379), admitted(text, 17001)) == (TIER - {"cache1"}, {"db1"})
+
+
+def test_hosts_of_applications_reach_the_ports_for_clients() -> None:
+    text = rules(host_firewall=True)
+    assert all("shop1" in admitted(text, port) for port in (5000, 6432, 7001))
