@@ -3,3 +3,6 @@ security_fixes:
   - >-
     host - the internal ports were open to hosts of the groups ``application`` and ``standalone``, and Valkey's bus to hosts without Valkey.
     ``host_firewall_open`` admits such a host where it needs one of these ports.
+  - >-
+    haproxy - two busy ports, or connections to the statistics, could take all connections of the process and fail the check that holds
+    the virtual address. The statistics take 100 connections at most now.

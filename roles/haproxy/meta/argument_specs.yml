@@ -23,7 +23,8 @@ argument_specs:
       haproxy_max_connections:
         description:
           - Connections to each of the ports for PostgreSQL. More wait in the kernel's queue.
-          - The process takes 100 more than that, so that a busy port does not fail the check that holds the virtual address.
+          - The process has room for all ports at once, so that busy ports do not fail the check that holds the virtual address.
+          - That takes six descriptors for each of these connections, and 1200 more. With a lower hard limit HAProxy takes fewer connections in all.
         type: int
         default: 4000
       haproxy_source_max_connections:

@@ -29,6 +29,8 @@ __haproxy_tiers:
     balance: leastconn
     inter: "{{ __haproxy_timing.inter * 2 }}"
     downinter: "{{ __haproxy_timing.inter }}"
+# A connection counts before it has shown a certificate.
+__haproxy_statistics_connections: 100
 
 __haproxy_files:
   - path: /etc/haproxy/hold.lua
