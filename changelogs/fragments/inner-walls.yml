@@ -6,3 +6,4 @@ security_fixes:
   - >-
     haproxy - two busy ports, or connections to the statistics, could take all connections of the process and fail the check that holds
     the virtual address. The statistics take 100 connections at most now.
+  - preflight - ``backup_plain_http`` refuses an ``http://`` endpoint in ``pgbackrest_repositories``, too.

@@ -99,16 +99,17 @@ def locks(inventory: Inventory) -> Iterator[Problem]:
 
 @rule("backup_plain_http")
 def plain_http(inventory: Inventory) -> Iterator[Problem]:
-    """Refuse places off site that would be reached without TLS, but for one on the host itself."""
-    for host in _schedulers(inventory):
-        declared = host.value("backup_offsite")
+    """Refuse repositories and places off site that would be reached without TLS, but for one on the host itself."""
+    readers = [(host, "pgbackrest_repositories") for host in inventory.members("postgresql", "backup")]
+    for host, variable in readers + [(host, "backup_offsite") for host in _schedulers(inventory)]:
+        declared = host.value(variable)
         for index, place in enumerate(declared if isinstance(declared, list) else []):
             endpoint = str(place.get("endpoint") or "") if isinstance(place, Mapping) else ""
             if endpoint.lower().startswith("http://") and not _is_loopback(urlsplit(endpoint).hostname or ""):
                 yield Problem(
                     rule="backup_plain_http",
                     hosts=(host.name,),
-                    subject=f"backup_offsite[{index}].endpoint",
+                    subject=f"{variable}[{index}].endpoint",
                     found=repr(endpoint),
                     allowed="https://, as keys and backups would cross the network in the clear",
                     remedy="write https://, with ca_file where the system does not know the store's authority",

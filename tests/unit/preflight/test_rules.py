@@ -651,10 +651,12 @@ def test_an_object_store_that_forgets_is_warned_of(sample, locked):
         ("store.example.net", False),
     ],
 )
-def test_backups_cross_no_network_in_the_clear(sample, endpoint, refused):
+@pytest.mark.parametrize("variable", ["backup_offsite", "pgbackrest_repositories"])
+def test_backups_cross_no_network_in_the_clear(sample, variable, endpoint, refused):
     place = {"name": "far", "type": "s3", "bucket": "b", "endpoint": endpoint, "locked": True}
-    rules = {item.rule for item in sample.variables(backup_offsite=[place]).verdict().problems}
-    assert ("backup_plain_http" in rules) is refused
+    problems = sample.variables(**{variable: [place]}).verdict().problems
+    subjects = {item.subject for item in problems if item.rule == "backup_plain_http"}
+    assert subjects == ({f"{variable}[0].endpoint"} if refused else set())
 
 
 @pytest.mark.parametrize(
