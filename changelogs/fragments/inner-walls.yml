@@ -7,3 +7,5 @@ security_fixes:
     haproxy - two busy ports, or connections to the statistics, could take all connections of the process and fail the check that holds
     the virtual address. The statistics take 100 connections at most now.
   - preflight - ``backup_plain_http`` refuses an ``http://`` endpoint in ``pgbackrest_repositories``, too.
+minor_changes:
+  - "etcd - new ``etcd_peer_name``: with ``tls_provider: own`` members demand that name of each other."

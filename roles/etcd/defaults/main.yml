@@ -6,6 +6,7 @@ etcd_quota_mebibytes: 2048
 etcd_compaction_retention: 1h
 etcd_snapshot_count: 10000
 etcd_log_level: info
+etcd_peer_name: ""
 etcd_extra_environment: {}
 etcd_restart_patience: 30
 etcd_join_patience: 300

@@ -38,6 +38,13 @@ argument_specs:
         choices: [debug, info, warn, error]
         default: info
         description: What the members log.
+      etcd_peer_name:
+        type: str
+        default: ""
+        description:
+          - With C(tls_provider=own), a DNS name that every C(etcd.pem) has and no other certificate; members demand it of each other.
+          - If it is empty, every certificate of the members' authority opens the port for peers.
+          - The collection's own certificates have the name C(etcd-peer), whatever is set here.
       etcd_extra_environment:
         type: dict
         default: {}

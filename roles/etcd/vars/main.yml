@@ -4,14 +4,15 @@ __etcd_ca: "{{ cluster_tls_dir }}/ca.crt"
 __etcd_pem: "{{ cluster_tls_dir }}/etcd.pem"
 
 # Members demand a name of each other that no other certificate has. Only where members have an authority of their own: since then
-# every member's certificate has that name.
+# every member's certificate has that name. Certificates from elsewhere have the name that the operator chose, if any.
 __etcd_authority_files: >-
   {{ ['ca.crt', 'clients-ca.crt'] | map('regex_replace', '^', tls_folder | default(cluster_secrets_dir ~ '/tls') ~ '/') }}
 __etcd_authorities: >-
   {{ query('ansible.builtin.file', *query('ansible.builtin.fileglob', *__etcd_authority_files))
      | map('regex_findall', '(?s)BEGIN CERTIFICATE.*?END CERTIFICATE') }}
 __etcd_peer_name: >-
-  {{ 'etcd-peer' if tls_provider | default('internal') == 'internal' and __etcd_authorities | length == 2
+  {{ etcd_peer_name if tls_provider | default('internal') == 'own'
+     else 'etcd-peer' if __etcd_authorities | length == 2
      and __etcd_authorities | first | intersect(__etcd_authorities | last) | length == 0 else '' }}
 
 # Addresses as URLs want them: IPv6 in brackets.

@@ -1,0 +1,30 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Whom etcd and keepalived take for one of their own."""
+
+from __future__ import annotations
+
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from .rendering import play, render
+from .role_files import ROOT, load
+
+
+@pytest.mark.parametrize("name", ["", "peers.example.net"])
+def test_members_with_certificates_from_elsewhere_demand_the_chosen_name(name: str) -> None:
+    lines = render("etcd", "etcd.env.j2", tls_provider="own", etcd_peer_name=name).splitlines()
+    demanded = [line.partition("=")[2] for line in lines if line.startswith("ETCD_PEER_CERT_ALLOWED_HOSTNAME=")]
+    assert demanded == ([name] if name else [])
+
+
+@pytest.mark.parametrize(("name", "refused"), [("peers.example.net", False), ("other.example.net", True)])
+def test_a_name_that_the_certificate_lacks_is_refused(tmp_path: Path, name: str, refused: bool) -> None:
+    pem = str(tmp_path / "etcd.pem")
+    key = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-noenc", "-keyout", pem]
+    names = ["-subj", "/CN=db1", "-addext", "subjectAltName=DNS:db1,DNS:peers.example.net"]
+    subprocess.run(["openssl", "req", "-x509", *key, *names, "-out", pem], capture_output=True, check=True)
+    task = load(ROOT / "roles/etcd/tasks/configure.yml")[0]
+    done = play("etcd", task, tls_provider="own", etcd_peer_name=name, cluster_tls_dir=str(tmp_path))
+    assert (done.returncode != 0, "lacks the name" in done.stdout) == (refused, refused), done.stdout
