@@ -7,5 +7,6 @@ security_fixes:
     haproxy - two busy ports, or connections to the statistics, could take all connections of the process and fail the check that holds
     the virtual address. The statistics take 100 connections at most now.
   - preflight - ``backup_plain_http`` refuses an ``http://`` endpoint in ``pgbackrest_repositories``, too.
+  - host - a run that was killed while it changed the firewall left the host without any rules. The former rules return now.
 minor_changes:
   - "etcd - new ``etcd_peer_name``: with ``tls_provider: own`` members demand that name of each other."

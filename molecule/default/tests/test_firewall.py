@@ -14,6 +14,8 @@ BUS = [17001, 17002]
 # An address of the lab's network that no host of the inventory has.
 STRANGER = 99
 KNOCK = "import socket; socket.create_connection(('%s', %d), 2, ('%s', 0))"
+LIST = "nft --stateless list table inet holdfast"
+BACK = "/usr/local/lib/holdfast/firewall-back"
 
 
 @pytest.fixture(scope="module")
@@ -47,3 +49,19 @@ def test_the_bus_answers_hosts_with_valkey_alone(lab: Lab, node: str, port: int)
 
 def test_other_ports_stay_as_they_are(lab: Lab, stranger: str, node: str) -> None:
     assert knock(lab, node, 6432, stranger) == ""
+
+
+def test_rules_that_nobody_confirms_give_way_to_the_former_ones(lab: Lab, stranger: str) -> None:
+    """The timer's service is started at once, in place of waiting for 90 seconds."""
+    host, rules = lab.hosts["node3"], "/etc/holdfast/firewall.nft"
+    before = host.check_output(LIST)
+    host.check_output("cp --archive %s /run/firewall.saved", rules)
+    try:
+        host.check_output("%s begin", BACK)
+        host.check_output("nft insert rule inet holdfast input ip saddr %s accept", stranger)
+        assert knock(lab, "node3", 8008, stranger) == ""
+        host.check_output("systemctl start --wait holdfast-firewall-back.service")
+        assert host.check_output(LIST) == before
+        assert host.check_output("systemctl is-enabled holdfast-firewall.service") == "enabled"
+    finally:
+        host.check_output("mv /run/firewall.saved %s && nft --file %s && %s confirm", rules, rules, BACK)

@@ -77,7 +77,7 @@ argument_specs:
         default: false
         description:
           - Whether that table lets in only what the host's groups need, on every port. Other tables stay as they are.
-          - New rules are taken back after 90 seconds unless Ansible can open another connection to the host by then.
+          - The former rules return after 90 seconds unless Ansible can open another connection to the host by then.
       host_firewall_clients:
         type: list
         elements: str

@@ -23,6 +23,13 @@
   failed_when: __host_standing.rc not in [0, 1]
   when: __host_has_rules and __host_rules.actions | length == 0
 
+# The timer would bring rules back that nobody asks for any more.
+- name: firewall | Stop the timer of an interrupted run
+  holdfast.persistence.teardown:
+    units: [holdfast-firewall-back.timer]
+    paths: ["{{ __host_firewall_kept }}"]
+  when: not __host_has_rules and __host_rules.actions | length > 0
+
 - name: firewall | Load or delete the rules
   ansible.builtin.include_tasks: firewall_load.yml
   when: (__host_rules.actions | length > 0 or __host_standing.rc | default(0) == 1) and not ansible_check_mode

@@ -1,14 +1,9 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
 # A connection that stands passes any rules, so only a new one proves that the operator still comes in.
-- name: firewall_load | Stop the timer of an interrupted run
-  holdfast.persistence.teardown:
-    units: [holdfast-firewall-back.timer]
-
-- name: firewall_load | Set a timer that takes the rules back
+- name: firewall_load | Set a timer that restores the rules in force
   ansible.builtin.command:
-    argv: [systemd-run, --quiet, --collect, --on-active=90, --timer-property=AccuracySec=1, --unit=holdfast-firewall-back,
-           systemctl, disable, --now, holdfast-firewall.service]
+    argv: ["{{ __host_firewall_back }}", begin]
   changed_when: true
   when: __host_has_rules
 
@@ -30,5 +25,7 @@
   ansible.builtin.meta: reset_connection
 
 - name: firewall_load | Open another connection, and stop the timer
-  holdfast.persistence.teardown:
-    units: [holdfast-firewall-back.timer]
+  ansible.builtin.command:
+    argv: ["{{ __host_firewall_back }}", confirm]
+  changed_when: true
+  when: __host_has_rules

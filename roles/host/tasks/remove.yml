@@ -10,5 +10,5 @@
 
 - name: remove | Delete the host's own files
   holdfast.persistence.teardown:
-    units: [holdfast-firewall.service]
+    units: [holdfast-firewall-back.timer, holdfast-firewall.service]
     paths: "{{ __host_removed + (['/usr/sbin/policy-rc.d'] if __host_policy_ours.matched > 0 else []) }}"

@@ -48,6 +48,9 @@ __host_firewall_files:
   - path: "{{ __host_firewall_stands }}"
     content: "{{ lookup('ansible.builtin.file', 'firewall-stands', rstrip=false) }}"
     mode: "0755"
+  - path: "{{ __host_firewall_back }}"
+    content: "{{ lookup('ansible.builtin.file', 'firewall-back', rstrip=false) }}"
+    mode: "0755"
 
 __host_restart_files:
   - path: /etc/needrestart/conf.d/holdfast.conf
@@ -69,8 +72,11 @@ __host_removed:
   - /etc/apt/sources.list.d/holdfast-backports.sources
   - /etc/apt/preferences.d/holdfast-backports
   - /run/holdfast
+  - "{{ __host_firewall_kept }}"
   - /var/lib/holdfast/settled.json
 
 __host_firewall_rules: /etc/holdfast/firewall.nft
 __host_firewall_unit: /etc/systemd/system/holdfast-firewall.service
 __host_firewall_stands: /usr/local/lib/holdfast/firewall-stands
+__host_firewall_back: /usr/local/lib/holdfast/firewall-back
+__host_firewall_kept: /run/holdfast-firewall-before.nft

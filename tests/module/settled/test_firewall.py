@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Whether the kernel still has the firewall's rules, as the program of the role host tells: with real rules, in a network of their own."""
+"""The programs of the role host that compare the firewall's rules and roll them back: with real rules, in a network of their own."""
 
 from __future__ import annotations
 
@@ -11,6 +11,17 @@ import pytest
 from postgresql_releases import ROOT, unpack
 
 PROGRAM = ROOT / "roles/host/files/firewall-stands"
+BACK = ROOT / "roles/host/files/firewall-back"
+# In the place of systemd: the timer is a file with its command, the unit loads and deletes the rules.
+SYSTEMD = {
+    "systemd-run": 'shift 5; echo "rm timer; $*" > timer',
+    "systemctl": """case $1 in
+        is-active) test -e timer ;;
+        stop) rm timer ;;
+        reload-or-restart) nft --file rules ;;
+        disable) nft delete table inet holdfast ;;
+        esac""",
+}
 RULES = """
 table inet holdfast
 delete table inet holdfast
@@ -47,3 +58,51 @@ def test_rules_that_somebody_changed_in_the_kernel_are_found(tmp_path: Path, cha
         env={**os.environ, "PATH": f"{programs}:{os.environ['PATH']}"}, capture_output=True, text=True, check=True,
     )  # fmt: skip
     assert (done.stdout.strip(), done.stderr) == (str(status), "")
+
+
+def trial(folder: Path, steps: str) -> subprocess.CompletedProcess[str]:
+    """Run steps of a shell. `change PORT` is a run that is killed after it loaded rules for that port; `sh timer` is 90 seconds later."""
+    for name, text in SYSTEMD.items():
+        (folder / name).write_text(f"#!/bin/sh\n{text}\n")
+        (folder / name).chmod(0o755)
+    (folder / "first").write_text(RULES)
+    script = f"""
+        change() {{ sed s/2380/$1/ first > rules; {BACK} begin rules kept; nft --file rules; }}
+        confirm() {{ {BACK} confirm rules kept; }}
+        stands() {{ {PROGRAM} rules kept; }}
+        {steps}"""
+    path = f"{folder}:{unpack('trixie', 'nftables') / 'run'}:{os.environ['PATH']}"
+    return subprocess.run(
+        ["unshare", "--map-root-user", "--net", "sh", "-ec", script],
+        cwd=folder, env={**os.environ, "PATH": path}, capture_output=True, text=True, check=False,
+    )  # fmt: skip
+
+
+@pytest.mark.parametrize(
+    ("steps", "port"),
+    [
+        pytest.param("change 3001; confirm; change 3002; sh timer", 3001, id="a killed run"),
+        pytest.param("change 3001; confirm; change 3002; change 3003; sh timer", 3001, id="two killed runs"),
+        pytest.param("change 3001; confirm; change 3002; confirm; change 3003; sh timer", 3002, id="a later one"),
+        pytest.param("change 3001; confirm; change 3002; sh timer; change 3002; confirm; stands", 3002, id="mended"),
+    ],
+)
+def test_the_last_rules_that_worked_are_in_force_also_after_a_boot(tmp_path: Path, steps: str, port: int) -> None:
+    done = trial(tmp_path, f"{steps}; nft list ruleset; nft flush ruleset; nft --file rules; nft list ruleset")
+    assert done.stdout.count(f"tcp dport {{ 2379, {port} }} drop") == 2, done.stderr
+
+
+def test_a_host_that_had_no_rules_has_none(tmp_path: Path) -> None:
+    done = trial(tmp_path, "change 3001; sh timer; nft list ruleset")
+    assert (done.returncode, done.stdout) == (0, ""), done.stderr
+
+
+@pytest.mark.parametrize("later", ["true", "sh timer"])
+def test_the_next_run_sees_rules_that_were_not_confirmed(tmp_path: Path, later: str) -> None:
+    done = trial(tmp_path, f"change 3001; confirm; stands; change 3002; {later}; stands || echo others")
+    assert done.stdout == "others\n", done.stderr
+
+
+def test_a_run_that_comes_back_too_late_fails(tmp_path: Path) -> None:
+    done = trial(tmp_path, "change 3001; sh timer; confirm")
+    assert (done.returncode, "were rolled back" in done.stderr) == (1, True)
