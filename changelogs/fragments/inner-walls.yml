@@ -10,3 +10,5 @@ security_fixes:
   - host - a run that was killed while it changed the firewall left the host without any rules. The former rules return now.
 minor_changes:
   - "etcd - new ``etcd_peer_name``: with ``tls_provider: own`` members demand that name of each other."
+  - host - ``host_firewall`` refuses a ``host_firewall_management`` that leaves out the address of the run's own SSH connection.
+  - in_networks - new filter that tells whether an address lies in one of several networks.

@@ -18,7 +18,7 @@ from ansible_collections.holdfast.persistence.plugins.plugin_utils.programs impo
 
 # What decides what a run does; the rest of the collection is for people.
 CODE = ("playbooks", "plugins", "roles")
-# What roles read of how Ansible connects, beside the address (roles/host/templates/firewall.nft.j2).
+# What roles read of how Ansible connects, beside the address (roles/host/vars/main.yml).
 CONNECTION = ("ansible_port",)
 # The role's variables say what is refused, and never what is done.
 JUDGING = "preflight_"

@@ -87,7 +87,9 @@ argument_specs:
         type: list
         elements: str
         default: [0.0.0.0/0, "::/0"]
-        description: Networks (address/prefix) that may reach O(host_firewall_management_ports).
+        description:
+          - Networks (address/prefix) that may reach O(host_firewall_management_ports).
+          - The role refuses a list that leaves out the address from which its own SSH connection comes.
       host_firewall_management_ports:
         type: list
         elements: int

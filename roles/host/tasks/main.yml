@@ -1,5 +1,9 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
+# Before the firewall's file is written, which a boot would load.
+- name: Keep the operator's connection
+  ansible.builtin.import_tasks: connection.yml
+
 - name: See whether the tier is new
   ansible.builtin.import_tasks: marks.yml
 

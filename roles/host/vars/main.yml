@@ -24,6 +24,7 @@ __host_closed_before: "{{ ansible_play_hosts_all | map('extract', hostvars) | se
 __host_closes: "{{ host_internal_ports == 'closed'
   or (host_internal_ports == 'auto' and (__host_closed_before or (__host_marked + __host_outside) | length == 0)) }}"
 __host_has_rules: "{{ host_firewall or __host_closes }}"
+__host_management_ports: "{{ (host_firewall_management_ports + [ansible_port | default(22, true)]) | map('int') | unique }}"
 __host_kernel_files:
   - path: /etc/sysctl.d/60-holdfast.conf
     content: "{{ lookup('ansible.builtin.template', 'sysctl.conf.j2') }}"

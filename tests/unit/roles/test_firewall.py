@@ -7,7 +7,8 @@ import re
 
 import pytest
 
-from .rendering import ADDRESSES, render
+from .rendering import ADDRESSES, play, render
+from .role_files import ROOT
 
 TIER = {"db1", "db2", "cache1", "backup1"}
 
@@ -45,3 +46,28 @@ def test_a_removed_host_is_a_stranger() -> None:
 def test_hosts_of_applications_reach_the_ports_for_clients() -> None:
     text = rules(host_firewall=True)
     assert all("shop1" in admitted(text, port) for port in (5000, 6432, 7001))
+
+
+@pytest.mark.parametrize(
+    ("connection", "refused"),
+    [
+        pytest.param("198.51.100.7 50000 192.0.2.1 2222", False, id="the management's network"),
+        pytest.param("203.0.113.7 50000 192.0.2.1 2222", True, id="another address"),
+        pytest.param("198.51.100.7 50000 192.0.2.1 2200", True, id="another port"),
+        pytest.param("203.0.113.7 50000 192.0.2.1 2200", False, id="host_firewall_open"),
+        pytest.param("", False, id="no SSH"),
+    ],
+)
+def test_rules_that_shut_the_run_out_are_refused(
+    monkeypatch: pytest.MonkeyPatch, connection: str, refused: bool
+) -> None:
+    monkeypatch.setenv("SSH_CONNECTION", connection)
+    done = play(
+        "host",
+        {"ansible.builtin.import_tasks": str(ROOT / "roles/host/tasks/connection.yml")},
+        ansible_port=2222,
+        host_firewall=True,
+        host_firewall_management=["198.51.100.0/24"],
+        host_firewall_open=[{"port": 2200, "networks": ["203.0.113.0/24"]}],
+    )
+    assert (done.returncode != 0, "would admit only" in done.stdout) == (refused, refused), done.stdout
