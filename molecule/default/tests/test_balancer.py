@@ -87,13 +87,35 @@ def test_virtual_address_is_on_one_host(lab: Lab) -> None:
     assert len(found) == 1, found
 
 
-def statistics(lab: Lab, node: str) -> list[dict[str, str]]:
+def page(lab: Lab, node: str, path: str) -> str:
     certificate, key = lab.client_certificate
     context = ssl.create_default_context(cafile=str(lab.certificate_authority))
     context.load_cert_chain(certificate, key)
     opener = urllib.request.build_opener(urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=context))
-    with opener.open(f"https://{lab.addresses[node]}:7000/;csv", timeout=30) as response:
-        return list(csv.DictReader(io.StringIO(response.read().decode().removeprefix("# "))))
+    with opener.open(f"https://{lab.addresses[node]}:7000/{path}", timeout=30) as response:
+        return str(response.read().decode())
+
+
+def statistics(lab: Lab, node: str) -> list[dict[str, str]]:
+    return list(csv.DictReader(io.StringIO(page(lab, node, ";csv").removeprefix("# "))))
+
+
+def test_haproxy_limits_each_port_and_has_room_beside_them(lab: Lab, node: str) -> None:
+    limits = {row["pxname"]: int(row["slim"]) for row in statistics(lab, node) if row["svname"] == "FRONTEND"}
+    del limits["liveness"]
+    assert limits == {"read_write": 4000, "read_only": 4000, "synchronous": 4000, "statistics": 100}
+    (process,) = re.findall(r"^haproxy_process_max_connections (\d+)$", page(lab, node, "metrics"), re.MULTILINE)
+    descriptors = int(lab.hosts[node].check_output("systemctl show haproxy --property=LimitNOFILE --value"))
+    # A container may have too few descriptors for all ports at once.
+    assert int(process) > min(sum(limits.values()), (descriptors - 1000) // 2)
+
+
+def test_one_user_cannot_take_all_clients_of_pgbouncer(lab: Lab, node: str) -> None:
+    told = lab.hosts[node].check_output("runuser -u pgbouncer -- psql -XAtp 6432 -c 'SHOW CONFIG'")
+    settings = {name: value for name, value, *_more in (line.split("|") for line in told.splitlines())}
+    # PgBouncer 1.18 (bookworm) has no limit for a user.
+    own = None if lab.suite == "bookworm" else "950"
+    assert (settings["max_client_conn"], settings.get("max_user_client_connections")) == ("1000", own)
 
 
 def servers_up(lab: Lab, node: str) -> dict[str, set[str]]:

@@ -20,6 +20,21 @@ STANDBYS = {
 }
 STREAMING = {"bookworm": "running"}
 Superuser = Callable[[str], str]
+# A change without content, by a member's certificate and from its address. Prints the status without a password, with a wrong one, with the right one.
+EMPTY_CHANGE = """
+import base64, http.client, ssl, yaml
+api = yaml.safe_load(open("/etc/patroni/config.yml"))["restapi"]
+context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+context.load_verify_locations(api["cafile"])
+context.load_cert_chain(api["certfile"])
+for password in ("", "wrong", api["authentication"]["password"]):
+    link = http.client.HTTPSConnection(api["connect_address"], context=context, timeout=30)
+    link.putrequest("PATCH", "/config")
+    if password:
+        link.putheader("Authorization", "Basic " + base64.b64encode(f"holdfast:{password}".encode()).decode())
+    link.endheaders()
+    print(link.getresponse().status)
+"""
 
 
 def test_patroni_has_one_leader_and_two_standbys(lab: Lab) -> None:
@@ -77,6 +92,7 @@ def test_members_are_copies_of_one_database(lab: Lab) -> None:
         ("password_encryption", "scram-sha-256"),
         ("wal_log_hints", "on"),
         ("hot_standby", "on"),
+        ("authentication_timeout", "30s"),
     ],
 )
 def test_setting(lab: Lab, node: str, setting: str, value: str) -> None:
@@ -89,6 +105,33 @@ def test_one_user_cannot_take_all_from_the_others(lab: Lab, superuser: Superuser
         limits = [connection.execute(f"SHOW {name}").fetchone() for name in names]
     assert limits == [("10min",), ("20GB",)]
     assert [superuser(f"SHOW {name}") for name in names] == ["0", "-1"]
+
+
+def test_connections_are_reserved_for_the_tier(lab: Lab, node: str) -> None:
+    host = lab.hosts[node]
+    # PostgreSQL 15 (bookworm) has neither the setting nor the role.
+    reserves = int(psql(host, "SHOW server_version_num")) >= 160000
+    assert psql(host, "SELECT current_setting('reserved_connections', true)") == ("5" if reserves else "")
+    entitled = psql(
+        host,
+        "SELECT users.rolname FROM pg_roles users, pg_roles reserved WHERE reserved.rolname = 'pg_use_reserved_connections' "
+        "AND users.rolname IN ('pgbouncer', 'orderuser') AND pg_has_role(users.oid, reserved.oid, 'USAGE')",
+    )
+    assert entitled == ("pgbouncer" if reserves else "")
+
+
+def test_patroni_changes_nothing_without_its_password(lab: Lab, node: str) -> None:
+    # 411: Patroni let the request in, and found no content.
+    assert lab.hosts[node].check_output("python3 -c %s", EMPTY_CHANGE).split() == ["401", "401", "411"]
+
+
+def test_no_other_service_reads_patronis_password(lab: Lab, node: str) -> None:
+    host = lab.hosts[node]
+    search = "grep --recursive --devices=skip --files-with-matches --fixed-strings -e %s /etc /usr/local/lib/holdfast"
+    files = host.check_output(search, lab.secret("patroni")).split()
+    users = ("postgres", "etcd", "valkey", "pgbouncer", "haproxy", "nobody")
+    readers = {user for user in users for path in files if host.run("runuser -u %s -- test -r %s", user, path).rc == 0}
+    assert readers == {"postgres"}
 
 
 def test_one_server_runs_and_it_is_patronis(lab: Lab, node: str) -> None:

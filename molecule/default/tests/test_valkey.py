@@ -91,6 +91,7 @@ def test_instance_is_set_up(lab: Lab, node: str, port: int) -> None:
     assert settings["appendonly"] == "yes"
     assert settings["save"] == "900 1 300 10 60 10000"
     assert settings["port"] == "0"
+    assert settings["maxmemory-clients"] == "50%"
     assert {name: settings[name] for name in ("tls-cluster", "tls-replication", "tls-auth-clients")} == {
         "tls-cluster": "yes",
         "tls-replication": "yes",
@@ -113,6 +114,13 @@ def test_application_may_not_administer(client: valkey.ValkeyCluster) -> None:
     for command in refused:
         with pytest.raises(valkey.exceptions.NoPermissionError):
             client.execute_command(*command, target_nodes=valkey.ValkeyCluster.RANDOM)
+
+
+@pytest.mark.parametrize("command", ["FUNCTION DELETE none", "FUNCTION RESTORE none", "FUNCTION KILL", "SCRIPT KILL"])
+def test_application_may_not_end_the_code_of_others(lab: Lab, command: str) -> None:
+    with lab.valkey_admin("node1", 7001) as connection:
+        assert connection.execute_command("ACL", "DRYRUN", "orderapp", "FUNCTION", "LIST") == "OK"
+        assert "no permissions" in connection.execute_command("ACL", "DRYRUN", "orderapp", *command.split())
 
 
 @pytest.mark.parametrize(("user", "password"), [("orderapp", "wrong"), ("default", ""), ("nobody", "nothing")])
