@@ -12,3 +12,6 @@ minor_changes:
   - "etcd - new ``etcd_peer_name``: with ``tls_provider: own`` members demand that name of each other."
   - host - ``host_firewall`` refuses a ``host_firewall_management`` that leaves out the address of the run's own SSH connection.
   - in_networks - new filter that tells whether an address lies in one of several networks.
+  - >-
+    haproxy - keepalived drops adverts that have passed a router, if all balancers are in the IPv4 network of the virtual address.
+    If that network routes between its own hosts, set the new ``haproxy_vip_check_ttl`` to false before the upgrade.

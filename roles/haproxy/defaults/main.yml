@@ -16,3 +16,6 @@ haproxy_liveness_port: 5009
 haproxy_vip_router_id: 51
 haproxy_vip_preempt: false
 haproxy_vip_advert_interval: 0.5
+haproxy_vip_check_ttl: >-
+  {{ ':' not in cluster_vip and cluster_groups.balancer | map('extract', cluster_addresses)
+     | map('holdfast.persistence.in_networks', [cluster_vip ~ '/' ~ cluster_vip_prefix]) is all }}

@@ -82,3 +82,10 @@ argument_specs:
         description: Seconds between keepalived's signs of life; about three missed ones move the address.
         type: float
         default: 0.5
+      haproxy_vip_check_ttl:
+        description:
+          - Whether keepalived drops adverts that have passed a router, which it sees by a TTL below 255.
+          - Computed if not given, as true if the virtual address is of IPv4 and all balancers have addresses in its network.
+          - Set it to false if that network routes between its own hosts, or each balancer takes the address for itself.
+          - Not for IPv6, where keepalived sends with the system's hop limit.
+        type: bool

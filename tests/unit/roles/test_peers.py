@@ -28,3 +28,19 @@ def test_a_name_that_the_certificate_lacks_is_refused(tmp_path: Path, name: str,
     task = load(ROOT / "roles/etcd/tasks/configure.yml")[0]
     done = play("etcd", task, tls_provider="own", etcd_peer_name=name, cluster_tls_dir=str(tmp_path))
     assert (done.returncode != 0, "lacks the name" in done.stdout) == (refused, refused), done.stdout
+
+
+@pytest.mark.parametrize(
+    ("vip", "addresses", "peer"),
+    [
+        pytest.param("192.0.2.100", ["192.0.2.1", "192.0.2.2"], "192.0.2.2 min_ttl 255", id="one network"),
+        pytest.param("192.0.2.100", ["198.51.100.1", "192.0.2.2"], "192.0.2.2", id="two networks"),
+        pytest.param("2001:db8::9", ["2001:db8::1", "2001:db8::2"], "2001:db8::2", id="IPv6"),
+    ],
+)
+def test_adverts_count_from_declared_balancers_alone(vip: str, addresses: list[str], peer: str) -> None:
+    known = dict(zip(["db1", "db2"], addresses, strict=True))
+    text = render("haproxy", "keepalived.conf.j2", cluster_vip=vip, cluster_addresses=known)
+    lines = [line.strip() for line in text.splitlines()]
+    assert "vrrp_check_unicast_src" in lines
+    assert lines[lines.index("unicast_peer {") + 1 :][:2] == [peer, "}"]
