@@ -29,7 +29,9 @@ options:
     elements: str
     required: true
   backup_dir:
-    description: Folder of backups on this host.
+    description:
+      - Folder of backups on this host.
+      - If it is not the folder of this host's backup jobs, the module and its temporary servers keep the rights of the task, root's included.
     type: path
     required: true
   cluster:

@@ -47,7 +47,7 @@ NOBODY_LAYS_A_LINK = {
     "roles/patroni/files/patroni_guard.py: Record.write": "the unit's RuntimeDirectory is root's",
     "roles/patroni/files/patroni_guard.py: write_probe": "the process runs as postgres",
     "roles/pgbouncer/files/pgbouncer_hold.py: write": RUN,
-    "roles/pgbouncer/files/pgbouncer_renew.py: Renewer.see": "the program runs as postgres",
+    "roles/pgbouncer/files/pgbouncer_renew.py: Renewer.see": "the program runs as PgBouncer's user",
     "roles/valkey/files/valkey_respread.py: save": "the program runs as valkey",
 }
 GIVING = {"chown", "chmod", "truncate"}
