@@ -31,7 +31,7 @@ options:
   backup_dir:
     description:
       - Folder of backups on this host.
-      - If it is not the folder of this host's backup jobs, the module and its temporary servers keep the rights of the task, root's included.
+      - If it is not the folder of this host's backup jobs, the module and its temporary servers keep the task's rights, even root's.
     type: path
     required: true
   cluster:

@@ -20,7 +20,8 @@ STANDBYS = {
 }
 STREAMING = {"bookworm": "running"}
 Superuser = Callable[[str], str]
-# A change without content, by a member's certificate and from its address. Prints the status without a password, with a wrong one, with the right one.
+# A change without content, by a member's certificate and from its address.
+# Prints the status without a password, with a wrong one, with the right one.
 EMPTY_CHANGE = """
 import base64, http.client, ssl, yaml
 api = yaml.safe_load(open("/etc/patroni/config.yml"))["restapi"]
