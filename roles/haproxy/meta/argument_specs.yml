@@ -23,7 +23,8 @@ argument_specs:
       haproxy_max_connections:
         description:
           - Connections to each of the ports for PostgreSQL. More wait in the kernel's queue.
-          - The process takes 100 more than that, so that a busy port does not fail the check that holds the virtual address.
+          - The process has room for all ports at once, so that busy ports do not fail the check that holds the virtual address.
+          - That takes six descriptors for each of these connections, and 1200 more. With a lower hard limit HAProxy takes fewer connections in all.
         type: int
         default: 4000
       haproxy_source_max_connections:
@@ -81,3 +82,10 @@ argument_specs:
         description: Seconds between keepalived's signs of life; about three missed ones move the address.
         type: float
         default: 0.5
+      haproxy_vip_check_ttl:
+        description:
+          - Whether keepalived drops adverts that have passed a router, which it sees by a TTL below 255.
+          - Computed if not given, as true if the virtual address is of IPv4 and all balancers have addresses in its network.
+          - Set it to false if that network routes between its own hosts, or each balancer takes the address for itself.
+          - Not for IPv6, where keepalived sends with the system's hop limit.
+        type: bool

@@ -67,7 +67,8 @@ argument_specs:
         default: auto
         description:
           - Whether an nftables table of its own closes the ports by which the tier's services talk to each other (etcd, Patroni, pgBackRest, Valkey's bus)
-            to all but the hosts of the inventory, and VRRP to all but the balancers. All other ports stay as they are.
+            to all but the hosts of the tier, and VRRP to all but the balancers. All other ports stay as they are.
+          - The groups C(application) and C(standalone) are not of the tier. Valkey's bus is open to the group C(valkey) alone.
           - V(auto) closes them where no host has anything of the tier yet, and keeps them closed from then on. A standing cluster has to ask by V(closed),
             also if O(host_firewall) was true before.
           - O(host_firewall_open) lets others in.
@@ -76,7 +77,7 @@ argument_specs:
         default: false
         description:
           - Whether that table lets in only what the host's groups need, on every port. Other tables stay as they are.
-          - New rules are taken back after 90 seconds unless Ansible can open another connection to the host by then.
+          - The former rules return after 90 seconds unless Ansible can open another connection to the host by then.
       host_firewall_clients:
         type: list
         elements: str
@@ -86,7 +87,9 @@ argument_specs:
         type: list
         elements: str
         default: [0.0.0.0/0, "::/0"]
-        description: Networks (address/prefix) that may reach O(host_firewall_management_ports).
+        description:
+          - Networks (address/prefix) that may reach O(host_firewall_management_ports).
+          - The role refuses a list that leaves out the address from which its own SSH connection comes.
       host_firewall_management_ports:
         type: list
         elements: int

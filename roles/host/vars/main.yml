@@ -24,6 +24,7 @@ __host_closed_before: "{{ ansible_play_hosts_all | map('extract', hostvars) | se
 __host_closes: "{{ host_internal_ports == 'closed'
   or (host_internal_ports == 'auto' and (__host_closed_before or (__host_marked + __host_outside) | length == 0)) }}"
 __host_has_rules: "{{ host_firewall or __host_closes }}"
+__host_management_ports: "{{ (host_firewall_management_ports + [ansible_port | default(22, true)]) | map('int') | unique }}"
 __host_kernel_files:
   - path: /etc/sysctl.d/60-holdfast.conf
     content: "{{ lookup('ansible.builtin.template', 'sysctl.conf.j2') }}"
@@ -48,6 +49,9 @@ __host_firewall_files:
   - path: "{{ __host_firewall_stands }}"
     content: "{{ lookup('ansible.builtin.file', 'firewall-stands', rstrip=false) }}"
     mode: "0755"
+  - path: "{{ __host_firewall_back }}"
+    content: "{{ lookup('ansible.builtin.file', 'firewall-back', rstrip=false) }}"
+    mode: "0755"
 
 __host_restart_files:
   - path: /etc/needrestart/conf.d/holdfast.conf
@@ -69,8 +73,11 @@ __host_removed:
   - /etc/apt/sources.list.d/holdfast-backports.sources
   - /etc/apt/preferences.d/holdfast-backports
   - /run/holdfast
+  - "{{ __host_firewall_kept }}"
   - /var/lib/holdfast/settled.json
 
 __host_firewall_rules: /etc/holdfast/firewall.nft
 __host_firewall_unit: /etc/systemd/system/holdfast-firewall.service
 __host_firewall_stands: /usr/local/lib/holdfast/firewall-stands
+__host_firewall_back: /usr/local/lib/holdfast/firewall-back
+__host_firewall_kept: /run/holdfast-firewall-before.nft
