@@ -11,10 +11,17 @@ from pathlib import Path
 from typing import Any
 
 import psycopg
+from ansible_collections.holdfast.persistence.plugins.module_utils.events import export, load, ranges
+from ansible_collections.holdfast.persistence.plugins.module_utils.events.export import Order, Place
+from ansible_collections.holdfast.persistence.plugins.module_utils.events.psql import Reach
+from ansible_collections.holdfast.persistence.plugins.module_utils.events.target import Wish
 from postgresql.conftest import Database
 from run_module import fail_module, run_module
 
 DATA = Path(__file__).resolve().parents[1] / "data/events"
+NEW = "marten-9.58.0"
+# HighWaterMark is lifted over what a test wrote behind the daemon's back.
+PROGRESS = "mt_event_progression"
 VERSIONS = ("9.58.0", "9.29.0")
 SHAPES = ("guid", "string", "conjoined", "archived", "metadata", "compacted", "tagged", "binary", "source", "tenants")
 STORES = [f"marten-{version}/{shape}" for version in VERSIONS for shape in SHAPES]
@@ -37,6 +44,12 @@ SELECT n + 1, md5('e' || n)::uuid, md5('s' || n / 20)::uuid, n % 20 + 1,
 FROM generate_series(0, {events} - 1) n;
 SELECT setval('events.mt_events_sequence', {events});
 """
+# A stream of one event that no archive has.
+OWN_EVENT = (
+    "INSERT INTO events.mt_streams (id, version) VALUES (md5('own')::uuid, 1);"
+    "INSERT INTO events.mt_events (seq_id, id, stream_id, version, data, type, timestamp) "
+    "VALUES ({number}, md5('own')::uuid, md5('own')::uuid, 1, '{{}}', 'own', '2026-01-01Z');"
+)
 
 
 def without_rows(text: str) -> str:
@@ -66,6 +79,12 @@ class Server:
             text = (DATA / f"{store}.sql").read_text()
             self.run(name, text if rows else without_rows(text))
         return name
+
+    def copy(self, name: str, to: str) -> None:
+        """Make a database anew as a copy of another."""
+        self.drop(to)
+        self.query("postgres", f'CREATE DATABASE "{to}" TEMPLATE "{name}"')
+        self.made.add(to)
 
     def drop(self, name: str) -> None:
         """Drop a database, whoever uses it."""
@@ -143,3 +162,48 @@ class Server:
     def refused(self, name: str, folder: Path, archive: str = "a", **more: Any) -> str:
         """Run event_store_import, which has to fail; return its words."""
         return fail_module("event_store_import", self.arguments(name, folder, archive, **more))
+
+
+class Store:
+    """Databases of one test, and archives of them."""
+
+    def __init__(self, server, folder):
+        self.server, self.folder = server, folder
+
+    def reach(self, name):
+        return Reach(str(self.server.database.programs.folder), "127.0.0.1", self.server.port, "postgres", name)
+
+    def export(self, name, archive="a", **options):
+        selection = ranges.selection(
+            **{key: options.pop(key) for key in ("since", "until", "tenants", "types", "archived") if key in options}
+        )
+        return export.export(self.reach(name), Place(str(self.folder)), Order(archive, "events", selection, **options))
+
+    def load(self, name, archive="a", check=False, **options):
+        found, path = export.load(str(self.folder), export.require(str(self.folder), archive))
+        return load.load(self.reach(name), found, path, Wish("events", **options), check=check)
+
+    def events(self, name):
+        """Everything about the events of a store but the numbers."""
+        return self.server.query(
+            name,
+            "SELECT stream_id::text, version, id, data::text, type, timestamp::text, is_archived FROM events.mt_events ORDER BY 1, 2, 7",
+        )
+
+
+def middle(server, name):
+    """Return the time of an event in the middle of a stream in the middle of a store."""
+    (moment,) = server.query(
+        name,
+        "SELECT timestamp FROM events.mt_events e WHERE seq_id > 40 AND EXISTS (SELECT 1 FROM events.mt_events x "
+        "WHERE x.stream_id = e.stream_id AND x.version = e.version - 1 AND x.timestamp < e.timestamp) ORDER BY seq_id LIMIT 1",
+    )[0]
+    return moment.isoformat()
+
+
+def pair(server, shape, both="", source=""):
+    """Make a store with rows and one without. both: SQL for each of them; source: SQL for the first."""
+    server.make("source", f"{NEW}/{shape}")
+    server.make("target", f"{NEW}/{shape}", rows=False)
+    server.run("source", both + source)
+    server.run("target", both)

@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from event_stores import Server
+from event_stores import Server, Store
 from ports import free_ports
 from postgresql.conftest import USER, Database, find_programs
 
@@ -47,3 +47,9 @@ def server() -> Iterator[Server]:
         ended.callback(shutil.rmtree, folder)
         ended.callback(database.stop)
         yield Server(database)
+
+
+@pytest.fixture
+def store(server: Server, tmp_path: Path) -> Store:
+    """Exports and imports without a module around them."""
+    return Store(server, tmp_path)

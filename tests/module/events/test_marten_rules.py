@@ -14,59 +14,13 @@ import time
 from pathlib import Path
 
 import pytest
-from ansible_collections.holdfast.persistence.plugins.module_utils.events import export, load, ranges, references
+from ansible_collections.holdfast.persistence.plugins.module_utils.events import export, load, references
 from ansible_collections.holdfast.persistence.plugins.module_utils.events.export import Order, Place
-from ansible_collections.holdfast.persistence.plugins.module_utils.events.psql import Reach, Session
+from ansible_collections.holdfast.persistence.plugins.module_utils.events.psql import Session
 from ansible_collections.holdfast.persistence.plugins.module_utils.events.target import Wish
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from event_stores import without_rows
+from event_stores import NEW, PROGRESS, middle, without_rows
 from run_module import fail_module, start
-
-NEW = "marten-9.58.0"
-# HighWaterMark is lifted over what this test wrote behind the daemon's back.
-PROGRESS = "mt_event_progression"
-
-
-class Store:
-    """Databases of one test, and archives of them."""
-
-    def __init__(self, server, folder):
-        self.server, self.folder = server, folder
-
-    def reach(self, name):
-        return Reach(str(self.server.database.programs.folder), "127.0.0.1", self.server.port, "postgres", name)
-
-    def export(self, name, archive="a", **options):
-        selection = ranges.selection(
-            **{key: options.pop(key) for key in ("since", "until", "tenants", "types") if key in options}
-        )
-        return export.export(self.reach(name), Place(str(self.folder)), Order(archive, "events", selection, **options))
-
-    def load(self, name, archive="a", check=False, **options):
-        found, path = export.load(str(self.folder), export.require(str(self.folder), archive))
-        return load.load(self.reach(name), found, path, Wish("events", **options), check=check)
-
-    def events(self, name):
-        """Everything about the events of a store but the numbers."""
-        return self.server.query(
-            name,
-            "SELECT stream_id::text, version, id, data::text, type, timestamp::text, is_archived FROM events.mt_events ORDER BY 1, 2, 7",
-        )
-
-
-@pytest.fixture
-def store(server, tmp_path):
-    return Store(server, tmp_path)
-
-
-def middle(server, name):
-    """Return the time of an event in the middle of a stream in the middle of a store."""
-    (moment,) = server.query(
-        name,
-        "SELECT timestamp FROM events.mt_events e WHERE seq_id > 40 AND EXISTS (SELECT 1 FROM events.mt_events x "
-        "WHERE x.stream_id = e.stream_id AND x.version = e.version - 1 AND x.timestamp < e.timestamp) ORDER BY seq_id LIMIT 1",
-    )[0]
-    return moment.isoformat()
 
 
 @pytest.mark.parametrize("shape", ["guid", "tagged", "archived", "tenants", "source"])

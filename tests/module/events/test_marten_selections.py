@@ -1,0 +1,33 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Exports of some types of events, and of archived events or the others."""
+
+from __future__ import annotations
+
+import pytest
+from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from event_stores import NEW, pair
+
+
+@pytest.mark.parametrize("shape", ["tagged", "archived"])
+def test_an_export_holds_the_chosen_types_or_archived_events_and_no_others(server, store, shape):
+    pair(server, shape)
+    ((first,),) = server.query("source", "SELECT type FROM events.mt_events ORDER BY seq_id LIMIT 1")
+    everything = store.events("source")
+    for name, chosen, wanted in (
+        ("typed", {"types": [first]}, [row for row in everything if row[4] == first]),
+        ("only", {"archived": "only"}, [row for row in everything if row[6]]),
+        ("exclude", {"archived": "exclude"}, [row for row in everything if not row[6]]),
+    ):
+        server.make("target", f"{NEW}/{shape}", rows=False)
+        assert 0 < len(wanted) < len(everything)
+        assert store.export("source", name, **chosen).archive.totals["events"] == len(wanted)
+        store.load("target", name)
+        assert store.events("target") == wanted
+
+
+def test_a_type_from_the_middle_of_streams_cuts_them(server, store):
+    pair(server, "guid")
+    ((later,),) = server.query("source", "SELECT type FROM events.mt_events WHERE version = 2 ORDER BY seq_id LIMIT 1")
+    assert store.export("source", types=[later]).archive.cut > 0
+    with pytest.raises(Refusal, match="begins in the middle of"):
+        store.load("target")
