@@ -45,7 +45,8 @@ options:
     default: false
   documents:
     description:
-      - Whether projections' documents and the daemon's progress come along where the archive has them and the store has no documents.
+      - Whether projections' documents and the daemon's progress come along. They do if the archive has documents, the store has
+        neither documents nor progress nor other events, and no stream is skipped.
     type: bool
     default: true
   accept_locks:

@@ -10,8 +10,8 @@ from collections.abc import Sequence
 from ansible_collections.holdfast.persistence.plugins.module_utils.events import keys, references, settle
 from ansible_collections.holdfast.persistence.plugins.module_utils.events.archive import Part
 from ansible_collections.holdfast.persistence.plugins.module_utils.events.psql import Session, SqlError
-from ansible_collections.holdfast.persistence.plugins.module_utils.events.shape import HIGH_WATER, PROGRESSION
-from ansible_collections.holdfast.persistence.plugins.module_utils.events.target import NAMED, PROGRAM, Outcome, Target
+from ansible_collections.holdfast.persistence.plugins.module_utils.events.shape import PROGRESSION
+from ansible_collections.holdfast.persistence.plugins.module_utils.events.target import PROGRAM, Outcome, Target
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 
 
@@ -25,7 +25,7 @@ def fill(target: Target, check: bool) -> Outcome:
         )
     _require_new_progression(target)
     outcome = Outcome(inserted=target.total("events"), streams=target.total("streams"))
-    outcome.documents = settle.documents_wish(target)
+    outcome.documents = settle.documents_wish(target, outcome)
     if check:
         outcome.sequences = settle.numbers(target)
         return outcome
@@ -48,14 +48,7 @@ def fill(target: Target, check: bool) -> Outcome:
 
 def _require_new_progression(target: Target) -> None:
     """Raise Refusal where the store has no events, but its daemon says that it has seen some."""
-    if not target.is_projected:
-        return
-    rows = target.session.rows(
-        f"SELECT name, last_seq_id FROM {target.shape.qualified(PROGRESSION)} WHERE last_seq_id > 1 AND name NOT LIKE '{HIGH_WATER}%' "
-        f"AND name NOT LIKE 'HighWaterAllocationFence%' ORDER BY 1 LIMIT {NAMED}"
-    )
-    if rows:
-        told = ", ".join(f"{name} at {number}" for name, number in rows)
+    if told := target.progress():
         raise Refusal(
             f"schema {target.shape.schema} has no events, but projections that have seen some ({told}): "
             f"they would leave imported ones out. Nothing was written. "

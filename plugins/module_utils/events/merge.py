@@ -27,7 +27,7 @@ def merge(target: Target, check: bool) -> Outcome:
     empty = session.count(marten.empty_streams_query(shape))
     outcome.streams = session.count(marten.new_streams_query(shape)) + empty
     outcome.rebuild = [] if append else stage.passed_by(target)
-    outcome.documents = settle.documents_wish(target)
+    outcome.documents = settle.documents_wish(target, outcome)
     if check:
         outcome.sequences = settle.numbers(target) if not append else {}
         return outcome

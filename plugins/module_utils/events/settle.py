@@ -4,7 +4,7 @@
 from __future__ import annotations
 
 from ansible_collections.holdfast.persistence.plugins.module_utils.events import marten
-from ansible_collections.holdfast.persistence.plugins.module_utils.events.shape import missing_columns
+from ansible_collections.holdfast.persistence.plugins.module_utils.events.shape import DEAD_LETTERS, missing_columns
 from ansible_collections.holdfast.persistence.plugins.module_utils.events.target import (
     APPEND,
     PRESERVE,
@@ -49,20 +49,42 @@ def finish(target: Target, outcome: Outcome) -> None:
     session.ask("COMMIT")
 
 
-def documents_wish(target: Target) -> str:
-    """Return what becomes of documents and the daemon's rows, in words: `carried`, or why not."""
-    parts = target.archive.of("documents", "daemon")
-    if not parts:
+def documents_wish(target: Target, outcome: Outcome) -> str:
+    """Return what becomes of documents and the daemon's rows, in words: `carried`, or why not. Asked before anything is written."""
+    if not target.archive.of("documents", "daemon"):
         return "none in the archive"
     if not target.wish.documents or target.wish.mode == APPEND:
         return "left out: projections are built anew by the daemon"
-    for part in parts:
+    if reason := _unfit_archive(target):
+        return f"left out: {reason}; projections are built anew by the daemon"
+    if reason := _unfit_store(target, outcome):
+        return f"left out: {reason}"
+    return "carried"
+
+
+def _unfit_archive(target: Target) -> str:
+    """Return why the archive's documents can't come along; progress without them would keep the daemon from ever making them."""
+    if not any(part.rows and part.table != DEAD_LETTERS for part in target.archive.of("documents")):
+        return "the archive has no documents of projections"
+    for part in target.archive.of("documents", "daemon"):
         table = target.table(part.table)
         if part.rows and table is None:
-            return f"left out: the store has no {part.table}; projections are built anew by the daemon"
-        if part.rows and table is not None and missing_columns(part.columns, table):
-            return f"left out: {missing_columns(part.columns, table)[0]}; projections are built anew by the daemon"
-    for table in target.shape.documents:
-        if target.session.ask(f"SELECT EXISTS (SELECT 1 FROM {target.shape.qualified(table.name)})") == "t":
-            return f"left out: the store has documents ({table.name})"
-    return "carried"
+            return f"the store has no {part.table}"
+        if part.rows and table is not None and (lacking := missing_columns(part.columns, table)):
+            return lacking[0]
+    return ""
+
+
+def _unfit_store(target: Target, outcome: Outcome) -> str:
+    """Return why documents and progress of the archive would not be those of the store's events."""
+    session, shape = target.session, target.shape
+    for table in shape.documents:
+        if session.ask(f"SELECT EXISTS (SELECT 1 FROM {shape.qualified(table.name)})") == "t":
+            return f"the store has documents ({table.name})"
+    if told := target.progress():
+        return f"the store has projections that have seen events ({told})"
+    if outcome.skipped:
+        return "streams were skipped"
+    if session.count(f"SELECT count(*) FROM {shape.qualified(shape.events.name)}") > outcome.present:
+        return "the store has events that the archive lacks"
+    return ""

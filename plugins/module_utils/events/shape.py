@@ -26,6 +26,8 @@ TAG_VERSIONS = "mt_dcb_tag_version"
 TAG_PREFIX = "mt_event_tag_"
 NATURAL_KEY_PREFIX = "mt_natural_key_"
 DOCUMENT_PREFIX = "mt_doc_"
+# Lies beside the events even if the documents of all projections lie in another schema.
+DEAD_LETTERS = "mt_doc_deadletterevent"
 # What the daemon keeps of its own work; it goes with the documents of the projections.
 DAEMON_TABLES = (PROGRESSION, "mt_event_projection_floors", "mt_high_water_skips")
 # Of documents, not of events; they hold no row that an event store needs.

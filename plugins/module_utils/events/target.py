@@ -125,6 +125,16 @@ class Target:
         """Whether the store has the table in which daemons keep how far they are."""
         return any(table.name == PROGRESSION for table in self.shape.daemon)
 
+    def progress(self) -> str:
+        """Return the projections that have seen events and how far each is, in words; empty if there are none."""
+        if not self.is_projected:
+            return ""
+        rows = self.session.rows(
+            f"SELECT name, last_seq_id FROM {self.shape.qualified(PROGRESSION)} "
+            f"WHERE last_seq_id > 1 AND name NOT LIKE 'HighWater%' ORDER BY 1 LIMIT {NAMED}"
+        )
+        return ", ".join(f"{name} at {number}" for name, number in rows)
+
     @property
     def highest(self) -> dict[str, int]:
         """Return the last number of the archive's events by lane."""

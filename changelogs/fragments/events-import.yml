@@ -1,0 +1,7 @@
+---
+# SPDX-License-Identifier: Apache-2.0
+bugfixes:
+  - >-
+    event_store_import - the daemon's progress comes along only with the projections' documents, and never replaces a store's own.
+    If the documents lay in another schema, the daemon never projected the imported events, and a second run set the progress back.
+    Rebuild the projections of a store that was imported in that way.

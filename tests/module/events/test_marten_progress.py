@@ -1,0 +1,41 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The daemon's progress comes along only with the documents that it stands for."""
+
+from __future__ import annotations
+
+import pytest
+from event_stores import OWN_EVENT, pair
+
+PROJECTIONS = "SELECT name, last_seq_id FROM events.mt_event_progression WHERE name NOT LIKE 'HighWater%'"
+
+
+def test_progress_stays_behind_with_documents_that_lie_in_another_schema(server, store):
+    pair(server, "guid", "ALTER TABLE events.mt_doc_order SET SCHEMA public;")
+    store.export("source")
+    done = store.load("target")
+    assert server.query("target", PROJECTIONS) == []
+    assert "the archive has no documents of projections" in done.documents
+    server.run("target", "INSERT INTO events.mt_event_progression (name, last_seq_id) VALUES ('Order:All', 90)")
+    assert not store.load("target").changed
+    assert server.query("target", PROJECTIONS) == [("Order:All", 90)]
+
+
+@pytest.mark.parametrize(
+    ("change", "words"),
+    [
+        ("INSERT INTO events.mt_event_progression (name, last_seq_id) VALUES ('Mail:All', 50)", "(Mail:All at 50)"),
+        ("UPDATE events.mt_events SET id = gen_random_uuid() WHERE seq_id = 5", "streams were skipped"),
+        (OWN_EVENT.format(number=1), "the store has events that the archive lacks"),
+    ],
+    ids=["progress", "skipped", "own event"],
+)
+def test_documents_and_progress_stay_behind_if_they_would_not_fit_the_store(server, store, change, words):
+    pair(server, "guid", source="DELETE FROM events.mt_events WHERE seq_id = 1")
+    store.export("source")
+    store.load("target", documents=False)
+    server.run("target", change)
+    before = server.tables("target")
+    done = store.load("target", on_conflict="skip")
+    assert server.tables("target") == before
+    assert words in done.documents
+    assert not done.changed
