@@ -1,6 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
 bugfixes:
+  - event_store_import - a store of Marten 9 takes an archive of Marten 7 or 8. The import failed at the column ``snapshot`` of streams.
   - >-
     event_store_import - the daemon's progress comes along only with the projections' documents, and never replaces a store's own.
     If the documents lay in another schema, the daemon never projected the imported events, and a second run set the progress back.

@@ -33,7 +33,7 @@ DAEMON_TABLES = (PROGRESSION, "mt_event_projection_floors", "mt_high_water_skips
 # Of documents, not of events; they hold no row that an event store needs.
 FOREIGN = frozenset({"mt_hilo"})
 IDENTITIES = {"uuid": "guid", "character varying": "string", "text": "string"}
-# Columns that no release ever read or wrote; stores begun before Marten 9 still have them.
+# Columns of mt_streams that no release ever read or wrote; stores begun before Marten 9 still have them.
 DEAD_COLUMNS = frozenset({"snapshot", "snapshot_version"})
 _NEEDED = {
     EVENTS: ("seq_id", "id", "stream_id", "version", "data", "type", "timestamp", "is_archived"),
@@ -336,10 +336,15 @@ def differences(archived: Mapping[str, Any], target: Shape) -> list[str]:
     return found
 
 
+def written_columns(names: Sequence[str], target: Table) -> tuple[str, ...]:
+    """Return the columns of an archive that a table has to take: all but the dead ones of mt_streams that it no longer has."""
+    dead = DEAD_COLUMNS - set(target.names) if target.name == STREAMS else frozenset()
+    return tuple(name for name in names if name not in dead)
+
+
 def missing_columns(names: Sequence[str], target: Table) -> list[str]:
     """Return why a table can't take rows with these columns: columns it lacks, columns it demands beside them."""
-    known = set(target.names)
-    lacking = [name for name in names if name not in known and name not in DEAD_COLUMNS]
+    lacking = [name for name in written_columns(names, target) if name not in target.names]
     demanded = [column.name for column in target.columns if column.required and column.name not in names]
     found = [f"{target.name} lacks the column {name} of the archive" for name in lacking]
     return found + [f"{target.name} demands the column {name}, which the archive does not have" for name in demanded]

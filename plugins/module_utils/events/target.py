@@ -11,12 +11,12 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.events import
 from ansible_collections.holdfast.persistence.plugins.module_utils.events.archive import Archive, Part
 from ansible_collections.holdfast.persistence.plugins.module_utils.events.psql import Reach, Session, SqlError
 from ansible_collections.holdfast.persistence.plugins.module_utils.events.shape import (
-    DEAD_COLUMNS,
     PROGRESSION,
     Shape,
     Table,
     differences,
     missing_columns,
+    written_columns,
 )
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.sql import identifier, literal
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
@@ -28,6 +28,7 @@ BATCH = 10_000
 NAMED = 5
 ALONE_SECONDS = 5
 LOCK_SECONDS = 30
+_WIDER = "stage_wider"
 
 
 @dataclass(frozen=True)
@@ -97,6 +98,20 @@ class Target:
         if not part.rows:
             return
         table = into or self.shape.qualified(part.table)
+        written = self.columns.get(part.table, part.columns)
+        dead = [name for name in part.columns if name not in written]
+        if not dead:
+            self._read(session, part, table)
+            return
+        # COPY can't leave out a column of its input.
+        listed = ", ".join(map(identifier, written))
+        session.ask(marten.staging(self.shape, part.table, _WIDER, written))
+        session.ask(f"ALTER TABLE {_WIDER} {', '.join(f'ADD {identifier(name)} text' for name in dead)}")
+        self._read(session, part, _WIDER)
+        session.ask(f"INSERT INTO {table} ({listed}) SELECT {listed} FROM {_WIDER}")
+        session.ask(f"DROP TABLE {_WIDER}")
+
+    def _read(self, session: Session, part: Part, table: str) -> None:
         with psql.decompressed(os.path.join(self.folder, part.file)) as descriptor:
             rows = session.copy_in(table, ", ".join(map(identifier, part.columns)), descriptor)
         if rows != part.rows:
@@ -165,9 +180,7 @@ def judge(shape: Shape, archive: Archive) -> dict[str, tuple[str, ...]]:
             continue
         if part.table not in columns:
             lacking += missing_columns(part.columns, tables[part.table])
-            columns[part.table] = tuple(
-                name for name in part.columns if name in tables[part.table].names or name not in DEAD_COLUMNS
-            )
+            columns[part.table] = written_columns(part.columns, tables[part.table])
     if lacking:
         raise Refusal(
             f"schema {shape.schema} can't take archive {archive.name}: {'; '.join(lacking)}. Nothing was written. "

@@ -163,7 +163,8 @@ def test_columns_that_the_store_lacks_or_demands_are_named():
     strict = dataclasses.replace(
         events, columns=tuple(dataclasses.replace(item, required=item.name == "version") for item in events.columns)
     )
-    assert missing_columns(["seq_id", "version", "snapshot"], strict) == []
+    assert missing_columns(["seq_id", "version"], strict) == []
+    assert missing_columns(["id", "snapshot"], parse_shape(store(), "events").streams) == []
     assert missing_columns(["seq_id", "bdata"], strict) == [
         "mt_events lacks the column bdata of the archive",
         "mt_events demands the column version, which the archive does not have",
