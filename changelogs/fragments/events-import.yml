@@ -6,3 +6,7 @@ bugfixes:
     event_store_import - the daemon's progress comes along only with the projections' documents, and never replaces a store's own.
     If the documents lay in another schema, the daemon never projected the imported events, and a second run set the progress back.
     Rebuild the projections of a store that was imported in that way.
+  - >-
+    event_store_import - the run after a killed one adds the tags, tag versions, identities and natural keys of events that are there
+    already, and lifts ``HighWaterMark``; the new result ``completed`` names them. Import an archive again if its import was ever killed.
+  - event_store_import - carried tables are imported, or refused by name, also with ``append`` and in a store that has events. They were left out.

@@ -35,7 +35,7 @@ options:
     choices: [preserve, append]
     default: preserve
   on_conflict:
-    description: Whether streams that can't be taken are refused, or left as they are in the store and told.
+    description: Whether streams and carried tables that can't be taken are refused, or left as they are in the store and told.
     type: str
     choices: [refuse, skip]
     default: refuse
@@ -94,11 +94,17 @@ streams:
   returned: success
   sample: 21
 skipped:
-  description: Streams that were left as they are, each with the reason.
+  description: Streams and carried tables that were left as they are, each with the reason.
   type: list
   elements: str
   returned: success
   sample: []
+completed:
+  description: Tables, sequences and high water marks that lagged behind the archive in a store that was not empty, as after a killed run.
+  type: list
+  elements: str
+  returned: success
+  sample: [mt_event_tag_sku, HighWaterMark]
 rebuild:
   description: Projections that are past some of the imported numbers. They see these events only when they are built anew.
   type: list

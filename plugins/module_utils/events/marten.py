@@ -249,6 +249,8 @@ FRESH, TOUCHED, FRESH_STREAMS, STAGE_STREAMS, STAGE_EMPTY, STAGE_CUTS = (
     "stage_empty",
     "stage_cuts",
 )
+# Staged events that the store has, each with its number there; only in a store with tags.
+KNOWN = "known"
 
 
 def who_works_query(schema: str) -> str:
@@ -306,6 +308,12 @@ def stream_columns(shape: Shape, alias: str) -> str:
     return ", ".join(f"{alias}.{name}" for name in [*names, "stream_id"])
 
 
+def stream_ids(shape: Shape, alias: str) -> str:
+    """Return the columns that name a stream, in the order of stream_columns."""
+    names = ["tenant_id"] if shape.tenancy == "conjoined" else []
+    return ", ".join(f"{alias}.{name}" for name in [*names, "id"])
+
+
 def staging_events(shape: Shape, columns: Sequence[str]) -> list[str]:
     """Return the SQL that makes the temporary table for an archive's events. place: their order in it, which is that of their numbers."""
     return [
@@ -334,12 +342,16 @@ def _met(shape: Shape) -> str:
 
 def known_statements(shape: Shape, append: bool) -> list[str]:
     """Return the SQL that takes out staged events which the store has. Numbers of failed appends mean nothing in append mode."""
-    there = (
-        f"SELECT 1 FROM {shape.qualified(shape.events.name)} t "
-        f"WHERE {_same_stream(shape, 't', 'e')} AND t.version = e.version AND t.id = e.id"
-    )
+    events = shape.qualified(shape.events.name)
+    same = f"{_same_stream(shape, 't', 'e')} AND t.version = e.version AND t.id = e.id"
     kept = [f"DELETE FROM {FRESH} WHERE type = {literal(TOMBSTONE)}"] if append else []
-    return [*kept, f"DELETE FROM {FRESH} e WHERE {_met(shape)} AND EXISTS ({there})"]
+    noted = [
+        f"CREATE TEMPORARY TABLE {KNOWN} AS SELECT {stream_columns(shape, 'e')}, e.seq_id, t.seq_id AS number, t.is_archived "
+        f"FROM {FRESH} e JOIN {events} t ON {same} WHERE {_met(shape)}",
+        f"ANALYZE {KNOWN}",
+    ]
+    taken_out = f"DELETE FROM {FRESH} e WHERE {_met(shape)} AND EXISTS (SELECT 1 FROM {events} t WHERE {same})"
+    return [*kept, *(noted if shape.tags else []), taken_out]
 
 
 def fresh_streams_query(shape: Shape) -> str:
@@ -445,7 +457,10 @@ def taken_query(shape: Shape) -> str:
 def drop_streams(shape: Shape, query: str) -> str:
     """Return the SQL that takes the streams of a conflict out of what is to be written."""
     columns = stream_columns(shape, "f")
-    return f"DELETE FROM {FRESH} f WHERE ({columns}) IN ({query})"
+    return (
+        f"WITH conflict AS ({query}), gone AS (DELETE FROM {FRESH} f WHERE ({columns}) IN (TABLE conflict)) "
+        f"DELETE FROM {STAGE_STREAMS} s WHERE ({stream_ids(shape, 's')}) IN (TABLE conflict)"
+    )
 
 
 def setval(shape: Shape, lane: Lane, at_least: int) -> str:
@@ -455,6 +470,11 @@ def setval(shape: Shape, lane: Lane, at_least: int) -> str:
         f"SELECT setval({name}, greatest({at_least}, CASE WHEN is_called THEN last_value ELSE last_value - 1 END, 1)) "
         f"FROM {shape.qualified(lane.sequence)} WHERE {at_least} > 0"
     )
+
+
+def high_water_query(shape: Shape, lane: Lane) -> str:
+    """Return the SQL for a lane's HighWaterMark; no row if it has none."""
+    return f"SELECT last_seq_id FROM {shape.qualified(PROGRESSION)} WHERE name = {literal(lane.high_water)}"
 
 
 def high_water(shape: Shape, lane: Lane, at_least: int) -> str:
@@ -503,8 +523,24 @@ def batch_statements(
         *([references.judge(shape, TOUCHED), written, references.ASKED] if together else [written]),
         f"UPDATE {streams} s SET version = b.version, timestamp = greatest(s.timestamp, b.moment) FROM {TOUCHED} b "
         f"WHERE {of_stream} AND s.version < b.version",
+        _ended(shape, named, of_stream),
         *(_side(shape, table, columns[table.name], f"f.{within}", append) for table in sides),
     ]
+
+
+def _ended(shape: Shape, columns: Sequence[str], of_stream: str) -> str:
+    """Return the SQL that gives streams of a batch which end as they do in the archive what it says of them beside their version.
+
+    It is part of the batch: a later run could not tell a stream that still lacks this from one that an application has archived since.
+    """
+    own = [identifier(name) for name in columns if name not in (*shape.stream_key, "version", "tenant_id")]
+    pairs = ", ".join(f"{name} = s.{name}" for name in own)
+    differs = " OR ".join(f"t.{name} IS DISTINCT FROM s.{name}" for name in own)
+    same = " AND ".join(f"t.{name} = s.{name}" for name in shape.stream_key)
+    return (
+        f"UPDATE {shape.qualified(shape.streams.name)} t SET {pairs} FROM {STAGE_STREAMS} s JOIN {TOUCHED} b ON {of_stream} "
+        f"WHERE {same} AND t.version = s.version AND ({differs})"
+    )
 
 
 def _drawn(shape: Shape) -> str:

@@ -7,7 +7,6 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.events import
 from ansible_collections.holdfast.persistence.plugins.module_utils.events.psql import SqlError
 from ansible_collections.holdfast.persistence.plugins.module_utils.events.shape import TAG_VERSIONS
 from ansible_collections.holdfast.persistence.plugins.module_utils.events.target import APPEND, Outcome, Target
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.sql import identifier
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 
 
@@ -28,6 +27,8 @@ def merge(target: Target, check: bool) -> Outcome:
     outcome.streams = session.count(marten.new_streams_query(shape)) + empty
     outcome.rebuild = [] if append else stage.passed_by(target)
     outcome.documents = settle.documents_wish(target, outcome)
+    rests = stage.rests(target, outcome, append)
+    outcome.completed = [each.table for each in rests] + ([] if append else settle.lagging(target))
     if check:
         outcome.sequences = settle.numbers(target) if not append else {}
         return outcome
@@ -38,6 +39,8 @@ def merge(target: Target, check: bool) -> Outcome:
         for statement in marten.empty_statements(shape, target.columns):
             session.ask(statement)
         session.ask("COMMIT")
+    for each in rests:
+        session.ask(each.statement)
     settle.finish(target, outcome)
     return outcome
 
@@ -61,7 +64,6 @@ def _write(target: Target, append: bool, places: range) -> None:
         for statement in marten.batch_statements(shape, first, last, append, target.columns, together=target.together):
             _do(target, statement)
         session.ask("COMMIT")
-    _settle_streams(target)
     if any(table.name == TAG_VERSIONS for table in shape.side) and TAG_VERSIONS in target.columns:
         session.ask(marten.tag_versions(shape))
 
@@ -88,23 +90,3 @@ def _do(target: Target, statement: str) -> None:
             f"an application wrote to a stream of archive {target.archive.name} while it was imported ({error}). "
             "The batch was rolled back; what was written before is whole. Run again: the stream is then a conflict, or continues"
         ) from error
-
-
-def _settle_streams(target: Target) -> None:
-    """Give streams that end as they do in the archive what the archive says of them beside their version."""
-    shape = target.shape
-    own = [
-        name
-        for name in target.columns[shape.streams.name]
-        if name not in (*shape.stream_key, "version", "tenant_id", "id")
-    ]
-    pairs = ", ".join(f"{identifier(name)} = s.{identifier(name)}" for name in own)
-    differs = " OR ".join(f"t.{identifier(name)} IS DISTINCT FROM s.{identifier(name)}" for name in own)
-    same = " AND ".join(f"t.{name} = s.{name}" for name in shape.stream_key)
-    fresh = f"SELECT 1 FROM {marten.FRESH_STREAMS} f WHERE f.stream_id = s.id" + (
-        " AND f.tenant_id = s.tenant_id" if shape.tenancy == "conjoined" else ""
-    )
-    target.session.ask(
-        f"UPDATE {shape.qualified(shape.streams.name)} t SET {pairs} FROM {marten.STAGE_STREAMS} s "
-        f"WHERE {same} AND t.version = s.version AND ({differs}) AND EXISTS ({fresh})"
-    )

@@ -23,6 +23,22 @@ def numbers(target: Target) -> dict[str, int]:
     }
 
 
+def lagging(target: Target) -> list[str]:
+    """Return the names of sequences and of HighWaterMarks that stand below the archive's numbers."""
+    session, shape = target.session, target.shape
+    wanted, highest = numbers(target), target.highest
+    found = [
+        lane.sequence for lane in shape.lanes if session.count(marten.sequence_query(shape, lane)) < wanted[lane.tenant]
+    ]
+    if not target.is_projected:
+        return found
+    return found + [
+        lane.high_water
+        for lane in shape.lanes
+        if session.count(marten.high_water_query(shape, lane)) < highest.get(lane.tenant, 0)
+    ]
+
+
 def finish(target: Target, outcome: Outcome) -> None:
     """Set sequences and HighWaterMark, and carry documents. Last of all, so that no daemon sees a store that is half full."""
     session, shape = target.session, target.shape
@@ -42,10 +58,9 @@ def finish(target: Target, outcome: Outcome) -> None:
             if not number:
                 continue
             session.ask(marten.setval(shape, lane, number))
-            if outcome.inserted and target.is_projected:
-                highest = target.highest.get(lane.tenant, 0)
-                if highest:
-                    session.ask(marten.high_water(shape, lane, highest))
+            highest = target.highest.get(lane.tenant, 0)
+            if highest and target.is_projected:
+                session.ask(marten.high_water(shape, lane, highest))
     session.ask("COMMIT")
 
 

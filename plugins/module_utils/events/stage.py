@@ -3,8 +3,9 @@
 
 from __future__ import annotations
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.events import marten
-from ansible_collections.holdfast.persistence.plugins.module_utils.events.shape import PROGRESSION
+from ansible_collections.holdfast.persistence.plugins.module_utils.events import marten, rest
+from ansible_collections.holdfast.persistence.plugins.module_utils.events.rest import Rest
+from ansible_collections.holdfast.persistence.plugins.module_utils.events.shape import PROGRESSION, Table
 from ansible_collections.holdfast.persistence.plugins.module_utils.events.target import NAMED, REFUSE, Outcome, Target
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 
@@ -37,11 +38,12 @@ def copy(target: Target) -> None:
             f"FROM {shape.qualified(shape.streams.name)} s WITH NO DATA"
         )
         target.copy(session, part, marten.STAGE_CUTS)
-    for part in target.archive.of("side"):
+    for part in target.archive.of("side", "other"):
         if part.table in target.columns:
             stage = marten.stage_of(part.table)
             session.ask(marten.staging(shape, part.table, stage, part.columns))
             target.copy(session, part, stage)
+            session.ask(f"ANALYZE {stage}")
     for statement in marten.index_statements(shape):
         session.ask(statement)
     session.ask(marten.staging_empty(shape))
@@ -69,6 +71,37 @@ def resolve(target: Target, outcome: Outcome, append: bool) -> None:
             f"the store has other events under sequence numbers of archive {target.archive.name} ({told}). Nothing was written. "
             "Import with the mode append, which draws new numbers"
         )
+
+
+def rests(target: Target, outcome: Outcome, append: bool) -> list[Rest]:
+    """Return what the store lacks beside fresh events: rows that go with events which it has, and carried tables. Raises Refusal."""
+    shape, columns = target.shape, target.columns
+    found = rest.of_sides(shape, columns)
+    for table in shape.other:
+        if table.name not in columns:
+            continue
+        if reason := _conflict(target, table, append):
+            outcome.skipped.append(f"{table.name}: {reason}")
+        else:
+            found.append(rest.of_carried(shape, table, columns[table.name]))
+    return [each for each in found if _finds(target, each.query)]
+
+
+def _conflict(target: Target, table: Table, append: bool) -> str:
+    """Return why a carried table is to be skipped, empty if it can be taken. Raises Refusal unless conflicts are skipped."""
+    queries = rest.carried_conflicts(target.shape, table, target.columns[table.name], append)
+    reason = next((reason for reason, query in queries.items() if _finds(target, query)), "")
+    if reason and target.wish.on_conflict == REFUSE:
+        raise Refusal(
+            f"archive {target.archive.name} does not go with the store: table {table.name}: {reason}. Nothing was written",
+            "Import with on_conflict skip to leave that table as it is",
+        )
+    return reason
+
+
+def _finds(target: Target, query: str) -> bool:
+    # Counted, as mostly there is nothing: for EXISTS the planner bets on an early row, and may compare each row with each.
+    return target.session.count(f"SELECT count(*) FROM ({query}) q") > 0
 
 
 def passed_by(target: Target) -> list[str]:

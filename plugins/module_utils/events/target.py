@@ -53,12 +53,16 @@ class Wish:
 
 @dataclass
 class Outcome:
-    """What an import found and did, or would do. Numbers are of events and streams."""
+    """What an import found and did, or would do. Numbers are of events and streams.
+
+    completed: tables, sequences and HighWaterMarks that lagged behind the archive in a store that was not empty.
+    """
 
     inserted: int = 0
     present: int = 0
     streams: int = 0
     skipped: list[str] = field(default_factory=list)
+    completed: list[str] = field(default_factory=list)
     rebuild: list[str] = field(default_factory=list)
     documents: str = "none in the archive"
     sequences: dict[str, int] = field(default_factory=dict)
@@ -66,7 +70,7 @@ class Outcome:
     @property
     def changed(self) -> bool:
         """Whether the store is another than before."""
-        return bool(self.inserted or self.streams or self.documents == "carried")
+        return bool(self.inserted or self.streams or self.completed or self.documents == "carried")
 
 
 @dataclass(frozen=True)

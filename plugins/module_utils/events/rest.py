@@ -1,0 +1,108 @@
+# SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
+"""What a store lacks of an archive beside events and streams, as SQL. No I/O.
+
+An empty store is filled table by table, so a killed run leaves events without their tags. Each statement here writes only what the
+store lacks, and takes back nothing that an application has done since.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+
+from ansible_collections.holdfast.persistence.plugins.module_utils.events import marten
+from ansible_collections.holdfast.persistence.plugins.module_utils.events.shape import (
+    IDENTITY,
+    TAG_VERSIONS,
+    Shape,
+    Table,
+)
+from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.sql import identifier
+
+
+@dataclass(frozen=True)
+class Rest:
+    """Rows of a table that the store may lack. query: finds them; statement: writes them."""
+
+    table: str
+    query: str
+    statement: str
+
+
+def of_sides(shape: Shape, columns: Mapping[str, Sequence[str]]) -> list[Rest]:
+    """Return the rests of tags, tag versions, identities and natural keys. columns: those of the archive, by table."""
+    return [_of_side(shape, table, columns[table.name]) for table in shape.side if table.name in columns]
+
+
+def _of_side(shape: Shape, table: Table, names: Sequence[str]) -> Rest:
+    if table.name == TAG_VERSIONS:
+        return _tag_versions(shape)
+    rows = _tags(shape, table, names) if table in shape.tags else _stream_rows(shape, table, names)
+    there = f"SELECT 1 FROM {shape.qualified(table.name)} t WHERE {_same(table.key or names)}"
+    query = f"SELECT * FROM ({rows}) a WHERE NOT EXISTS ({there})"
+    return Rest(table.name, query, f"{_into(shape, table, names)} {query} ON CONFLICT DO NOTHING")
+
+
+def _tags(shape: Shape, table: Table, names: Sequence[str]) -> str:
+    """Return the SQL for the tags of events that the store has, under the numbers that the events have there."""
+    told = {"seq_id": "k.number", "is_archived": "k.is_archived"}
+    values = ", ".join(f"{told.get(name, f'a.{identifier(name)}')} AS {identifier(name)}" for name in names)
+    tenant = ["a.tenant_id = k.tenant_id"] * ("tenant_id" in names and shape.tenancy == "conjoined")
+    on = " AND ".join(["a.seq_id = k.seq_id", *tenant])
+    taken = f"({marten.stream_columns(shape, 'k')}) IN (SELECT {marten.stream_ids(shape, 's')} FROM {marten.STAGE_STREAMS} s)"
+    return f"SELECT {values} FROM {marten.stage_of(table.name)} a JOIN {marten.KNOWN} k ON {on} WHERE {taken}"
+
+
+def _stream_rows(shape: Shape, table: Table, names: Sequence[str]) -> str:
+    """Return the SQL for identities or natural keys of the store's streams that have none: an application may have changed a key."""
+    stream = "id" if table.name == IDENTITY else next(name for name in names if name in ("stream_id", "stream_key"))
+    tenant = ["tenant_id"] * ("tenant_id" in names and shape.tenancy == "conjoined")
+    named = " AND ".join([f"s.id = a.{stream}", *(f"s.{name} = a.{name}" for name in tenant)])
+    streams = (
+        f"{marten.STAGE_STREAMS} s JOIN {shape.qualified(shape.streams.name)} m USING ({', '.join(shape.stream_key)})"
+    )
+    return (
+        f"SELECT a.* FROM {marten.stage_of(table.name)} a WHERE EXISTS (SELECT 1 FROM {streams} WHERE {named}) "
+        f"AND NOT EXISTS (SELECT 1 FROM {shape.qualified(table.name)} t WHERE {_same([stream, *tenant])})"
+    )
+
+
+def _tag_versions(shape: Shape) -> Rest:
+    table, key = shape.qualified(TAG_VERSIONS), ("tag_table", "tag_value", "tenant_id")
+    listed = ", ".join(key)
+    query = (
+        f"SELECT {listed}, version FROM {marten.stage_of(TAG_VERSIONS)} a "
+        f"WHERE NOT EXISTS (SELECT 1 FROM {table} t WHERE {_same(key)} AND t.version >= a.version)"
+    )
+    lifted = f"ON CONFLICT ({listed}) DO UPDATE SET version = greatest(v.version, excluded.version)"
+    return Rest(TAG_VERSIONS, query, f"INSERT INTO {table} AS v ({listed}, version) {query} {lifted}")
+
+
+def of_carried(shape: Shape, table: Table, names: Sequence[str]) -> Rest:
+    """Return the rest of a table that nobody here knows. Rows are compared as texts: not every type can tell what is equal."""
+    theirs, ours = (f"ROW({', '.join(f'{alias}.{identifier(name)}' for name in names)})::text" for alias in "ta")
+    there = f"SELECT 1 FROM {shape.qualified(table.name)} t WHERE {theirs} = {ours}"
+    query = f"SELECT a.* FROM {marten.stage_of(table.name)} a WHERE NOT EXISTS ({there})"
+    return Rest(table.name, query, f"{_into(shape, table, names)} OVERRIDING SYSTEM VALUE {query}")
+
+
+def carried_conflicts(shape: Shape, table: Table, names: Sequence[str], append: bool) -> dict[str, str]:
+    """Return the SQL that finds rows of a carried table which can't be taken, by the reason in words."""
+    lacking = of_carried(shape, table, names).query
+    found = {}
+    if append and "seq_id" in names:
+        found["its column seq_id may name events, and the mode append gives events new numbers"] = lacking
+    if table.key and set(table.key) <= set(names):
+        found["the store has other rows under the same keys"] = (
+            f"SELECT 1 FROM ({lacking}) a JOIN {shape.qualified(table.name)} t ON {_same(table.key)}"
+        )
+    return found
+
+
+def _into(shape: Shape, table: Table, names: Sequence[str]) -> str:
+    return f"INSERT INTO {shape.qualified(table.name)} ({', '.join(map(identifier, names))})"
+
+
+def _same(names: Sequence[str]) -> str:
+    """Return the SQL condition that a row of the store, called t, and one of the archive, called a, agree in some columns."""
+    return " AND ".join(f"t.{identifier(name)} = a.{identifier(name)}" for name in names)
