@@ -114,6 +114,21 @@
           offsets: "{{ __options.akka_azure_migrate_offsets }}"
       when: not ansible_check_mode
 
+- name: Close PostgreSQL to the backup host
+  ansible.builtin.import_playbook: parts/restorer.yml
+  vars:
+    __restorer: absent
+  when: not ansible_check_mode
+
+- name: Fail if the backup program failed
+  ansible.builtin.import_playbook: parts/backup_verdict.yml
+
+- name: Delete the archive
+  hosts: backup[0]
+  gather_facts: false
+  strategy: ansible.builtin.linear
+  become: true
+  tasks:
     - name: Delete the archive on the backup host
       ansible.builtin.file:
         path: "{{ backup_dir | default('/var/lib/holdfast/backup') }}/azure"
@@ -132,9 +147,3 @@
         ansible_python_interpreter: "{{ ansible_playbook_python }}"
       changed_when: false
       when: not ansible_check_mode
-
-- name: Close PostgreSQL to the backup host
-  ansible.builtin.import_playbook: parts/restorer.yml
-  vars:
-    __restorer: absent
-  when: not ansible_check_mode

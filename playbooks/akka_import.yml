@@ -57,3 +57,6 @@
   ansible.builtin.import_playbook: parts/restorer.yml
   vars:
     __restorer: absent
+
+- name: Fail if the backup program failed
+  ansible.builtin.import_playbook: parts/backup_verdict.yml

@@ -10,3 +10,6 @@ bugfixes:
     event_store_import - the run after a killed one adds the tags, tag versions, identities and natural keys of events that are there
     already, and lifts ``HighWaterMark``; the new result ``completed`` names them. Import an archive again if its import was ever killed.
   - event_store_import - carried tables are imported, or refused by name, also with ``append`` and in a store that has events. They were left out.
+  - >-
+    restore_logical, events_import, akka_import, akka_azure_migrate - the temporary superuser ``restorer`` is removed also if the restore
+    or the import is refused or fails.

@@ -134,6 +134,13 @@ def test_a_database_comes_back_whole_elsewhere_and_in_place(lab: Lab, database: 
     assert sql(lab, "SELECT count(*) FROM pg_roles WHERE rolname = 'restorer'") == "0"
 
 
+def test_a_refused_restore_leaves_no_superuser(lab: Lab) -> None:
+    status, told = restore("restore_database=nowhere")
+    assert status != 0, told
+    assert "Fail with the reason of the backup program" in told
+    assert sql(lab, "SELECT count(*) FROM pg_roles WHERE rolname = 'restorer'") == "0"
+
+
 def test_the_password_of_a_restore_is_written_nowhere(lab: Lab, database: str) -> None:
     run(lab, "run", "journey", "--kind", "logical", "--options", json.dumps({"databases": [DATABASE]}))
     # An extra variable wins over the password that the playbook makes, so the test knows what to look for.

@@ -1,0 +1,12 @@
+---
+# SPDX-License-Identifier: Apache-2.0
+# Follows the removal of `restorer`, and ends the playbook with the failure that tasks/tell_backup.yml has kept until then.
+- name: Fail if the backup program failed
+  hosts: backup[0]
+  gather_facts: false
+  strategy: ansible.builtin.linear
+  tasks:
+    - name: Fail with the reason of the backup program
+      ansible.builtin.fail:
+        msg: "{{ __tell_failure }}"
+      when: __tell_failure is defined

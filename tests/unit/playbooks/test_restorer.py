@@ -1,0 +1,78 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The temporary superuser of a restore or an import is removed also if the backup program refuses."""
+
+from __future__ import annotations
+
+import os
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+import yaml
+
+from .play_files import IMPORT_PLAYBOOK, PLAYBOOKS, ROOT, content, playbook_files
+
+OPENING = [
+    path
+    for path in playbook_files()
+    if any(play.get(IMPORT_PLAYBOOK) == "parts/restorer.yml" for play in content(path))
+]
+LOCAL = {"ansible_connection": "local", "ansible_python_interpreter": sys.executable}
+DOWN = {"ansible_host": "127.0.0.1", "ansible_port": 1}
+
+
+def imported(folder: Path, program: str, backup: dict[str, object]) -> tuple[int, str, str]:
+    """Run events_import.yml with a script as the backup program and a file as the user; return status, output, the user's state."""
+    shutil.copytree(PLAYBOOKS, folder / "playbooks")
+    note = {"ansible.builtin.copy": {"content": "{{ __restorer }}", "dest": str(folder / "restorer")}}
+    play = {"hosts": "postgresql", "gather_facts": False, "tasks": [note]}
+    (folder / "playbooks/parts/restorer.yml").write_text(yaml.safe_dump([play]))
+    (folder / "holdfast-backup").write_text(f"#!/bin/sh\ncat >/dev/null\n{program}\n")
+    (folder / "holdfast-backup").chmod(0o755)
+    groups = {"postgresql": {"hosts": {"node1": LOCAL}}, "backup": {"hosts": {"store": backup}}}
+    (folder / "hosts.yml").write_text(yaml.safe_dump({"all": {"children": groups, "vars": {"ansible_become": False}}}))
+    wish = "events_import_archive=orders events_import_database=orderdb"
+    done = subprocess.run(
+        [Path(sys.executable).parent / "ansible-playbook", "-i", "hosts.yml", "playbooks/events_import.yml", "-e", wish],
+        env={
+            **os.environ,
+            "PATH": f"{folder}:{os.environ['PATH']}",
+            "ANSIBLE_CONFIG": str(ROOT / "ansible.cfg"),
+            "ANSIBLE_COLLECTIONS_PATH": str(ROOT / ".link"),
+        },
+        cwd=folder, capture_output=True, text=True, timeout=300, check=False,
+    )  # fmt: skip
+    assert (folder / "restorer").exists(), done.stdout + done.stderr
+    return done.returncode, done.stdout, (folder / "restorer").read_text()
+
+
+@pytest.mark.parametrize(
+    ("program", "backup", "words"),
+    [("echo the archive is damaged >&2; exit 1", LOCAL, "the archive is damaged"), ("", DOWN, "store is unreachable")],
+    ids=["refused", "unreachable"],
+)
+def test_an_import_that_fails_removes_the_user_and_ends_with_the_reason(
+    tmp_path: Path, program: str, backup: dict[str, object], words: str
+) -> None:
+    status, told, user = imported(tmp_path, program, backup)
+    assert (status, user) == (2, "absent"), told
+    assert words in told.rpartition("TASK [")[2], told
+
+
+def test_an_import_that_succeeds_removes_the_user_and_shows_its_result(tmp_path: Path) -> None:
+    status, told, user = imported(tmp_path, """echo '{"changed": true, "inserted": 86}'""", LOCAL)
+    assert (status, user) == (0, "absent"), told
+    assert "inserted: 86" in told
+
+
+@pytest.mark.parametrize("path", OPENING, ids=lambda path: path.name)
+def test_only_the_backup_program_runs_while_the_user_exists(path: Path) -> None:
+    """Any other task that fails there would end the playbook before the user is removed."""
+    entries = content(path)
+    first = [entry.get("vars", {}).get("__restorer") for entry in entries].index("present")
+    work, closing, verdict = entries[first + 1 : first + 4]
+    assert [task.get("ansible.builtin.import_tasks") for task in work["tasks"]] == ["tasks/tell_backup.yml"]
+    assert closing["vars"] == {"__restorer": "absent"}
+    assert verdict[IMPORT_PLAYBOOK] == "parts/backup_verdict.yml"
