@@ -3,13 +3,16 @@
 
 from __future__ import annotations
 
+import datetime
 import os
 import random
 import signal
 import time
 
 import azurite
+import object_stores
 import pytest
+from azure.storage.blob import generate_account_sas
 from azure_journal import SETS
 from event_stores import DATA, JOURNALS
 from run_module import fail_module, run_module, start
@@ -67,3 +70,29 @@ def test_a_way_that_does_not_lead_there_is_refused_in_words(account, tmp_path):
     ):
         assert words in fail_module("akka_azure_migrate", {**options, **change})
     assert list(tmp_path.glob("events/*")) == []
+
+
+def signed(options, hours):
+    """Return the options with a signature that ends in so many hours instead of the account's key."""
+    signature = generate_account_sas(
+        object_stores.AZURE_ACCOUNT,
+        object_stores.AZURE_KEY,
+        resource_types="sco",
+        permission="rl",
+        expiry=datetime.datetime.now(datetime.UTC) + datetime.timedelta(hours=hours),
+        services="bt",
+    )
+    key = f"AccountKey={object_stores.AZURE_KEY}"
+    return {
+        **options,
+        "connection_string": options["connection_string"].replace(key, f"SharedAccessSignature={signature}"),
+    }
+
+
+def test_a_signature_reads_until_it_expires(account, tmp_path):
+    options = {**account["plain"], "folder": str(tmp_path)}
+    words = fail_module("akka_azure_migrate", signed(options, -1))
+    assert "the account refuses to show its" in words
+    assert "has not expired" in words
+    assert list(tmp_path.glob("events/*")) == []
+    assert run_module("akka_azure_migrate", signed(options, 1))["events"] > 0
