@@ -13,3 +13,6 @@ bugfixes:
   - >-
     restore_logical, events_import, akka_import, akka_azure_migrate - the temporary superuser ``restorer`` is removed also if the restore
     or the import is refused or fails.
+  - >-
+    patroni - the users that run the daemons of ``patroni_event_stores`` get ``long_sessions``. The timeout of idle transactions deposed a
+    daemon that leads by a transaction every 10 minutes. ``long_sessions: false`` in ``patroni_users`` takes that back.

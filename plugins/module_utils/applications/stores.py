@@ -59,6 +59,8 @@ def wishes(given: Entry) -> Iterator[Wish]:
     for store, who, schemas in wanted:
         yield from _store(store, who, schemas, [*paths[_place(store)], "public"])
         yield from _daemons(store, who)
+    for store in entries(given.get(EVENT_STORES)):
+        yield from _leaders(store)
 
 
 def _stores(given: Entry) -> Iterator[tuple[Entry, str, Schemas]]:
@@ -97,6 +99,14 @@ def _writers(name: str, store: Entry) -> tuple[str, list[str]]:
     if store.get("auto_create", True):
         return name, []
     return f"{name}_owner", [name, f"{name}_projections"]
+
+
+def _leaders(store: Entry) -> Iterator[Wish]:
+    """Yield the users that run daemons. A daemon may lead by a transaction that stays open, which a timeout would end again and again."""
+    name = str(store.get("name"))
+    owner, writers = _writers(name, store)
+    for user in writers or [owner]:
+        yield Wish("patroni_users", {"name": user, "long_sessions": True}, f"the event store {name}")
 
 
 def _daemons(store: Entry, who: str) -> Iterator[Wish]:

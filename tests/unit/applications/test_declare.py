@@ -66,6 +66,19 @@ def test_migrations_have_a_user_of_their_own_where_the_application_makes_no_tabl
     assert access["read"] == ["orders_export"]
 
 
+@pytest.mark.parametrize(
+    ("given", "users"),
+    [
+        ({"patroni_event_stores": [STORE], "patroni_akka": [JOURNAL]}, ["orders"]),
+        ({"patroni_event_stores": [{**STORE, "auto_create": False, "cdc": True}]}, ["orders", "orders_projections"]),
+        ({"patroni_event_stores": [STORE], "patroni_users": [{"name": "orders", "long_sessions": False}]}, []),
+        ({"patroni_akka": [JOURNAL], "cluster_applications": [ORDERS]}, []),
+    ],
+)
+def test_only_users_that_run_daemons_may_lead_by_an_open_transaction(given: dict[str, Any], users: list[str]) -> None:
+    assert [user["name"] for user in declare(given).lists["patroni_users"] if user.get("long_sessions")] == users
+
+
 def test_daemons_get_sessions_that_nobody_shares() -> None:
     lists = declare({"patroni_event_stores": [{**STORE, "daemons": 3}]}).lists
     pool = entry(lists, "pgbouncer_databases", "orders_daemon")
