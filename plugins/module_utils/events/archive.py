@@ -12,7 +12,7 @@ from __future__ import annotations
 import hashlib
 import json
 import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping
 from dataclasses import asdict, dataclass, field
 from typing import Any
 
@@ -165,25 +165,3 @@ def require_importable(archive: Archive, kind: str) -> None:
             f"{archive.name} has the format {archive.encoding}, which is an output for people and other tools and can't be imported. "
             "Export with the format archive"
         )
-
-
-def overlaps(archives: Iterable[Archive]) -> list[str]:
-    """Return which archives hold the same sequence numbers of the same store, in words."""
-    found: list[str] = []
-    seen: list[tuple[Any, str, str, int, int]] = []
-    for archive in archives:
-        source = (archive.source.get("system_identifier"), archive.source.get("database"), archive.shape.get("schema"))
-        for part in archive.of("events"):
-            for other_source, name, lane, first, last in seen:
-                if (
-                    (source, part.lane) == (other_source, lane)
-                    and name != archive.name
-                    and first <= part.last
-                    and part.first <= last
-                ):
-                    text = (
-                        f"{archive.name} and {name} both hold events {max(first, part.first)} to {min(last, part.last)}"
-                    )
-                    found += [text] if text not in found else []
-            seen.append((source, archive.name, part.lane, part.first, part.last))
-    return found

@@ -121,10 +121,3 @@ def test_json_lines_and_archives_of_another_kind_are_not_imported():
 def test_names_that_are_no_part_of_a_path_are_refused(name):
     with pytest.raises(Refusal, match="allowed are up to 63 lower case letters"):
         archives.check_name(name)
-
-
-def test_archives_that_hold_the_same_numbers_of_the_same_store_are_told():
-    later = dataclasses.replace(ARCHIVE, name="later", parts=(dataclasses.replace(ARCHIVE.parts[0], first=2, last=5),))
-    apart = dataclasses.replace(later, name="apart", parts=(dataclasses.replace(ARCHIVE.parts[0], first=6, last=9),))
-    other = dataclasses.replace(later, name="other", source={"system_identifier": "8", "database": "orderdb"})
-    assert archives.overlaps([ARCHIVE, later, apart, other]) == ["later and orders both hold events 2 to 2"]
