@@ -54,7 +54,7 @@ module-copy: bootstrap ## Test an upgrade by logical replication against real se
 # Keys of 1,000 bytes that are restored: five million are 5 GB, and take three times that much memory.
 SLOW_KEYS ?= 5000000
 .PHONY: slow
-slow: slow-restore valkey-kills module-copy matrix releases foreign ## Run what has no room in `make test` and needs no running lab; hours
+slow: slow-restore valkey-kills module-copy events matrix releases foreign ## Run what has no room in `make test` and needs no running lab; hours
 
 .PHONY: slow-restore
 slow-restore: bootstrap ## Read what a restore of 5 GB says of its progress (SLOW_KEYS)
