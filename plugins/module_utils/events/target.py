@@ -11,12 +11,12 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.events import
 from ansible_collections.holdfast.persistence.plugins.module_utils.events.archive import Archive, Part
 from ansible_collections.holdfast.persistence.plugins.module_utils.events.psql import Reach, Session, SqlError
 from ansible_collections.holdfast.persistence.plugins.module_utils.events.shape import (
-    DEAD_COLUMNS,
     PROGRESSION,
     Shape,
     Table,
     differences,
     missing_columns,
+    written_columns,
 )
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.sql import identifier, literal
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
@@ -28,6 +28,7 @@ BATCH = 10_000
 NAMED = 5
 ALONE_SECONDS = 5
 LOCK_SECONDS = 30
+_WIDER = "stage_wider"
 
 
 @dataclass(frozen=True)
@@ -52,12 +53,16 @@ class Wish:
 
 @dataclass
 class Outcome:
-    """What an import found and did, or would do. Numbers are of events and streams."""
+    """What an import found and did, or would do. Numbers are of events and streams.
+
+    completed: tables, sequences and HighWaterMarks that lagged behind the archive in a store that was not empty.
+    """
 
     inserted: int = 0
     present: int = 0
     streams: int = 0
     skipped: list[str] = field(default_factory=list)
+    completed: list[str] = field(default_factory=list)
     rebuild: list[str] = field(default_factory=list)
     documents: str = "none in the archive"
     sequences: dict[str, int] = field(default_factory=dict)
@@ -65,7 +70,7 @@ class Outcome:
     @property
     def changed(self) -> bool:
         """Whether the store is another than before."""
-        return bool(self.inserted or self.streams or self.documents == "carried")
+        return bool(self.inserted or self.streams or self.completed or self.documents == "carried")
 
 
 @dataclass(frozen=True)
@@ -97,6 +102,20 @@ class Target:
         if not part.rows:
             return
         table = into or self.shape.qualified(part.table)
+        written = self.columns.get(part.table, part.columns)
+        dead = [name for name in part.columns if name not in written]
+        if not dead:
+            self._read(session, part, table)
+            return
+        # COPY can't leave out a column of its input.
+        listed = ", ".join(map(identifier, written))
+        session.ask(marten.staging(self.shape, part.table, _WIDER, written))
+        session.ask(f"ALTER TABLE {_WIDER} {', '.join(f'ADD {identifier(name)} text' for name in dead)}")
+        self._read(session, part, _WIDER)
+        session.ask(f"INSERT INTO {table} ({listed}) SELECT {listed} FROM {_WIDER}")
+        session.ask(f"DROP TABLE {_WIDER}")
+
+    def _read(self, session: Session, part: Part, table: str) -> None:
         with psql.decompressed(os.path.join(self.folder, part.file)) as descriptor:
             rows = session.copy_in(table, ", ".join(map(identifier, part.columns)), descriptor)
         if rows != part.rows:
@@ -124,6 +143,16 @@ class Target:
     def is_projected(self) -> bool:
         """Whether the store has the table in which daemons keep how far they are."""
         return any(table.name == PROGRESSION for table in self.shape.daemon)
+
+    def progress(self) -> str:
+        """Return the projections that have seen events and how far each is, in words; empty if there are none."""
+        if not self.is_projected:
+            return ""
+        rows = self.session.rows(
+            f"SELECT name, last_seq_id FROM {self.shape.qualified(PROGRESSION)} "
+            f"WHERE last_seq_id > 1 AND name NOT LIKE 'HighWater%' ORDER BY 1 LIMIT {NAMED}"
+        )
+        return ", ".join(f"{name} at {number}" for name, number in rows)
 
     @property
     def highest(self) -> dict[str, int]:
@@ -155,9 +184,7 @@ def judge(shape: Shape, archive: Archive) -> dict[str, tuple[str, ...]]:
             continue
         if part.table not in columns:
             lacking += missing_columns(part.columns, tables[part.table])
-            columns[part.table] = tuple(
-                name for name in part.columns if name in tables[part.table].names or name not in DEAD_COLUMNS
-            )
+            columns[part.table] = written_columns(part.columns, tables[part.table])
     if lacking:
         raise Refusal(
             f"schema {shape.schema} can't take archive {archive.name}: {'; '.join(lacking)}. Nothing was written. "
