@@ -27,6 +27,7 @@ STREAMING = "SELECT count(*) FROM pg_stat_replication WHERE state = 'streaming'"
 # Debian's packages are compiled when they are installed; here the first import does so. The order is that of Patroni's own imports.
 PARTS = ("__main__", "config", "dcs", "request", "api", "postgresql", "ha", "dcs.etcd3")
 # A unit is a member. What runs on after the script must not hold the pipes of who called it.
+# As systemd does, it kills what does not end in time: Patroni 4.0.7 was seen to hang for good after it had stopped PostgreSQL.
 SYSTEMCTL = """#!/bin/sh
 verb=$1
 for unit; do :; done
@@ -43,7 +44,8 @@ case $verb in
   stop|disable-now)
     runs || exit 0
     kill -TERM "$pid"
-    while runs; do sleep 0.05; done ;;
+    limit=$(($(date +%s) + 30))
+    while runs; do [ "$(date +%s)" -lt "$limit" ] || kill -KILL "$pid"; sleep 0.05; done ;;
   reload) kill -HUP "$pid" ;;
 esac
 """
