@@ -6,6 +6,8 @@ Every stage is `make TARGET`; what it says goes to a log of its own, which is sh
 --chain stages run one after the other and stop at the first that fails: each needs what the one before it made.
 They get the first lane that --each leaves free, and no earlier one: a lab that stands and waits takes half a core of a slow machine.
 --last stages run alone after the table of timings, if the chain succeeded, each if the one before it did, straight to the terminal.
+--spare stages run after those, each if ten of --minutes are left; the others are named.
+Every stage gets the variable MINUTES_LEFT, the whole minutes that are left of --minutes when it begins.
 --finally runs at the very end whatever happened; only a failure of it is shown.
 After all that the ends of the logs that were shown and failed are repeated.
 The exit status is 0 if every stage succeeded.
@@ -26,6 +28,7 @@ from pathlib import Path
 from queue import Empty, Queue
 
 END_LINES = 40
+SPARE_MINUTES = 10
 
 
 @dataclass
@@ -52,11 +55,17 @@ class Stage:
 class Runner:
     """Starts stages and ends those under way when it is told to stop."""
 
-    def __init__(self) -> None:
+    def __init__(self, minutes: int) -> None:
         self._begun = time.monotonic()
+        self._minutes = minutes
         self._lock = threading.Lock()
         self._children: set[subprocess.Popen[bytes]] = set()
         self.stopped = False
+
+    @property
+    def minutes_left(self) -> int:
+        """Whole minutes until the run should end; 0 after that."""
+        return max(0, int(self._minutes - (time.monotonic() - self._begun) / 60))
 
     def say(self, text: str) -> None:
         """Print one line with the seconds since the start."""
@@ -68,7 +77,7 @@ class Runner:
         begun = time.monotonic()
         with stage.log.open("wb") as log:
             child = subprocess.Popen(
-                ["make", "--no-print-directory", stage.name],
+                ["make", "--no-print-directory", stage.name, f"MINUTES_LEFT={self.minutes_left}"],
                 stdin=subprocess.DEVNULL,
                 stdout=None if to_terminal else log,
                 stderr=None if to_terminal else subprocess.STDOUT,
@@ -97,6 +106,20 @@ class Runner:
         with contextlib.suppress(Empty):
             while True:
                 self._run_in_lane(waiting.get_nowait())
+
+    def run_alone(self, stage: Stage) -> None:
+        """Run one stage straight to the terminal, and say how it ended."""
+        self.run(stage, to_terminal=True)
+        self.say(f"{stage.name}: {stage.verdict}, {stage.seconds:.0f} s")
+
+    def run_spare(self, stages: list[Stage]) -> list[Stage]:
+        """Run the stages for which there is time, and return them."""
+        for stage in stages:
+            if self.stopped or self.minutes_left < SPARE_MINUTES:
+                self.say(f"{stage.name}: no time is left for it; run `make {stage.name}`")
+            else:
+                self.run_alone(stage)
+        return [stage for stage in stages if stage.status is not None]
 
     def _run_in_lane(self, stage: Stage) -> None:
         if not self.stopped:
@@ -145,6 +168,8 @@ def parse() -> argparse.Namespace:
     parser.add_argument("--chain", type=str.split, default=[], help="targets of which each needs the one before")
     parser.add_argument("--each", type=str.split, default=[], help="targets that stand alone")
     parser.add_argument("--last", type=str.split, default=[], help="targets that run at the end, alone")
+    parser.add_argument("--spare", type=str.split, default=[], help="targets that run if there is time")
+    parser.add_argument("--minutes", type=int, required=True, help="how long all of it should take at most")
     parser.add_argument("--finally", dest="cleanup", help="target that always runs, after all others")
     return parser.parse_args()
 
@@ -154,7 +179,7 @@ def main() -> int:
     arguments = parse()
     arguments.logs.mkdir(parents=True, exist_ok=True)
     begun = time.monotonic()
-    runner = Runner()
+    runner = Runner(arguments.minutes)
     for number in (signal.SIGINT, signal.SIGTERM):
         signal.signal(number, runner.stop)
 
@@ -187,8 +212,8 @@ def main() -> int:
 
     for number, stage in enumerate(last):
         if not runner.stopped and all(before.status == 0 for before in chain + last[:number]):
-            runner.run(stage, to_terminal=True)
-            runner.say(f"{stage.name}: {stage.verdict}, {stage.seconds:.0f} s")
+            runner.run_alone(stage)
+    spare = runner.run_spare(stages(arguments.spare))
     runner.stopped = False
     for stage in cleanup:
         runner.run(stage)
@@ -197,7 +222,7 @@ def main() -> int:
     for stage in each + chain:
         if stage.status:
             repeat_end(stage)
-    bad = [f"{stage.name} ({stage.verdict})" for stage in each + chain + last + cleanup if stage.status != 0]
+    bad = [f"{stage.name} ({stage.verdict})" for stage in each + chain + last + spare + cleanup if stage.status != 0]
     if bad:
         print(f"failed: {', '.join(bad)}", file=sys.stderr)
     return 1 if bad else 0

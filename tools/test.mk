@@ -5,6 +5,8 @@
 HOLDFAST_TEST_LAB ?= $(HOLDFAST_LAB)-test
 TEST_LAB = HOLDFAST_LAB=$(HOLDFAST_TEST_LAB) HOLDFAST_LAB_DIR=$(CURDIR)/.lab-test
 TEST_LOGS = .cache/test
+# A machine that would need longer gets fewer faults, and leaves `module-long` to `make slow`.
+TEST_MINUTES ?= 70
 
 # Tests start thousands of processes, and without bytecode each compiles the collection anew.
 unexport PYTHONDONTWRITEBYTECODE
@@ -15,10 +17,10 @@ SHELL_FILES = $(shell grep --files-with-matches --extended-regexp '^\#!/bin/(ba)
 
 .PHONY: test
 test: bootstrap ## Run every test, the lab included
-	@python tools/stages.py --logs $(TEST_LOGS) \
+	@python tools/stages.py --logs $(TEST_LOGS) --minutes $(TEST_MINUTES) \
 		--chain "test-lab-down test-lab-hosts test-lab-bare test-lab-up" \
 		--each "module lint docs-lint unit packaging sanity" \
-		--last "test-lab-verify test-lab-faults" --finally test-lab-down
+		--last "test-lab-verify test-lab-faults" --spare module-long --finally test-lab-down
 
 .PHONY: lint
 lint: bootstrap ## Check the style of Python, shell and YAML
@@ -46,7 +48,11 @@ packaging: bootstrap ## Build and install the collection, run its playbooks by n
 .PHONY: module
 module: bootstrap ## Test the modules against real servers on this machine
 	@. tools/lib.sh && install_packages zstd=zstd
-	$(PYTEST) tests/module --ignore $(COPY_TESTS)
+	$(PYTEST) tests/module --ignore $(COPY_TESTS) -m 'not long'
+
+.PHONY: module-long
+module-long: bootstrap ## Kill slot moves, and count the slots that move, on real servers on this machine
+	$(PYTEST) tests/module/valkey -m long
 
 # They take minutes, and most of that under the real Patroni.
 COPY_TESTS = tests/module/postgresql/test_upgrade_copy.py
@@ -57,7 +63,7 @@ module-copy: bootstrap ## Test an upgrade by logical replication against real se
 # Keys of 1,000 bytes that are restored: five million are 5 GB, and take three times that much memory.
 SLOW_KEYS ?= 5000000
 .PHONY: slow
-slow: slow-restore valkey-kills module-copy events matrix releases foreign ## Run what has no room in `make test` and needs no running lab; hours
+slow: slow-restore valkey-kills module-long module-copy events matrix releases foreign ## Run what has no room in `make test` and needs no running lab; hours
 
 .PHONY: slow-restore
 slow-restore: bootstrap ## Read what a restore of 5 GB says of its progress (SLOW_KEYS)
@@ -300,8 +306,8 @@ test-lab-verify:
 	@$(TEST_LAB) $(PYTEST) molecule/default/tests
 
 .PHONY: test-lab-faults
-test-lab-faults:
-	@$(TEST_LAB) $(MAKE) --no-print-directory faults FAULTS='--minutes 10'
+test-lab-faults: # For the minutes that are left, two at least and ten at most.
+	@$(TEST_LAB) $(MAKE) --no-print-directory faults FAULTS="--minutes $$((left = $(or $(MINUTES_LEFT),10), left < 2 ? 2 : left > 10 ? 10 : left))"
 
 .PHONY: test-lab-down
 test-lab-down: bootstrap # With the stranger's fifth host, which a run that was killed leaves behind.

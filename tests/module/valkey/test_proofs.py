@@ -33,6 +33,8 @@ LOOKS = {
 # What the test itself and the servers among themselves do.
 OTHERS = {"config|resetstat", "replconf", "psync", "acl|whoami", "role"}
 
+pytestmark = pytest.mark.long
+
 
 def wait_for(condition: Callable[[], bool], seconds: float = 30.0) -> None:
     deadline = time.monotonic() + seconds
