@@ -105,8 +105,8 @@ def test_haproxy_limits_each_port_and_has_room_beside_them(lab: Lab, node: str) 
     del limits["liveness"]
     assert limits == {"read_write": 4000, "read_only": 4000, "synchronous": 4000, "statistics": 100}
     (process,) = re.findall(r"^haproxy_process_max_connections (\d+)$", page(lab, node, "metrics"), re.MULTILINE)
-    descriptors = int(lab.hosts[node].check_output("systemctl show haproxy --property=LimitNOFILE --value"))
-    # A container may have too few descriptors for all ports at once.
+    descriptors = int(lab.hosts[node].check_output("prlimit --pid 1 --nofile --noheadings --output HARD"))
+    # No service gets more descriptors than systemd has, which in a container may be too few for all ports at once.
     assert int(process) > min(sum(limits.values()), (descriptors - 1000) // 2)
 
 
