@@ -4,3 +4,4 @@ bugfixes:
   - renumber.yml - refuses beside an alarm of etcd, as the other playbooks that restart Patroni do.
   - preflight - judges the ports of Valkey's exporters, and the range of ``cluster_port_postgresql_copy``.
   - patroni - fencing takes an answer at ``ansible_port`` for a sign of life, too.
+  - update.yml - a restart of PostgreSQL that fails is told with the cause from the member's journal.

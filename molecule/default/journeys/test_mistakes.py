@@ -32,11 +32,6 @@ def dynamic(lab: Lab) -> str:
     return str(lab.hosts["node1"].check_output(f"{PATRONICTL} show-config"))
 
 
-def states(lab: Lab) -> dict[str, str]:
-    """Return the state of each member."""
-    return {member["Member"]: member["State"] for member in patroni_members(lab)}
-
-
 @pytest.mark.parametrize(("name", "value"), [("shared_preload_libraries", ABSENT), ("huge_pages", "on")])
 def test_a_setting_with_which_postgresql_cannot_start_is_not_sent(lab: Lab, name: str, value: str) -> None:
     before = dynamic(lab)
@@ -45,17 +40,14 @@ def test_a_setting_with_which_postgresql_cannot_start_is_not_sent(lab: Lab, name
 
 
 def test_such_a_setting_made_by_hand_is_named_and_one_run_takes_it_back(lab: Lab) -> None:
-    replica = min(set(lab.hosts) - {patroni_leader(lab)})
-    host = lab.hosts[replica]
-    host.check_output(f"{PATRONICTL} edit-config --force --pg shared_preload_libraries={ABSENT}")
-    written = "grep --quiet %s /var/lib/postgresql/*/*/postgresql.conf"
-    assert eventually(lambda: host.run(written, ABSENT).rc, lambda status: status == 0) == 0
-    host.run(f"{PATRONICTL} restart {lab.cluster} {replica} --force")
-    assert states(lab)[replica] != "streaming"
-    told = refusal("update", "--tags", "patroni", update_packages=False, patroni_start_timeout=10)
-    assert f'FATAL:  could not access file "{ABSENT}"' in told
+    leader = patroni_leader(lab)
+    lab.hosts[leader].check_output(f"{PATRONICTL} edit-config --force --pg shared_preload_libraries={ABSENT}")
+    assert eventually(lambda: all(ABSENT in str(member) for member in patroni_members(lab)), bool)
+    told = refusal("update", "--tags", "patroni", update_packages=False, patroni_start_timeout=20)
+    assert f'FATAL: could not access file "{ABSENT}"' in told
+    assert patroni_leader(lab) == leader
     site("--tags", "patroni")
-    assert states(lab)[replica] == "streaming"
+    assert {member["State"] for member in patroni_members(lab)} == {"running", "streaming"}
     assert ABSENT not in dynamic(lab)
 
 

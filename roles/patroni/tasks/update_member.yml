@@ -44,8 +44,17 @@
     - name: update_member | Wait until the cluster is healthy again
       ansible.builtin.import_tasks: healthy.yml
   rescue:
+    # Patroni answers only that the restart failed; why stands in the journal.
+    - name: update_member | Find out why PostgreSQL did not start
+      holdfast.persistence.ask:
+        module: holdfast.persistence.patroni_cluster_info
+        options: "{{ cluster_patroni_connection | combine({'expect': __patroni_all_well, 'unit': 'patroni.service'}) }}"
+      register: __patroni_why
+      when: ansible_failed_task.action == 'holdfast.persistence.patroni_member'
+
     - name: update_member | Show how to continue
       ansible.builtin.fail:
         msg: >-
           Stopped at {{ inventory_hostname }} ({{ ansible_failed_task.name }}): {{ ansible_failed_result.msg | default('failed') }}
+          {{ __patroni_why.errors | default([]) | join(' ') }}
           The other members were not touched. Repair this member, then run update.yml again: the update continues here.
