@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What people get wrong on a running cluster is refused in words, or healed by one run. `make mistakes` runs it on the lab that stands."""
+"""What people get wrong on a running cluster is refused in words, or healed by one run.
+
+`make mistakes` runs it on the lab that stands.
+The lab then waits for update.yml: PostgreSQL wants a restart for a library that was declared and taken back, though it never loaded it.
+"""
 
 from __future__ import annotations
 
@@ -9,7 +13,7 @@ from typing import Any
 
 import pytest
 from lab_access import TLS, Lab, ansible_playbook, eventually, failures, patroni_leader, patroni_members, psql
-from test_runbooks import PATRONICTL, assert_as_declared, site
+from test_runbooks import PATRONICTL, site
 
 ABSENT = "no_such_library"
 REWIND = "FUNCTION pg_catalog.pg_read_binary_file(text)"
@@ -95,8 +99,3 @@ def test_nothing_restarts_patroni_beside_an_alarm_of_etcd(lab: Lab) -> None:
     finally:
         done = run("reclaim_etcd")
     assert done.returncode == 0, failures(done)
-
-
-def test_all_is_as_declared_afterwards() -> None:
-    site()
-    assert_as_declared()
