@@ -14,9 +14,10 @@
   become: true
   any_errors_fatal: true
   tasks:
-    - name: Know the certificates' variables
+    # Not the role tls: it depends on the role cluster, whose validation reads every secret, and those are missing.
+    - name: Know the cluster's variables
       ansible.builtin.import_role:
-        name: holdfast.persistence.tls
+        name: holdfast.persistence.cluster
         tasks_from: variables.yml
 
     - name: Refuse without a confirmation
@@ -25,7 +26,7 @@
         fail_msg: >-
           Nothing was changed. This playbook writes what is missing in {{ cluster_secrets_dir }} from the hosts of the cluster '{{ cluster_name }}'.
           If the folder exists anywhere, in a backup or on another controller, bring it back instead. What it costs: certificates end
-          within {{ tls_days }} days and can't be renewed until rotate_certificates.yml has taken the step switch to new authorities, for members and for
+          within {{ tls_days | default(365) }} days and can't be renewed until rotate_certificates.yml has taken the step switch to new authorities, for members and for
           clients. Before switch every client needs the new ca.crt, before finish every client with a certificate needs a new one. Passwords stay as
           they are; those of applications remain with their owners.
           To continue, run the playbook again with: -e confirm_recover_secrets={{ cluster_name }}
@@ -38,10 +39,10 @@
     - name: Write secrets and certificates that are missing on the controller
       holdfast.persistence.secrets_recovery:
         folder: "{{ cluster_secrets_dir }}"
-        tls_folder: "{{ tls_folder }}"
+        tls_folder: "{{ tls_folder | default(cluster_secrets_dir ~ '/tls') }}"
         tls_dir: "{{ cluster_tls_dir }}"
         organization: "{{ cluster_name }}"
-        ca_days: "{{ tls_ca_days }}"
+        ca_days: "{{ tls_ca_days | default(3650) }}"
         postgresql_port: "{{ cluster_ports.postgresql }}"
         postgresql_users: "{{ cluster_declared.patroni_users | rejectattr('password', 'defined') | map(attribute='name') }}"
         valkey_users: "{{ cluster_declared.valkey_users | rejectattr('password', 'defined') | map(attribute='name') }}"
