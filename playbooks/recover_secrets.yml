@@ -26,9 +26,9 @@
         fail_msg: >-
           Nothing was changed. This playbook writes what is missing in {{ cluster_secrets_dir }} from the hosts of the cluster '{{ cluster_name }}'.
           If the folder exists anywhere, in a backup or on another controller, bring it back instead. What it costs: certificates end
-          within {{ tls_days | default(365) }} days and can't be renewed until rotate_certificates.yml has taken the step switch to new authorities, for members and for
-          clients. Before switch every client needs the new ca.crt, before finish every client with a certificate needs a new one. Passwords stay as
-          they are; those of applications remain with their owners.
+          within {{ tls_days | default(365) }} days and can't be renewed until rotate_certificates.yml has taken the step switch to new authorities,
+          for members and for clients. Before switch every client needs the new ca.crt, before finish every client with a certificate needs a new one.
+          Passwords stay as they are; those of applications remain with their owners.
           To continue, run the playbook again with: -e confirm_recover_secrets={{ cluster_name }}
         quiet: true
       run_once: true
@@ -57,10 +57,14 @@
 - name: See that nothing is missing
   ansible.builtin.import_playbook: preflight.yml
 
-- name: Show what comes next
-  hosts: all
+- name: Make the secrets that no host uses yet, and show what comes next
+  hosts: "all{{ ['standalone', 'application'] | select('in', groups) | map('regex_replace', '^', ':!') | join }}"
   gather_facts: false
   strategy: ansible.builtin.linear
+  become: true
+  # The role's validation reads every secret, which after preflight makes those that are missing.
+  roles:
+    - role: holdfast.persistence.cluster
   tasks:
     - name: Show the next steps
       ansible.builtin.debug:

@@ -5,4 +5,4 @@ bugfixes:
   - preflight - judges the ports of Valkey's exporters, and the range of ``cluster_port_postgresql_copy``.
   - patroni - fencing takes an answer at ``ansible_port`` for a sign of life, too.
   - update.yml - a restart of PostgreSQL that fails is told with the cause from the member's journal.
-  - recover_secrets.yml - failed at its first task if the folder was lost as a whole.
+  - recover_secrets.yml - failed if the folder was lost as a whole, and on a cluster without monitoring.

@@ -18,6 +18,8 @@ _REPOSITORY = "pgbackrest_"
 _OFFSITE = "offsite_"
 # Made by roles, with no variable of its own.
 _INTERNAL = {"valkey_respread": "valkey"}
+# Made with the others, but on no host until the cluster is watched.
+_OF_MONITORING = ("valkey_monitor", "valkey_watcher")
 
 
 @rule("authority", reads=("cluster_secrets_dir", "tls_folder"))
@@ -98,6 +100,8 @@ def secrets_of_others(inventory: Inventory) -> Iterator[Problem]:
 
 def needed(name: str, host: Host, inventory: Inventory) -> bool:
     """Return whether the inventory as it is now still takes a secret from its file."""
+    if name in _OF_MONITORING and not inventory.members("monitoring") and "monitoring_enabled" not in host.given:
+        return False
     variable = f"cluster_{name}_password"
     if variable in inventory.collection.options:
         return variable not in host.given

@@ -31,6 +31,7 @@ OPTIONS: dict[str, Any] = {
     "tls_provider": {"type": "str", "choices": ["internal", "own"]},
     "valkey_client_certificates": {"type": "bool"},
     "cluster_etcd_root_password": {"type": "str", "no_log": True},
+    "cluster_valkey_watcher_password": {"type": "str", "no_log": True},
     "host_firewall": {"type": "bool"},
     "etcd_quota_mebibytes": {"type": "int"},
     "patroni_timing": {"type": "str", "choices": ["fast", "standard", "patient"]},

@@ -115,6 +115,12 @@ def test_a_secret_that_the_inventory_gives_or_no_longer_names_is_not_missing(sam
     assert "missing_secret" not in [problem.rule for problem in given.probe(secrets=USED).verdict().problems]
 
 
+def test_secrets_of_monitoring_are_missed_only_where_the_cluster_is_watched(sample):
+    lost = folder(sample, authorities=[OURS], secrets=["etcd_root"]).probe(secrets=frozenset({"valkey_watcher"}))
+    assert "missing_secret" not in lost.rules()
+    assert "missing_secret" in lost.groups(monitoring=("node1",)).rules()
+
+
 CERTIFICATE = """-----BEGIN CERTIFICATE-----
 bm90IGEgY2VydGlmaWNhdGUgYnV0IGJ5dGVz
 -----END CERTIFICATE-----
