@@ -100,11 +100,10 @@ def secrets_of_others(inventory: Inventory) -> Iterator[Problem]:
 
 def needed(name: str, host: Host, inventory: Inventory) -> bool:
     """Return whether the inventory as it is now still takes a secret from its file."""
-    if name in _OF_MONITORING and not inventory.members("monitoring") and "monitoring_enabled" not in host.given:
-        return False
     variable = f"cluster_{name}_password"
     if variable in inventory.collection.options:
-        return variable not in host.given
+        watched = bool(inventory.members("monitoring")) or "monitoring_enabled" in host.given
+        return variable not in host.given and (watched or name not in _OF_MONITORING)
     if name in _INTERNAL:
         return bool(inventory.members(_INTERNAL[name]))
     for prefix, users in _USERS.items():
