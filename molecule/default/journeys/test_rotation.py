@@ -257,37 +257,6 @@ def test_the_authority_is_replaced(lab: Lab, step: str, trusted: int) -> None:
     check("warning" if step == "finish" else "critical")
 
 
-def test_a_lost_folder_of_secrets_is_made_again(lab: Lab, tmp_path: Path) -> None:
-    """The applications have their own copies of passwords and certificates, and keep them."""
-    (old,) = authorities(lab)
-    lost = Path(shutil.move(lab.secrets, tmp_path / "lost"))
-    applications = replace(lab, secrets=lost, folder=tmp_path)
-    (tmp_path / "connection.env").write_text(
-        f"PGUSER=orderuser\nPGPASSWORD={applications.secret('postgresql_user_orderuser')}\n"
-    )
-    try:
-        with clients(applications):
-            refused("[authority]", "playbooks/site.yml")
-            refused("What it costs", RECOVER)
-            play(RECOVER, "--extra-vars", f"confirm_recover_secrets={lab.cluster}")
-            play(CERTIFICATES, "--extra-vars", "rotate_certificates_ca=begin")
-            shutil.copy(lab.certificate_authority, applications.certificate_authority)
-        for name in ("postgresql_superuser", "postgresql_replication", "pgbouncer", "etcd_root", "valkey_admin"):
-            assert lab.secret(name) == applications.secret(name)
-        with clients(applications):
-            play(CERTIFICATES, "--extra-vars", "rotate_certificates_ca=switch")
-    finally:
-        # The folder has only what checks these two, and later tests log in with them.
-        lab.secrets.mkdir(mode=0o700, exist_ok=True)
-        for name in ("postgresql_user_orderuser", "valkey_user_orderapp"):
-            shutil.copy(lost / name, lab.secrets)
-    with clients(lab):
-        play(CERTIFICATES, "--extra-vars", "rotate_certificates_ca=finish")
-    assert old not in authorities(lab)
-    unchanged()
-    check("critical")
-
-
 @pytest.mark.usefixtures("unalarmed")
 def test_passwords_rotate(lab: Lab) -> None:
     names = [
@@ -337,3 +306,34 @@ def test_a_killed_rotation_goes_on(lab: Lab, arguments: tuple[str, ...]) -> None
                 play(CERTIFICATES, "--extra-vars", f"rotate_certificates_ca={step}")
     unchanged()
     check()
+
+
+def test_a_lost_folder_of_secrets_is_made_again(lab: Lab, tmp_path: Path) -> None:
+    """The applications have their own copies of passwords and certificates, and keep them."""
+    (old,) = authorities(lab)
+    lost = Path(shutil.move(lab.secrets, tmp_path / "lost"))
+    applications = replace(lab, secrets=lost, folder=tmp_path)
+    (tmp_path / "connection.env").write_text(
+        f"PGUSER=orderuser\nPGPASSWORD={applications.secret('postgresql_user_orderuser')}\n"
+    )
+    try:
+        with clients(applications):
+            refused("[authority]", "playbooks/site.yml")
+            refused("What it costs", RECOVER)
+            play(RECOVER, "--extra-vars", f"confirm_recover_secrets={lab.cluster}")
+            play(CERTIFICATES, "--extra-vars", "rotate_certificates_ca=begin")
+            shutil.copy(lab.certificate_authority, applications.certificate_authority)
+        for name in ("postgresql_superuser", "postgresql_replication", "pgbouncer", "etcd_root", "valkey_admin"):
+            assert lab.secret(name) == applications.secret(name)
+        with clients(applications):
+            play(CERTIFICATES, "--extra-vars", "rotate_certificates_ca=switch")
+    finally:
+        # The folder has only what checks these two, and later tests log in with them.
+        lab.secrets.mkdir(mode=0o700, exist_ok=True)
+        for name in ("postgresql_user_orderuser", "valkey_user_orderapp"):
+            shutil.copy(lost / name, lab.secrets)
+    with clients(lab):
+        play(CERTIFICATES, "--extra-vars", "rotate_certificates_ca=finish")
+    assert old not in authorities(lab)
+    unchanged()
+    check("critical")
