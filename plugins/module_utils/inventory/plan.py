@@ -376,7 +376,14 @@ def _secrets(authentication: Mapping[str, Any], own: bool) -> list[Note]:
 
 def _hidden(patroni: Mapping[str, Host], own: bool) -> list[Note]:
     """Return a note for each secret that was met and left on its host, but for those that _secrets tells of."""
-    expected = ("postgresql.authentication.", "etcd3.password", "etcd.password", "restapi.authentication", "ctl.")
+    expected = (
+        "postgresql.authentication.",
+        "etcd3.password",
+        "etcd.password",
+        "restapi.authentication",
+        "restapi.keyfile_password",
+        "ctl.",
+    )
     found = {place for host in patroni.values() for place in host.patroni.get("hidden") or ()}
     return [
         Note("postgresql", "secret", "patroni_dynamic_config", f"{place} carries a secret and was left out")

@@ -1,5 +1,8 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
+- name: coming | Look at the certificates
+  ansible.builtin.import_tasks: certificates.yml
+
 # For an upgrade of PostgreSQL, which gives cluster_postgresql_version: nothing reads the file until the version that runs has stopped.
 - name: coming | Write Patroni's configuration for another version of PostgreSQL
   holdfast.persistence.files:

@@ -76,6 +76,9 @@
   register: __patroni_former
   when: __patroni_data.state != 'empty'
 
+- name: configure | Look at the certificates
+  ansible.builtin.import_tasks: certificates.yml
+
 - name: configure | Write Patroni's configuration and callback, make the folders of data and WAL
   holdfast.persistence.files:
     files: "{{ __patroni_folders + __patroni_wanted_files }}"

@@ -5,6 +5,9 @@ __patroni_drop_in: /etc/systemd/system/patroni.service.d/holdfast.conf
 __patroni_callback: /usr/local/lib/holdfast/role-changed
 __patroni_tls_file: "{{ cluster_tls_dir }}/postgresql.pem"
 __patroni_ca_file: "{{ cluster_tls_dir }}/ca.crt"
+# findings/patroni_reload_misses_certificates.sh shows what a reload misses without it.
+__patroni_certificates_digest: >-
+  unused-{{ (__patroni_certificates | default({})).files | default([]) | map(attribute='checksum') | sort | join | hash('sha256') }}
 # PostgreSQL has one list for replication and applications; pg_hba.conf tells them apart.
 __patroni_both_ca_file: "{{ cluster_tls_dir }}/both-ca.crt"
 __patroni_revoked_file: "{{ cluster_tls_dir }}/revoked.crl"
