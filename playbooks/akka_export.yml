@@ -4,6 +4,7 @@
 # `-e akka_export_database=orderdb -e akka_export_mapping=` default or postgresql `-e akka_export_archive=NAME`; `-e akka_export_schema=` and
 # `-e akka_export_snapshot_schema=` where they are not the usual ones of the mapping, `-e akka_export_parallel=2`,
 # `-e akka_export_rate=` bytes a second, `-e akka_export_source=` replica or primary. With --check it only says what it would write.
+# `-e '{"akka_export_recipients": [age1...]}'` encrypts the archive.
 - name: Know what is asked for
   ansible.builtin.import_playbook: parts/contract.yml
   vars:
@@ -27,6 +28,10 @@
         fail_msg: "akka_export_archive is missing: name the archive. Nothing was written."
         quiet: true
 
+    - name: Prepare for an encrypted archive
+      ansible.builtin.include_tasks: tasks/prepare_encryption.yml
+      when: __options.akka_export_recipients | length > 0
+
     - name: Write the archive
       holdfast.persistence.progress:
         module: ansible.builtin.command
@@ -41,6 +46,7 @@
           schema: "{{ __options.akka_export_schema }}"
           snapshot_schema: "{{ __options.akka_export_snapshot_schema }}"
           archive: "{{ __options.akka_export_archive }}"
+          recipients: "{{ __options.akka_export_recipients }}"
           parallel: "{{ __options.akka_export_parallel }}"
           rate: "{{ __options.akka_export_rate }}"
           source: "{{ __options.akka_export_source }}"

@@ -4,6 +4,7 @@
 # `-e akka_import_archive=NAME -e akka_import_database=DB -e akka_import_mapping=` default or postgresql; `-e akka_import_schema=`,
 # `-e akka_import_snapshot_schema=`, `-e akka_import_ordering=` dense or keep, `-e akka_import_on_conflict=` refuse or skip.
 # With --check it only says what would happen.
+# `-e akka_import_identity=FILE` opens an encrypted archive.
 - name: Know what is asked for
   ansible.builtin.import_playbook: parts/contract.yml
   vars:
@@ -26,6 +27,12 @@
         that: __options.akka_import_database | length > 0
         fail_msg: "akka_import_database is missing: name the database of the journal. Nothing was written."
         quiet: true
+
+    - name: Prepare for an encrypted archive
+      ansible.builtin.include_tasks: tasks/prepare_encryption.yml
+      vars:
+        __encryption_identity: akka_import_identity
+      when: __options.akka_import_identity | length > 0
 
 - name: Open PostgreSQL to the backup host
   ansible.builtin.import_playbook: parts/restorer.yml
@@ -51,6 +58,7 @@
           schema: "{{ __options.akka_import_schema }}"
           snapshot_schema: "{{ __options.akka_import_snapshot_schema }}"
           ordering: "{{ __options.akka_import_ordering }}"
+          identity: "{{ lookup('ansible.builtin.unvault', __options.akka_import_identity | expanduser | realpath) if __options.akka_import_identity else '' }}"
           on_conflict: "{{ __options.akka_import_on_conflict }}"
 
 - name: Close PostgreSQL to the backup host

@@ -6,6 +6,7 @@
 # `-e events_export_archived=` include, exclude or only, `-e events_export_format=` archive or jsonl, `-e events_export_documents=false`,
 # `-e '{"events_export_carry": [mt_other]}'`, `-e events_export_parallel=2`, `-e events_export_rate=` bytes a second,
 # `-e events_export_source=` replica or primary. An archive of that name is left as it is. With --check it only says what it would write.
+# `-e '{"events_export_recipients": [age1...]}'` encrypts the archive.
 - name: Know what is asked for
   ansible.builtin.import_playbook: parts/contract.yml
   vars:
@@ -29,6 +30,10 @@
         fail_msg: "events_export_archive is missing: name the archive. Nothing was written."
         quiet: true
 
+    - name: Prepare for an encrypted archive
+      ansible.builtin.include_tasks: tasks/prepare_encryption.yml
+      when: __options.events_export_recipients | length > 0
+
     - name: Write the archive
       holdfast.persistence.progress:
         module: ansible.builtin.command
@@ -48,6 +53,7 @@
           format: "{{ __options.events_export_format }}"
           documents: "{{ __options.events_export_documents }}"
           carry: "{{ __options.events_export_carry }}"
+          recipients: "{{ __options.events_export_recipients }}"
           parallel: "{{ __options.events_export_parallel }}"
           rate: "{{ __options.events_export_rate }}"
           source: "{{ __options.events_export_source }}"

@@ -4,6 +4,7 @@
 # `-e events_import_archive=NAME -e events_import_database=DB -e events_import_schema=S`; `-e events_import_mode=` preserve or append,
 # `-e events_import_on_conflict=` refuse or skip, `-e events_import_rebuild_keys=true` (an empty store, faster),
 # `-e events_import_documents=false`, `-e '{"events_import_accept_locks": [1]}'`. With --check it only says what would happen.
+# `-e events_import_identity=FILE` opens an encrypted archive.
 - name: Know what is asked for
   ansible.builtin.import_playbook: parts/contract.yml
   vars:
@@ -27,6 +28,12 @@
         fail_msg: "events_import_database is missing: name the database of the event store. Nothing was written."
         quiet: true
 
+    - name: Prepare for an encrypted archive
+      ansible.builtin.include_tasks: tasks/prepare_encryption.yml
+      vars:
+        __encryption_identity: events_import_identity
+      when: __options.events_import_identity | length > 0
+
 - name: Open PostgreSQL to the backup host
   ansible.builtin.import_playbook: parts/restorer.yml
   vars:
@@ -49,6 +56,7 @@
           database: "{{ __options.events_import_database }}"
           schema: "{{ __options.events_import_schema }}"
           mode: "{{ __options.events_import_mode }}"
+          identity: "{{ lookup('ansible.builtin.unvault', __options.events_import_identity | expanduser | realpath) if __options.events_import_identity else '' }}"
           on_conflict: "{{ __options.events_import_on_conflict }}"
           rebuild_keys: "{{ __options.events_import_rebuild_keys }}"
           documents: "{{ __options.events_import_documents }}"

@@ -47,7 +47,7 @@ packaging: bootstrap ## Build and install the collection, run its playbooks by n
 
 .PHONY: module
 module: bootstrap ## Test the modules against real servers on this machine
-	@. tools/lib.sh && install_packages zstd=zstd
+	@. tools/lib.sh && install_packages zstd=zstd age=age rclone=rclone
 	$(PYTEST) tests/module --ignore $(COPY_TESTS) -m 'not long'
 
 .PHONY: module-long

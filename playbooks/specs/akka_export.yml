@@ -28,6 +28,11 @@ argument_specs:
         description: The schema of the snapshots; the usual one of the mapping if not given.
         type: str
         default: ""
+      akka_export_recipients:
+        description: Public keys of age for which the archive is encrypted; not encrypted if not given.
+        type: list
+        elements: str
+        default: []
       akka_export_parallel:
         description: Parts that are read at a time.
         type: int

@@ -38,5 +38,9 @@ argument_specs:
         type: str
         choices: [refuse, skip]
         default: refuse
+      akka_import_identity:
+        description: File on the controller with the private key of age that opens an encrypted archive.
+        type: str
+        default: ""
 # Groups without whose hosts it would do nothing: one of each list.
 needs: [[backup], [postgresql]]

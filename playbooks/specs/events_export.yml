@@ -56,6 +56,11 @@ argument_specs:
         type: list
         elements: str
         default: []
+      events_export_recipients:
+        description: Public keys of age for which the archive is encrypted; not encrypted if not given.
+        type: list
+        elements: str
+        default: []
       events_export_parallel:
         description: Parts that are read at a time.
         type: int

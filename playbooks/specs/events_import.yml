@@ -42,5 +42,9 @@ argument_specs:
         type: list
         elements: str
         default: []
+      events_import_identity:
+        description: File on the controller with the private key of age that opens an encrypted archive.
+        type: str
+        default: ""
 # Groups without whose hosts it would do nothing: one of each list.
 needs: [[backup], [postgresql]]

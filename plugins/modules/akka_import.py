@@ -47,6 +47,10 @@ options:
     type: str
     choices: [refuse, skip]
     default: refuse
+  identity:
+    description: Content of the file that C(age-keygen) wrote for a recipient of an encrypted archive. Needs C(age) on the host.
+    type: str
+    default: ''
   batch:
     description: Events of one transaction. Writers wait that long.
     type: int
@@ -152,7 +156,7 @@ def run(module: AnsibleModule) -> dict[str, object]:
     with export.in_words(f"archive {options['archive']}"):
         label = export.require(options["folder"], options["archive"])
         archive, path = export.load(options["folder"], label)
-    names = ("mapping", "schema", "snapshot_schema", "ordering", "on_conflict", "batch", "offsets")
+    names = ("mapping", "schema", "snapshot_schema", "ordering", "on_conflict", "identity", "batch", "offsets")
     wish = Wish(**{name: options[name] for name in names})
     outcome = akka_load.load(arguments.reach(options), archive, path, wish, check=module.check_mode)
     return {
@@ -176,6 +180,7 @@ def main() -> None:
             "snapshot_schema": {"type": "str", "default": ""},
             "ordering": {"type": "str", "choices": [akka.DENSE, akka.KEEP], "default": akka.DENSE},
             "on_conflict": {"type": "str", "choices": ["refuse", "skip"], "default": "refuse"},
+            "identity": {"type": "str", "default": "", "no_log": True},
             "batch": {"type": "int", "default": BATCH},
             "offsets": {"type": "dict", "default": {}},
         },

@@ -76,6 +76,12 @@ options:
     description: Bytes a second that are written at most. No limit where V(0).
     type: int
     default: 0
+  recipients:
+    description:
+      - Public keys of age (C(age1...)) for which the files are encrypted. The manifest stays readable. Needs C(age) on the host.
+    type: list
+    elements: str
+    default: []
   level:
     description: Level of zstd, a number from 1 to 19.
     type: int
@@ -132,7 +138,7 @@ shape:
 
 from ansible.module_utils.basic import AnsibleModule
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup import account
-from ansible_collections.holdfast.persistence.plugins.module_utils.events import arguments, export, ranges
+from ansible_collections.holdfast.persistence.plugins.module_utils.events import arguments, encryption, export, ranges
 from ansible_collections.holdfast.persistence.plugins.module_utils.events.export import Made, Order, Place
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 
@@ -151,6 +157,7 @@ def run(module: AnsibleModule) -> dict[str, object]:
         parallel=options["parallel"],
         rate=options["rate"],
         level=options["level"],
+        recipients=encryption.recipients(options["recipients"]),
     )
     with export.in_words(f"archive {order.name}"), account.working_in(options["folder"], module.check_mode):
         place = Place(options["folder"], options["cluster"])
@@ -178,6 +185,7 @@ def main() -> None:
             "carry": {"type": "list", "elements": "str", "default": []},
             "parallel": {"type": "int", "default": 2},
             "rate": {"type": "int", "default": 0},
+            "recipients": {"type": "list", "elements": "str", "default": []},
             "level": {"type": "int", "default": 1},
         },
         supports_check_mode=True,

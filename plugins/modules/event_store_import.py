@@ -54,6 +54,10 @@ options:
     type: list
     elements: int
     default: []
+  identity:
+    description: Content of the file that C(age-keygen) wrote for a recipient of an encrypted archive. Needs C(age) on the host.
+    type: str
+    default: ''
   batch:
     description: Events of one transaction in a store that has some. Writers wait that long.
     type: int
@@ -147,7 +151,7 @@ def run(module: AnsibleModule) -> dict[str, object]:
     with export.in_words(f"archive {options['archive']}"):
         label = export.require(options["folder"], options["archive"])
         archive, path = export.load(options["folder"], label)
-    names = ("schema", "mode", "on_conflict", "rebuild_keys", "documents", "batch", "parallel")
+    names = ("schema", "mode", "on_conflict", "rebuild_keys", "documents", "identity", "batch", "parallel")
     wish = Wish(**{name: options[name] for name in names}, accept_locks=tuple(options["accept_locks"]))
     outcome = load.load(arguments.reach(options), archive, path, wish, check=module.check_mode)
     return {
@@ -172,6 +176,7 @@ def main() -> None:
             "rebuild_keys": {"type": "bool", "default": False, "no_log": False},
             "documents": {"type": "bool", "default": True},
             "accept_locks": {"type": "list", "elements": "int", "default": []},
+            "identity": {"type": "str", "default": "", "no_log": True},
             "batch": {"type": "int", "default": BATCH},
             "parallel": {"type": "int", "default": 2},
         },

@@ -59,6 +59,7 @@ _OPTIONS: dict[str, dict[str, Any]] = {
         "tenants": list,
         "types": list,
         "carry": list,
+        "recipients": list,
         "parallel": int,
         "source": ("replica", "primary"),
     },

@@ -3,6 +3,9 @@
 
 A backup's files go first, are verified, and then its manifest: a copy without a manifest is none. So a killed upload is never
 listed, and the next run continues with the files that are missing.
+
+The encryption of a copy is authenticated. A copy in the clear has an HMAC of its manifest, which holds the digests of all files, by a
+key that never goes off site.
 """
 
 from __future__ import annotations
@@ -30,6 +33,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.files.content
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 
 LIST_SECONDS = 300
+KEYED_DIGEST = "manifest.hmac"
 # Longer than a job may run.
 SIGNATURE_LASTS = datetime.timedelta(days=2)
 _BASE, _CRYPT = "base", "store"
@@ -40,7 +44,7 @@ class Target:
     """One place off site.
 
     Parameters: declared, its entry of the configuration: name, type (s3, azure), bucket or container, prefix, credentials;
-    context. A target with crypt_password holds names and contents encrypted on this host.
+    context. A target with crypt_password holds names and contents encrypted on this host; one with digest_key, keyed digests.
     """
 
     def __init__(self, context: Context, declared: Mapping[str, Any]) -> None:
@@ -48,6 +52,7 @@ class Target:
         self._declared = declared
         self._context = context
         self.encrypted = bool(declared.get("crypt_password"))
+        self._key = declared.get("digest_key") or ""
         self._environment = self._settings()
 
     def _settings(self) -> dict[str, str]:
@@ -78,8 +83,8 @@ class Target:
         root = f"{_CRYPT}:" if self.encrypted else f"{self._base()}/"
         return root + "/".join(parts)
 
-    def rclone(self, *arguments: str, seconds: float | None = None) -> str:
-        """Run rclone; return what it printed. Raises Refusal with this place's name."""
+    def rclone(self, *arguments: str, seconds: float | None = None, given: str | None = None) -> str:
+        """Run rclone, with what is given as its input; return what it printed. Raises Refusal with this place's name."""
         options = ["--retries=3", "--low-level-retries=3", "--contimeout=10s", "--timeout=60s"]
         if self._declared.get("rate"):
             options.append(f"--bwlimit={self._declared['rate']}B")
@@ -88,6 +93,7 @@ class Target:
             user=self._context.user,
             environment=self._environment,
             seconds=seconds,
+            given=given,
             what=f"off site {self.name}: rclone {arguments[0]}",
         )
 
@@ -103,7 +109,9 @@ class Target:
         found: dict[str, dict[str, int]] = {}
         for entry in json.loads(text):
             label, _slash, path = entry["Path"].partition("/")
-            found.setdefault(label, {})[path] = entry["Size"]
+            sizes = found.setdefault(label, {})
+            if path != KEYED_DIGEST:
+                sizes[path] = entry["Size"]
         return found
 
     def read(self, engine: str) -> list[store.Found]:
@@ -130,10 +138,12 @@ class Target:
     def put(self, engine: str, label: str, folder: str) -> None:
         """Copy a backup: its files, then the proof that they arrived, then its manifest. Raises Refusal."""
         place = self.path(engine, label)
-        without = f"--exclude=/{manifests.FILE_NAME}"
+        without = f"--exclude=/{{{manifests.FILE_NAME},{KEYED_DIGEST}}}"
         # Whatever is there of another backup of this label, or of a killed run, is brought to the same content.
         self.rclone("sync", without, "--checksum", folder, place)
         self.verify(folder, place, without)
+        if self._key:
+            self.rclone("rcat", f"{place}/{KEYED_DIGEST}", given=_keyed_digest(self._key, engine, folder))
         self.rclone("copyto", os.path.join(folder, manifests.FILE_NAME), f"{place}/{manifests.FILE_NAME}")
 
     def verify(self, folder: str, place: str, *options: str) -> None:
@@ -164,20 +174,50 @@ class Target:
             self.rclone("purge", self.path(engine, label))
         return found
 
-    def get(self, engine: str, label: str, backup_dir: str) -> str:
-        """Bring a copy back as a backup of this host, verified by its digests; return its path. Raises Refusal."""
+    def get(self, engine: str, label: str, backup_dir: str, *, trust: bool = False) -> str:
+        """Bring a copy back as a backup of this host, verified by its digests; return its path. Raises Refusal.
+
+        Parameters: trust, whether a copy in the clear is taken without the right keyed digest.
+        """
         final = os.path.join(backup_dir, engine, label)
         if os.path.exists(final):
             raise Refusal(f"{final} exists already")
         partial = final + manifests.PARTIAL
         make_folders(partial, 0o750)
         self.rclone("copy", "--checksum", self.path(engine, label), partial)
+        keyed = _taken_out(os.path.join(partial, KEYED_DIGEST))
         found = store.look_at(partial, engine, label, deep=True)
         if found.problems:
             shutil.rmtree(partial)
             raise Refusal(f"{label} of {self.name} is not whole: {'; '.join(found.problems)}")
+        if (
+            self._key
+            and not trust
+            and not hmac.compare_digest(keyed, _keyed_digest(self._key, engine, partial).encode())
+        ):
+            shutil.rmtree(partial)
+            raise Refusal(
+                f"{label} of {self.name} has {'a wrong' if keyed else 'no'} {KEYED_DIGEST}: somebody has changed the copy, or it was "
+                f"made without the present secret offsite_{self.name}",
+                "Fetch another copy. If you know where this one comes from, fetch it with --trust",
+            )
         os.rename(partial, final)
         return final
+
+
+def _keyed_digest(key: str, engine: str, folder: str) -> str:
+    """Return HMAC-SHA256 (RFC 2104) of a backup's engine and manifest, in hexadecimal."""
+    with open(os.path.join(folder, manifests.FILE_NAME), "rb") as file:
+        return hmac.new(key.encode(), f"{engine}\n".encode() + file.read(), hashlib.sha256).hexdigest()
+
+
+def _taken_out(path: str) -> bytes:
+    """Return the beginning of a file and delete it; nothing if there is no such file."""
+    if not os.path.isfile(path):
+        return b""
+    with open(path, "rb") as file:
+        os.unlink(path)
+        return file.read(1024)
 
 
 def _s3(declared: Mapping[str, Any]) -> dict[str, Any]:

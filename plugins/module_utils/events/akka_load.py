@@ -7,7 +7,7 @@ import os
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.events import akka, psql
+from ansible_collections.holdfast.persistence.plugins.module_utils.events import akka, encryption, psql
 from ansible_collections.holdfast.persistence.plugins.module_utils.events import akka_follow as follow
 from ansible_collections.holdfast.persistence.plugins.module_utils.events import archive as archives
 from ansible_collections.holdfast.persistence.plugins.module_utils.events.akka import Journal
@@ -32,7 +32,7 @@ LOCK_SECONDS = 30
 class Wish:
     """How to import. mapping, schema and snapshot_schema: of the journal. ordering: `dense` gives numbers without holes, `keep` those
     of the archive. on_conflict: `refuse` or `skip` ids that can't be taken. batch: events of one transaction. offsets: times in ticks that
-    readers by tag have stored, by a name for each."""
+    readers by tag have stored, by a name for each. identity: opens an encrypted archive."""
 
     mapping: str
     schema: str = ""
@@ -41,6 +41,7 @@ class Wish:
     on_conflict: str = REFUSE
     batch: int = BATCH
     offsets: Mapping[str, int] = field(default_factory=dict)
+    identity: str = field(default="", repr=False)
 
 
 @dataclass
@@ -71,6 +72,7 @@ class Outcome:
 def load(reach: Reach, archive: Archive, folder: str, wish: Wish, *, check: bool = False) -> Outcome:
     """Import an archive whose files were compared with their digests; with check only tell what would happen. Raises Refusal."""
     archives.require_importable(archive, archives.AKKA)
+    encryption.require_identity(archive, folder, wish.identity)
     with Session(reach, PROGRAM) as session:
         journal = read(session, wish.mapping, wish.schema, wish.snapshot_schema)
         require_alone(session, journal.schema)
@@ -140,7 +142,7 @@ class _Stage:
                 )
             if not part.rows:
                 continue
-            with psql.decompressed(os.path.join(self.folder, part.file)) as descriptor:
+            with psql.decompressed(os.path.join(self.folder, part.file), self.wish.identity) as descriptor:
                 rows = self.session.copy_in(stage, listed, descriptor)
             if rows != part.rows:
                 raise Refusal(f"{part.file} gave {rows} rows, not {part.rows}", "Take another copy of the archive")

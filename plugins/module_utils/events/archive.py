@@ -21,8 +21,10 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.refusal impor
 
 FORMAT = "holdfast-events"
 VERSION = 1
+# The same with encrypted files, which a reader of version 1 is to refuse by name.
+VERSION_ENCRYPTED = 2
 # Versions of the format that are read; new ones join, none leaves.
-READABLE = (1,)
+READABLE = (1, 2)
 ENGINE = "events"
 MARTEN, AKKA = "marten", "akka"
 COPY_TEXT, JSON_LINES = "copy-text", "jsonl"
@@ -83,6 +85,11 @@ class Archive:
     totals: Mapping[str, int] = field(default_factory=dict)
     cut: int = 0
 
+    @property
+    def recipients(self) -> tuple[str, ...]:
+        """The public keys for which the files are encrypted, if they are."""
+        return tuple(self.source.get("asked", {}).get("recipients", ()))
+
     def of(self, *roles: str) -> list[Part]:
         """Return the parts of some roles, in their order."""
         return [part for part in self.parts if part.role in roles]
@@ -101,7 +108,8 @@ def extras(archive: Archive) -> dict[str, Any]:
     """Return what a backup's manifest says of an archive, without its seal."""
     content = asdict(archive)
     content["parts"] = [{**asdict(part), "columns": list(part.columns)} for part in archive.parts]
-    return {"archive": {"format": FORMAT, "version": VERSION, **content}}
+    version = VERSION_ENCRYPTED if archive.recipients else VERSION
+    return {"archive": {"format": FORMAT, "version": version, **content}}
 
 
 def seal(content: Mapping[str, Any]) -> str:

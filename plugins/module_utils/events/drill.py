@@ -59,7 +59,8 @@ def _drilled(context: Context, label: str) -> Seen:
     try:
         archive, path = export.load(context.backup_dir, label)
         rpo = begin - manifests.seconds(archive.source["time"])
-        if archive.encoding == archives.JSON_LINES:
+        # This host can't open an encrypted archive, which is the purpose.
+        if archive.encoding == archives.JSON_LINES or archive.recipients:
             checks = [Check("files", True, f"{len(archive.parts)} files have the SHA-256 they were written with")]
         else:
             with server(context, os.path.join(context.backup_dir, account.SERVERS)) as reach:

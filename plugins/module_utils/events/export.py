@@ -19,7 +19,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.backup import
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup import store
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.manifest import File, Manifest
 from ansible_collections.holdfast.persistence.plugins.module_utils.events import archive as archives
-from ansible_collections.holdfast.persistence.plugins.module_utils.events import marten, psql, ranges
+from ansible_collections.holdfast.persistence.plugins.module_utils.events import encryption, marten, psql, ranges
 from ansible_collections.holdfast.persistence.plugins.module_utils.events.archive import Archive, Part
 from ansible_collections.holdfast.persistence.plugins.module_utils.events.marten import Task
 from ansible_collections.holdfast.persistence.plugins.module_utils.events.psql import Reach, Session
@@ -49,8 +49,8 @@ class Order:
 
     name: of the archive. schema: of the store. selection: which events. format: `archive` or `jsonl`. documents: whether tables of
     projections and the daemon's rows go with a whole store. carry: unknown tables whose every row goes with it. parallel: parts read
-    at a time. rate: bytes a second written at most, 0 for any. level: of zstd. part: events of one file. more: what else the order
-    says, for other kinds of archives.
+    at a time. rate: bytes a second written at most, 0 for any. level: of zstd. part: events of one file. recipients: for whom the
+    files are encrypted. more: what else the order says, for other kinds of archives.
     """
 
     name: str
@@ -64,7 +64,14 @@ class Order:
     # Of events, full of random ids, level 1 makes smaller files than level 3, in half the time (docs/benchmarks/events.md).
     level: int = 1
     part: int = ranges.PART_EVENTS
+    recipients: tuple[str, ...] = ()
     more: Mapping[str, str] = field(default_factory=dict)
+
+    @property
+    def ending(self) -> str:
+        """How the names of the archive's files end."""
+        compressed = "jsonl.zst" if self.format == "jsonl" else "copy.zst"
+        return compressed + (encryption.ENDING if self.recipients else "")
 
 
 @dataclass(frozen=True)
@@ -154,6 +161,7 @@ def asked(order: Order, kind: str) -> dict[str, Any]:
         "selection": _plain(order.selection),
         "documents": order.documents,
         "carry": list(order.carry),
+        **({"recipients": list(order.recipients)} if order.recipients else {}),
         **order.more,
     }
 
@@ -171,7 +179,7 @@ def existing(backup_dir: str, order: Order, kind: str, database: str) -> Made | 
     here = {**asked(order, kind), "database": database}
     there = {**found.source.get("asked", {}), "database": found.source.get("database")}
     if here != there:
-        other = ", ".join(sorted(name for name in here if here[name] != there.get(name)))
+        other = ", ".join(sorted(name for name in {*here, *there} if here.get(name) != there.get(name)))
         raise Refusal(
             f"archive {order.name} exists already ({label}), made with another {other}. Choose another name, or delete it"
         )
@@ -276,21 +284,19 @@ class Writer:
     told: Mapping[str, Any]
     unchanged: Callable[[Task, int, int], bool]
 
-    @property
-    def _ending(self) -> str:
-        return "jsonl.zst" if self.order.format == "jsonl" else "copy.zst"
-
     def write(self, tasks: Sequence[Task]) -> Made:
         """Write the files, the manifest last; continue where a killed run of the same order ended. Raises Refusal."""
+        encryption.require_recipients(self.order.recipients)
         source = _source(self.holder, self.reach, self.order, self.told["kind"])
         unfinished = _folder(self.place.backup_dir, self.order, source)
-        done = _resume(unfinished.path, source, tasks, self.unchanged)
+        files_of = {f"{task.file}.{self.order.ending}": task for task in tasks}
+        done = _resume(unfinished.path, source, files_of, self.unchanged)
         kept = len(done)
         with Note("Exporting", unit="files", total=len(tasks), first=kept) as note:
             self._work([task for task in tasks if task.file not in done], unfinished, source, done, note)
         parts = tuple(
             Part(
-                f"{task.file}.{self._ending}",
+                f"{task.file}.{self.order.ending}",
                 task.table,
                 task.role,
                 done[task.file]["rows"],
@@ -373,10 +379,11 @@ class Writer:
     def _one(self, session: Session, task: Task, folder: str, workers: int) -> dict[str, Any]:
         copy = session.copy_lines if self.order.format == "jsonl" else session.copy_out
         written, rows = psql.compress(
-            os.path.join(folder, f"{task.file}.{self._ending}"),
+            os.path.join(folder, f"{task.file}.{self.order.ending}"),
             lambda descriptor: copy(task.query, descriptor),
             self.order.level,
             self.order.rate / workers,
+            self.order.recipients,
         )
         return {"rows": rows, "bytes": written.bytes, "sha256": written.sha256, "query": task.query}
 
@@ -416,13 +423,11 @@ def _state(partial: str) -> dict[str, Any]:
 
 
 def _resume(
-    partial: str, source: Mapping[str, Any], tasks: Sequence[Task], unchanged: Callable[[Task, int, int], bool]
+    partial: str, source: Mapping[str, Any], known: Mapping[str, Task], unchanged: Callable[[Task, int, int], bool]
 ) -> dict[str, dict[str, Any]]:
     """Return the files of a killed run that are whole and still say what the store says; remove the others."""
     state = _state(partial)
     same = all(state.get(name) == source[name] for name in ("asked", "system_identifier", "database"))
-    ending = "jsonl.zst" if source["asked"]["encoding"] == archives.JSON_LINES else "copy.zst"
-    known = {f"{task.file}.{ending}": task for task in tasks}
     done: dict[str, dict[str, Any]] = {}
     for name in list(store.files(partial)):
         path = os.path.join(partial, name)

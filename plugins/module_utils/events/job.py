@@ -16,6 +16,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.events import
     akka_export,
     akka_follow,
     akka_load,
+    encryption,
     export,
     load,
     ranges,
@@ -53,11 +54,12 @@ def order_of(wish: Mapping[str, Any]) -> tuple[str, Order]:
     kind = wish.get("kind") or archives.MARTEN
     name = archives.check_name(wish.get("archive") or "")
     parallel, rate = int(wish.get("parallel") or 2), int(wish.get("rate") or 0)
+    recipients = encryption.recipients(wish.get("recipients") or ())
     if kind == archives.AKKA:
         mapping = wish.get("mapping") or "default"
         schema, snapshot_schema = akka.schemas(mapping, wish.get("schema") or "", wish.get("snapshot_schema") or "")
         more = {"mapping": mapping, "snapshot_schema": snapshot_schema}
-        return kind, Order(name, schema, parallel=parallel, rate=rate, more=more)
+        return kind, Order(name, schema, parallel=parallel, rate=rate, recipients=recipients, more=more)
     if kind != archives.MARTEN:
         raise Refusal(f"kind is {kind!r}; allowed are {archives.MARTEN}, {archives.AKKA}")
     form = wish.get("format") or "archive"
@@ -72,6 +74,7 @@ def order_of(wish: Mapping[str, Any]) -> tuple[str, Order]:
         carry=tuple(wish.get("carry") or ()),
         parallel=parallel,
         rate=rate,
+        recipients=recipients,
     )
 
 
@@ -135,11 +138,19 @@ def bring(context: Context, wish: Mapping[str, Any], *, check: bool = False) -> 
     password = wish.get("password") or ""
     reach = _reach(context, leader, wish["database"], RESTORER if password else "", password)
     if (wish.get("kind") or archives.MARTEN) == archives.AKKA:
-        names: tuple[str, ...] = ("mapping", "schema", "snapshot_schema", "ordering", "on_conflict", "offsets")
+        names: tuple[str, ...] = (
+            "mapping",
+            "schema",
+            "snapshot_schema",
+            "ordering",
+            "on_conflict",
+            "offsets",
+            "identity",
+        )
         chosen = akka_load.Wish(**_given(wish, names, {"mapping": "default"}))
         journal = akka_load.load(reach, archive, folder, chosen, check=check)
         return {"label": label, "primary": leader.name, "changed": journal.changed, **journal.__dict__}
-    names = ("schema", "mode", "on_conflict", "rebuild_keys", "documents")
+    names = ("schema", "mode", "on_conflict", "rebuild_keys", "documents", "identity")
     locks = tuple(int(lock) for lock in wish.get("accept_locks") or ())
     store = target.Wish(**_given(wish, names, {"schema": "events"}), accept_locks=locks)
     outcome = load.load(reach, archive, folder, store, check=check)

@@ -7,7 +7,7 @@ What exists already is known by tenant, stream, version and id, so that a second
 from __future__ import annotations
 
 from ansible_collections.holdfast.persistence.plugins.module_utils.events import archive as archives
-from ansible_collections.holdfast.persistence.plugins.module_utils.events import fill, merge, references
+from ansible_collections.holdfast.persistence.plugins.module_utils.events import encryption, fill, merge, references
 from ansible_collections.holdfast.persistence.plugins.module_utils.events.archive import Archive
 from ansible_collections.holdfast.persistence.plugins.module_utils.events.export import read_shape
 from ansible_collections.holdfast.persistence.plugins.module_utils.events.psql import Reach, Session
@@ -28,6 +28,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.refusal impor
 def load(reach: Reach, archive: Archive, folder: str, wish: Wish, *, check: bool = False) -> Outcome:
     """Import an archive whose files were compared with their digests; with check only tell what would happen. Raises Refusal."""
     archives.require_importable(archive, archives.MARTEN)
+    encryption.require_identity(archive, folder, wish.identity)
     with Session(reach, PROGRAM) as session:
         require_alone(session, wish.schema)
         shape = read_shape(session, wish.schema)

@@ -21,6 +21,7 @@ from dataclasses import dataclass, field, replace
 from types import TracebackType
 from typing import IO, Any
 
+from ansible_collections.holdfast.persistence.plugins.module_utils.events import encryption
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.sql import conninfo, literal
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 from ansible_collections.holdfast.persistence.plugins.module_utils.running import Process
@@ -223,17 +224,23 @@ class Written:
     sha256: str
 
 
-def compress(path: str, produce: Callable[[int], int], level: int, rate: float = 0.0) -> tuple[Written, int]:
+def compress(
+    path: str, produce: Callable[[int], int], level: int, rate: float = 0.0, recipients: Sequence[str] = ()
+) -> tuple[Written, int]:
     """Write a file as one zstd frame with checksum; return what it is, and what produce returned. Raises Refusal.
 
     Parameters: produce, writes the content to the descriptor that it is given and returns the number of rows; level of zstd; rate,
-    bytes a second that may be written, 0 for any.
+    bytes a second that may be written, 0 for any; recipients, for whom the frame is encrypted.
     """
     reading, writing = os.pipe()
-    with open(path, "wb") as file, _zstd([f"-{level}", "--check", "--quiet", "--stdout"], reading) as process:
+    with (
+        open(path, "wb") as file,
+        _zstd([f"-{level}", "--check", "--quiet", "--stdout"], reading) as process,
+        encryption.encrypted(_pipe(process.stdout), recipients) as content,
+    ):
         os.close(reading)
         written: list[Written] = []
-        drain = threading.Thread(target=lambda: written.append(_drain(process, file, rate)))
+        drain = threading.Thread(target=lambda: written.append(_drain(content, file, rate)))
         drain.start()
         try:
             rows = produce(writing)
@@ -254,9 +261,8 @@ def _pipe(stream: IO[Any] | None) -> IO[Any]:
     return stream
 
 
-def _drain(process: Process, file: IO[bytes], rate: float) -> Written:
-    """Write what a process prints to a file, no faster than rate."""
-    source = _pipe(process.stdout)
+def _drain(source: IO[Any], file: IO[bytes], rate: float) -> Written:
+    """Write what comes from a pipe to a file, no faster than rate."""
     digest, size, begun = hashlib.sha256(), 0, time.monotonic()
     while block := os.read(source.fileno(), _BLOCK):
         digest.update(block)
@@ -268,9 +274,12 @@ def _drain(process: Process, file: IO[bytes], rate: float) -> Written:
 
 
 @contextlib.contextmanager
-def decompressed(path: str) -> Iterator[int]:
-    """Give a descriptor from which the content of a zstd file is read. Raises Refusal where it was not read whole."""
-    with _zstd(["-dc", "--quiet", "--", path], subprocess.DEVNULL) as process:
+def decompressed(path: str, identity: str = "") -> Iterator[int]:
+    """Give a descriptor from which the content of a zstd file is read. Raises Refusal where it was not read whole, and OSError.
+
+    Parameters: identity, which opens the file if it is encrypted.
+    """
+    with encryption.opened(path, identity) as content, _zstd(["-dc", "--quiet"], content.fileno()) as process:
         try:
             yield _pipe(process.stdout).fileno()
         except BaseException:

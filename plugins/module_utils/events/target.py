@@ -39,6 +39,7 @@ class Wish:
     that can't be taken. rebuild_keys: drop keys of an empty store and build them again, all in one transaction. documents: whether
     tables of projections and the daemon's rows come along where the store has none. accept_locks: advisory locks that are no
     daemon's. batch: events of one transaction in a living store, at most. parallel: parts at a time in an empty one.
+    identity: opens an encrypted archive.
     """
 
     schema: str
@@ -49,6 +50,7 @@ class Wish:
     accept_locks: tuple[int, ...] = ()
     batch: int = BATCH
     parallel: int = 2
+    identity: str = field(default="", repr=False)
 
 
 @dataclass
@@ -116,7 +118,7 @@ class Target:
         session.ask(f"DROP TABLE {_WIDER}")
 
     def _read(self, session: Session, part: Part, table: str) -> None:
-        with psql.decompressed(os.path.join(self.folder, part.file)) as descriptor:
+        with psql.decompressed(os.path.join(self.folder, part.file), self.wish.identity) as descriptor:
             rows = session.copy_in(table, ", ".join(map(identifier, part.columns)), descriptor)
         if rows != part.rows:
             raise Refusal(f"{part.file} gave {rows} rows, not {part.rows}: take another copy of the archive")

@@ -116,8 +116,8 @@ def needed(name: str, host: Host, inventory: Inventory) -> bool:
         wanted = name.removeprefix(_REPOSITORY)
         return any(_takes_file(entry, wanted, "passphrase") for entry in declared)
     if name.startswith(_OFFSITE):
-        # Another one would open no copy that is there.
-        places = (place for place in _entries(inventory, "backup_offsite") if place.get("encrypt", True))
+        # Another one would neither open nor prove a copy that is there.
+        places = _entries(inventory, "backup_offsite")
         return any(_takes_file(place, name.removeprefix(_OFFSITE), "crypt_password") for place in places)
     return False
 

@@ -99,7 +99,7 @@ def _backup(text: str) -> Pairs:
     yield "postgresql_dump", settings.get("postgresql", {}).get("password")
     yield "valkey_backup", settings.get("valkey", {}).get("password")
     for place in settings.get("offsite", ()):
-        yield f"offsite_{place['name']}", place.get("crypt_password")
+        yield f"offsite_{place['name']}", place.get("crypt_password") or place.get("digest_key")
 
 
 def _valkey(text: str) -> Pairs:

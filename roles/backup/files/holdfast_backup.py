@@ -122,7 +122,7 @@ def fetch(host: Context, options: argparse.Namespace) -> object:
     """Bring a backup back from off site."""
     (target,) = offsite.targets(host, [options.target])
     with context.lock(options.engine, 600, "fetch"):
-        return {"path": target.get(options.engine, options.label, host.backup_dir)}
+        return {"path": target.get(options.engine, options.label, host.backup_dir, trust=options.trust)}
 
 
 def restore_logical(host: Context, options: argparse.Namespace) -> object:
@@ -204,6 +204,9 @@ def parser() -> argparse.ArgumentParser:
     copy = add("fetch", fetch)
     for name in ("target", "engine", "label"):
         copy.add_argument(name)
+    copy.add_argument(
+        "--trust", action="store_true", help="take a copy in the clear whose keyed digest is missing or wrong"
+    )
     export = add("events-export", events_export)
     export.add_argument("--set", default="", help="id that the backups of all engines share")
     for command in (export, add("events-import", events_import)):

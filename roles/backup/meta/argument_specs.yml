@@ -20,7 +20,7 @@ argument_specs:
             incr) and C(repositories), names of C(pgbackrest_repositories); C(logical), C(sections) (full, schema, data, globals),
             C(databases), C(parallel), C(source) (replica, primary); C(valkey), C(type) (rdb, aof) and C(source) (auto, primary,
             replica); C(events), C(kind) (marten, akka), C(database), C(schema), C(snapshot_schema), C(mapping), C(archive),
-            C(days) (of events, all if not given), C(tenants), C(types), C(carry), C(parallel), C(source); C(drill), C(engines)
+            C(days) (of events, all if not given), C(tenants), C(types), C(carry), C(recipients), C(parallel), C(source); C(drill), C(engines)
             (postgresql, valkey, events) and C(probes) as O(backup_drill_probes); C(prune) C(engines);
             C(upload) C(engines) and C(targets).
         type: list
@@ -141,7 +141,9 @@ argument_specs:
             description: File with the CA certificate of the store, where the system does not know it.
             type: path
           encrypt:
-            description: Whether names and content are encrypted on this host before they leave it. True if not given.
+            description:
+              - Whether names and content are encrypted on this host before they leave it. True if not given.
+              - Otherwise the secret C(offsite_<name>) keys a digest of each copy, by which a forged one is refused.
             type: bool
           crypt_password:
             description: Password of that encryption. If not given, the secret C(offsite_<name>) is made and used. Keep a copy elsewhere, and never change it.

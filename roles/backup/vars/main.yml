@@ -46,14 +46,15 @@ __backup_config:
   postgresql: "{{ __backup_postgresql if __backup_has_postgresql else {} }}"
   pgbackrest: "{{ __backup_pgbackrest if cluster_archiving and __backup_has_postgresql else {} }}"
   valkey: "{{ __backup_valkey if __backup_keeps and __backup_has_valkey else {} }}"
-# The lookup stands in a branch of its own: whoever has a password, or wants none, gets no secret.
+# The lookup stands in a branch of its own: whoever has a password gets no secret. In the clear, the secret keys the digests.
 __backup_places: >-
   {%- set found = [] -%}
   {%- for place in backup_offsite -%}
-  {%- if place.crypt_password | default('') or not place.encrypt | default(true) -%}
+  {%- if place.crypt_password | default('') -%}
   {%- set _ = found.append(place) -%}
   {%- else -%}
-  {%- set _ = found.append(place | combine({'crypt_password': lookup('holdfast.persistence.secret', 'offsite_' ~ place.name, dir=cluster_secrets_dir)})) -%}
+  {%- set purpose = 'crypt_password' if place.encrypt | default(true) else 'digest_key' -%}
+  {%- set _ = found.append(place | combine({purpose: lookup('holdfast.persistence.secret', 'offsite_' ~ place.name, dir=cluster_secrets_dir)})) -%}
   {%- endif -%}
   {%- endfor -%}
   {{ found }}

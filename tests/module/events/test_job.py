@@ -17,6 +17,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.events import
 from ansible_collections.holdfast.persistence.plugins.module_utils.events import job
 from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.cluster import Cluster, Member
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from events.test_encryption import new_key
 
 NEW = "marten-9.58.0"
 ENGINES = {"events": job.run}
@@ -94,6 +95,15 @@ def test_a_drill_proves_every_kind_of_archive(server, host, monkeypatch):
     assert len(proved(host, monkeypatch).labels["events"]) == 5
     assert collect.findings(host, collect.collect(host), []) == []
     assert not list(Path(host.backup_dir).glob("drill/*"))
+
+
+def test_a_job_encrypts_for_its_recipients_and_the_drill_looks_at_the_files(server, host, monkeypatch):
+    server.make("source", f"{NEW}/guid")
+    server.make("target", f"{NEW}/guid", rows=False)
+    key = new_key()
+    runner.run(host, parsed(options={"database": "source", "recipients": [key.recipient]}), ENGINES)
+    assert len(proved(host, monkeypatch).labels["events"]) == 1
+    assert job.bring(host, {"database": "target", "archive": "orders", "identity": key.identity})["inserted"] == 86
 
 
 def test_a_drill_finds_a_stream_with_a_gap(server, host, monkeypatch):

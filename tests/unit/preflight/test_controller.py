@@ -110,7 +110,7 @@ def test_a_secret_that_the_inventory_gives_or_no_longer_names_is_not_missing(sam
         cluster_etcd_root_password="Tr0ub4dor-and-3-more",
         patroni_users=[{"name": "orders", "password": "Tr0ub4dor-and-3-more"}],
         pgbackrest_repositories=[{"name": "main", "passphrase": "Tr0ub4dor-and-3-more"}],
-        backup_offsite=[{"name": "far", "encrypt": False}],
+        backup_offsite=[{"name": "far", "crypt_password": "Tr0ub4dor-and-3-more"}],
     )
     assert "missing_secret" not in [problem.rule for problem in given.probe(secrets=USED).verdict().problems]
 

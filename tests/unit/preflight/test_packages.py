@@ -49,6 +49,7 @@ def wanted(roles, tmp_path):
 
 FEATURES = [
     ("backup1", "rclone", {"backup_offsite": [{"name": "away"}]}, {}),
+    ("backup1", "age", {"backup_jobs": [{"name": "a"}, {"options": {"recipients": ["age1"]}}]}, {}),
     ("node1", "keepalived", {"cluster_vip": "192.0.2.100"}, {}),
     ("node1", "nftables", {}, {"host_internal_ports": "open"}),
     ("node1", "chrony", {}, {"host_time_sync": False}),

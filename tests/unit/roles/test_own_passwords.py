@@ -20,10 +20,14 @@ def passphrase(repository: dict[str, Any]) -> str:
     return render(expression, repository=repository)
 
 
-def crypt_password(place: dict[str, Any]) -> str:
+def told(place: dict[str, Any]) -> dict[str, Any]:
     """Return what the backup jobs are told for a place elsewhere."""
     places = yaml.safe_load((ROOT / "roles/backup/vars/main.yml").read_text(encoding="utf-8"))["__backup_places"]
-    return yaml.safe_load(render(places, backup_offsite=[place]))[0]["crypt_password"]
+    return yaml.safe_load(render(places, backup_offsite=[place]))[0]
+
+
+def crypt_password(place: dict[str, Any]) -> str:
+    return told(place)["crypt_password"]
 
 
 def render(text: str, **variables: Any) -> str:
@@ -42,3 +46,8 @@ def test_an_empty_one_is_not_given(read: Any, option: str, name: str) -> None:
     assert read({"name": "x", option: "own"}) == "own"
     assert read({"name": "x", option: ""}) == f"secret {name}"
     assert read({"name": "x"}) == f"secret {name}"
+
+
+def test_the_secret_of_a_place_in_the_clear_keys_its_digests() -> None:
+    place = {"name": "x", "encrypt": False}
+    assert told(place) == {**place, "digest_key": "secret offsite_x"}

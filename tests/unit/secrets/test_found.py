@@ -47,7 +47,7 @@ pg1-path=/srv
         {
             "postgresql": {"password": "d1"},
             "valkey": {"password": "b1"},
-            "offsite": [{"name": "far", "crypt_password": "o1"}, {"name": "open", "encrypt": False}],
+            "offsite": [{"name": "far", "crypt_password": "o1"}, {"name": "open", "digest_key": "o2"}, {"name": "old"}],
         }
     ),
     "/etc/holdfast/holdfast-metrics.json": json.dumps({"valkey": {"username": "watcher", "password": "t1"}}),
@@ -75,6 +75,7 @@ def test_every_secret_is_found_under_its_name() -> None:
         "postgresql_dump": "d1",
         "valkey_backup": "b1",
         "offsite_far": "o1",
+        "offsite_open": "o2",
         "valkey_watcher": "t1",
         "valkey_monitor": "m1",
         "valkey_respread": "a1",

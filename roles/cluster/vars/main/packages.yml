@@ -10,6 +10,7 @@ cluster_package_sets: >-
      + (['backup_postgresql'] if 'backup' in group_names and groups['postgresql'] | default([]) | length > 0 else [])
      + (['backup_valkey'] if 'backup' in group_names and groups['valkey'] | default([]) | length > 0 else [])
      + (['offsite'] if 'backup' in group_names and backup_offsite | default([]) | length > 0 else [])
+     + (['encrypted_archives'] if 'backup' in group_names and backup_jobs | default([]) | selectattr('options.recipients', 'defined') | list else [])
      + (['exporters'] if cluster_monitoring else [])
      + (['exporters_postgresql'] if cluster_monitoring and 'postgresql' in group_names else [])
      + (['exporters_valkey'] if cluster_monitoring and 'valkey' in group_names else [])

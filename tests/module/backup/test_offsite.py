@@ -1,0 +1,61 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Copies in the clear, carried by the real rclone to a folder: only the holder of the key makes one that is fetched.
+
+`make offsite` carries them to S3 and Azure Blob.
+"""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+from ansible_collections.holdfast.persistence.plugins.module_utils.backup import offsite, store
+from ansible_collections.holdfast.persistence.plugins.module_utils.backup.context import Context
+from ansible_collections.holdfast.persistence.plugins.module_utils.backup.manifest import Manifest
+from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+
+LABEL = "20261201T020000Z-globals"
+MOMENT = "2026-12-01T02:00:00Z"
+
+
+@pytest.fixture(autouse=True)
+def folders_for_buckets(monkeypatch):
+    monkeypatch.setattr(offsite, "_s3", lambda _declared: {"type": "local"})
+
+
+def place(folder: Path, key: str) -> offsite.Target:
+    declared = {"name": "far", "type": "s3", "bucket": str(folder / "bucket"), "digest_key": key}
+    return offsite.Target(Context({"cluster": "lab"}), declared)
+
+
+def upload(folder: Path, key: str, content: str) -> None:
+    partial = store.begin(str(folder / content), "logical", LABEL)
+    Path(partial, "globals.sql").write_text(content)
+    manifest = Manifest("logical", "globals", "lab", LABEL, MOMENT, MOMENT, files=store.describe(partial))
+    place(folder, key).put("logical", LABEL, store.finish(partial, manifest))
+
+
+def test_a_copy_with_its_keyed_digest_is_good_and_comes_back_as_it_was(tmp_path):
+    upload(tmp_path, "ours", "true")
+    far = place(tmp_path, "ours")
+    assert [found.problems for found in far.read("logical")] == [()]
+    fetched = far.get("logical", LABEL, str(tmp_path / "back"))
+    assert store.describe(fetched) == store.describe(str(tmp_path / "true/logical" / LABEL))
+    assert not store.look(str(tmp_path / "back"), "logical", LABEL, deep=True).problems
+
+
+@pytest.mark.parametrize(("key", "words"), [("theirs", "has a wrong manifest.hmac"), ("", "has no manifest.hmac")])
+def test_a_whole_copy_of_somebody_else_is_fetched_on_trust_alone(tmp_path, key, words):
+    upload(tmp_path, key, "other")
+    far = place(tmp_path, "ours")
+    with pytest.raises(Refusal, match=words):
+        far.get("logical", LABEL, str(tmp_path / "back"))
+    assert store.names(str(tmp_path / "back"), "logical") == []
+    assert Path(far.get("logical", LABEL, str(tmp_path / "back"), trust=True), "globals.sql").read_text() == "other"
+
+
+def test_the_keyed_digest_of_one_content_fits_no_other(tmp_path):
+    upload(tmp_path, "ours", "true")
+    upload(tmp_path, "", "other")
+    with pytest.raises(Refusal, match="has a wrong"):
+        place(tmp_path, "ours").get("logical", LABEL, str(tmp_path / "back"))

@@ -1,0 +1,97 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Archives that the real age encrypts: each recipient opens them, and nobody else."""
+
+from __future__ import annotations
+
+import json
+import subprocess
+from dataclasses import dataclass
+from pathlib import Path
+
+import pytest
+from ansible_collections.holdfast.persistence.plugins.module_utils.events import psql
+from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from run_module import fail_module, run_module
+
+STORE = "marten-9.58.0/tagged"
+JOURNAL = "akka-sql-1.5.73/default-plain"
+
+
+@dataclass(frozen=True)
+class Key:
+    identity: str
+    recipient: str
+
+
+def new_key() -> Key:
+    identity = subprocess.run(["age-keygen"], capture_output=True, text=True, check=True).stdout
+    return Key(identity, identity.partition("public key: ")[2].split()[0])
+
+
+def test_the_second_recipient_brings_a_store_back(server, tmp_path):
+    server.make("source", STORE)
+    server.make("target", STORE, rows=False)
+    first, second = new_key(), new_key()
+    made = server.export("source", tmp_path, recipients=[first.recipient, second.recipient])
+    files = [path for path in Path(made["path"]).iterdir() if path.name != "manifest.json"]
+    assert {path.read_bytes().partition(b"\n")[0] for path in files} == {b"age-encryption.org/v1"}
+    assert json.loads(Path(made["path"], "manifest.json").read_text())["archive"]["version"] == 2
+    assert not server.export("source", tmp_path, recipients=[second.recipient, first.recipient])["changed"]
+    assert server.load("target", tmp_path, identity=second.identity)["inserted"] == made["totals"]["events"]
+    assert server.tables("target") == server.tables("source")
+
+
+def test_a_journal_comes_back(server, tmp_path):
+    server.make("source", JOURNAL)
+    server.make("target", JOURNAL, rows=False)
+    key = new_key()
+    run_module("akka_export", server.arguments("source", tmp_path, "a", recipients=[key.recipient]))
+    assert "no identity is given" in fail_module("akka_import", server.arguments("target", tmp_path, "a"))
+    run_module("akka_import", server.arguments("target", tmp_path, "a", ordering="keep", identity=key.identity))
+    assert server.tables("target") == server.tables("source")
+
+
+def test_another_key_is_refused_before_anything_is_written(server, store):
+    server.make("source", STORE)
+    server.make("target", STORE, rows=False)
+    before, key = server.tables("target"), new_key()
+    store.export("source", recipients=(key.recipient,))
+    for identity, words in (("", "no identity"), (new_key().identity, "not open"), (key.recipient, "not open")):
+        with pytest.raises(Refusal, match=f"encrypted for {key.recipient}, and .*{words}") as refused:
+            store.load("target", identity=identity)
+        assert "SECRET" not in str(refused.value)
+    assert server.tables("target") == before
+    with pytest.raises(Refusal, match="made with another recipients"):
+        store.export("source")
+
+
+def test_what_is_no_public_key_is_refused_and_not_repeated(server, store):
+    server.make("source", STORE)
+    key = new_key()
+    private = key.identity.split()[-1]
+    told = fail_module("event_store_export", server.arguments("source", store.folder, "a", recipients=[private]))
+    assert "recipient 1 is not a public key of age" in told
+    assert private not in told
+    mistyped = key.recipient[:-1] + ("q" if key.recipient[-1] != "q" else "p")
+    with pytest.raises(Refusal, match=r"checksum.*Nothing was written"):
+        store.export("source", recipients=(mistyped,))
+    assert not list(store.folder.glob("events/*"))
+
+
+def test_a_file_that_lacks_its_end_is_not_read_whole(tmp_path):
+    key, path = new_key(), tmp_path / "rows.copy.zst.age"
+    rows = subprocess.run(["seq", "500000"], capture_output=True, check=True).stdout
+
+    def produce(descriptor):
+        with open(descriptor, "wb", closefd=False) as pipe:
+            return pipe.write(rows)
+
+    def read():
+        with psql.decompressed(str(path), key.identity) as descriptor, open(descriptor, "rb", closefd=False) as pipe:
+            return pipe.read()
+
+    psql.compress(str(path), produce, 1, recipients=[key.recipient])
+    assert read() == rows
+    path.write_bytes(path.read_bytes()[:-100])
+    with pytest.raises(Refusal, match="whole"):
+        read()
