@@ -92,12 +92,18 @@ def pgbench_settings(lab: Lab) -> dict[str, str]:
     }
 
 
+def prepares(lab: Lab) -> bool:
+    """Return whether clients of the pool may prepare statements; with PgBouncer 1.18 they may not."""
+    return lab.suite != "bookworm"
+
+
 @contextmanager
 def pgbench(lab: Lab) -> Iterator[None]:
     """pgbench -c 8 beside the block; none of its transactions may fail."""
     settings = pgbench_settings(lab)
     subprocess.run([pgbench_command(), "-i", "-s", "1", "-q"], env=settings, check=True, capture_output=True)
-    options = ["-c", "8", "-j", "2", "-P", "30", "--rate", "80", "--protocol", "prepared", "-T", str(PGBENCH_SECONDS)]
+    protocol = "prepared" if prepares(lab) else "simple"
+    options = ["-c", "8", "-j", "2", "-P", "30", "--rate", "80", "--protocol", protocol, "-T", str(PGBENCH_SECONDS)]
     process = subprocess.Popen(
         [pgbench_command(), *options], env=settings, text=True, stdout=subprocess.PIPE, stderr=subprocess.PIPE
     )
@@ -151,7 +157,7 @@ class Newcomers:
 def clients(lab: Lab, *, logins: bool = True) -> Iterator[None]:
     """All clients beside the block; with logins new connections, too, may not fail."""
     with (
-        Load(lab, prepared=True) as load,
+        Load(lab, prepared=prepares(lab), pause=0.1) as load,
         pgbench(lab),
         Newcomers(lab) as newcomers,
         valkey_load.Load(7001, KEYS, valkey_access(lab)) as cluster,
