@@ -5,7 +5,7 @@
 HOLDFAST_TEST_LAB ?= $(HOLDFAST_LAB)-test
 TEST_LAB = HOLDFAST_LAB=$(HOLDFAST_TEST_LAB) HOLDFAST_LAB_DIR=$(CURDIR)/.lab-test
 TEST_LOGS = .cache/test
-# A machine that would need longer gets fewer faults, and leaves `module-long` to `make slow`.
+# A machine that would need longer gets fewer faults, and leaves the tests with the mark `long` to `make slow`.
 TEST_MINUTES ?= 70
 
 # Tests start thousands of processes, and without bytecode each compiles the collection anew.
@@ -51,8 +51,8 @@ module: bootstrap ## Test the modules against real servers on this machine
 	$(PYTEST) tests/module --ignore $(COPY_TESTS) -m 'not long'
 
 .PHONY: module-long
-module-long: bootstrap ## Kill slot moves, and count the slots that move, on real servers on this machine
-	$(PYTEST) tests/module/valkey -m long
+module-long: bootstrap ## Kill slot moves, count the slots that move, and upgrade under Patroni, on real servers on this machine
+	$(PYTEST) tests/module -m long
 
 # They take minutes, and most of that under the real Patroni.
 COPY_TESTS = tests/module/postgresql/test_upgrade_copy.py
@@ -302,8 +302,8 @@ test-lab-up:
 	@$(TEST_LAB) $(MAKE) --no-print-directory lab
 
 .PHONY: test-lab-verify
-test-lab-verify:
-	@$(TEST_LAB) $(PYTEST) molecule/default/tests
+test-lab-verify: # Two tests that each run site.yml once more need minutes to spare; `make releases` always runs them.
+	@$(TEST_LAB) $(PYTEST) molecule/default/tests -m "$$([ $(or $(MINUTES_LEFT),25) -ge 25 ] || echo not long)"
 
 .PHONY: test-lab-faults
 test-lab-faults: # For the minutes that are left, two at least and ten at most.

@@ -15,16 +15,19 @@ import pytest
 from cryptography import x509
 from lab_access import Lab, ansible_playbook, changes, patroni_leader
 
-SITE = ("playbooks/site.yml", "--tags", "tls,patroni,pgbouncer,haproxy")
+SITE = ("playbooks/site.yml", "--tags", "tls,etcd,patroni,pgbouncer,haproxy")
+ETCD_PEM = "tls/hosts/node1/etcd.pem"
 
 
 @pytest.fixture(scope="module")
 def lost(lab: Lab, tmp_path_factory: pytest.TempPathFactory) -> Iterator[dict[str, str]]:
-    """libpq's options for the application's certificate of before, which is revoked now. Logins are recorded meanwhile."""
+    """libpq's options for the application's certificate of before, which is revoked now, as a host's is. Logins are recorded meanwhile."""
     certificate, key = (shutil.copy(path, tmp_path_factory.mktemp("lost")) for path in lab.client_certificate)
-    number = x509.load_pem_x509_certificate(Path(certificate).read_bytes()).serial_number
+    of_host = shutil.copy(lab.secrets / ETCD_PEM, Path(key).parent)
+    numbers = [x509.load_pem_x509_certificate(Path(pem).read_bytes()).serial_number for pem in (certificate, of_host)]
+    wish = {"tls_revoked": [f"{number:X}" for number in numbers], "cluster_audit": True}
     try:
-        changes(ansible_playbook(*SITE, "-e", json.dumps({"tls_revoked": [f"{number:X}"], "cluster_audit": True})))
+        changes(ansible_playbook(*SITE, "-e", json.dumps(wish)))
         yield {"sslcert": str(certificate), "sslkey": str(key)}
     finally:
         changes(ansible_playbook(*SITE))
@@ -61,6 +64,21 @@ def test_the_statistics_refuse_the_revoked_certificate(lab: Lab, lost: dict[str,
     assert status(*lab.client_certificate) == 200
     with pytest.raises(OSError, match=r"revoked|reset|EOF"):
         status(*lost.values())
+
+
+@pytest.mark.parametrize("port", [2379, 2380])
+def test_etcd_refuses_a_members_revoked_certificate(lab: Lab, lost: dict[str, str], port: int) -> None:
+    """From the member's own host, as etcd compares a peer's address with its certificate."""
+    host, url = lab.hosts["node1"], f"https://{lab.addresses['node2']}:{port}/version"
+    former = Path(lost["sslkey"]).with_name("etcd.pem").read_text()
+    program = (
+        "import ssl, sys, urllib.request; context = ssl.create_default_context(cafile='/etc/ssl/holdfast/ca.crt'); "
+        "context.load_cert_chain(sys.argv[1]); urllib.request.urlopen(sys.argv[2], context=context, timeout=30)"
+    )
+    host.check_output("umask 077; printf %%s %s > /root/lost.pem", former)
+    answers = [host.run("python3 -c %s %s %s", program, pem, url).rc for pem in ("/etc/ssl/holdfast/etcd.pem", "/root/lost.pem")]
+    host.check_output("rm /root/lost.pem")
+    assert answers == [0, 1]
 
 
 def test_the_pools_rely_on_the_password(lab: Lab, lost: dict[str, str]) -> None:

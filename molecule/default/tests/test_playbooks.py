@@ -38,7 +38,10 @@ def changed_tasks(done: subprocess.CompletedProcess[str]) -> list[tuple[str, str
     ]
 
 
-@pytest.mark.parametrize("options", [["--check", "--diff"], []], ids=["check-mode", "second-run"])
+@pytest.mark.parametrize(
+    "options",
+    [pytest.param(["--check", "--diff"], id="check-mode", marks=pytest.mark.long), pytest.param([], id="second-run")],
+)
 def test_site_changes_nothing_more(lab: Lab, options: list[str]) -> None:
     before = invocations(lab)
     done = ansible_playbook(ROOT / "playbooks/site.yml", *options)

@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import json
 
+import pytest
 import yaml
 from testinfra.host import Host
 
@@ -56,6 +57,7 @@ def test_nothing_is_left_of_shared_code(lab: Lab) -> None:
         )
 
 
+@pytest.mark.long
 def test_what_was_deleted_edited_or_outdated_is_named_and_mended(lab: Lab) -> None:
     assert findings(lab) == {}
     first, second, third = lab.hosts

@@ -21,6 +21,12 @@
           put certificates with that DNS name into tls_folder and run site.yml, or leave etcd_peer_name empty.
         quiet: true
 
+# etcd would refuse every connection with the name of a file that is missing.
+- name: configure | Refuse tls_revoked until the tag tls has brought the list
+  ansible.builtin.slurp:
+    src: "{{ __etcd_revoked }}"
+  when: tls_revoked | default([]) | length > 0 and not ansible_check_mode
+
 - name: configure | Write the member's files
   holdfast.persistence.files:
     files:

@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 __etcd_ca: "{{ cluster_tls_dir }}/ca.crt"
 __etcd_pem: "{{ cluster_tls_dir }}/etcd.pem"
+__etcd_revoked: "{{ cluster_tls_dir }}/revoked.crl"
 
 # Members demand a name of each other that no other certificate has. Only where members have an authority of their own: since then
 # every member's certificate has that name. Certificates from elsewhere have the name that the operator chose, if any.

@@ -55,7 +55,7 @@ argument_specs:
         default: []
         description:
           - Serial numbers of lost certificates, as C(openssl x509 -noout -serial) prints them. A certificate in use among them is issued anew.
-          - PostgreSQL and HAProxy's statistics refuse them. PgBouncer and the other services don't, until the authority is replaced.
+          - PostgreSQL, etcd and HAProxy's statistics refuse them. PgBouncer and the other services don't, until the authority is replaced.
       tls_extra_names:
         type: list
         elements: str

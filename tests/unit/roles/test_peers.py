@@ -44,3 +44,10 @@ def test_adverts_count_from_declared_balancers_alone(vip: str, addresses: list[s
     lines = [line.strip() for line in text.splitlines()]
     assert "vrrp_check_unicast_src" in lines
     assert lines[lines.index("unicast_peer {") + 1 :][:2] == [peer, "}"]
+
+
+@pytest.mark.parametrize("revoked", [[], ["1F"]])
+def test_etcd_gets_the_list_of_revoked_certificates_if_there_is_one(revoked: list[str]) -> None:
+    lines = render("etcd", "etcd.env.j2", tls_provider="own", tls_revoked=revoked).splitlines()
+    named = [line.partition("=")[0] for line in lines if line.endswith("/revoked.crl")]
+    assert named == (["ETCD_CLIENT_CRL_FILE", "ETCD_PEER_CRL_FILE"] if revoked else [])
