@@ -76,7 +76,10 @@ def test_etcd_refuses_a_members_revoked_certificate(lab: Lab, lost: dict[str, st
         "context.load_cert_chain(sys.argv[1]); urllib.request.urlopen(sys.argv[2], context=context, timeout=30)"
     )
     host.check_output("umask 077; printf %%s %s > /root/lost.pem", former)
-    answers = [host.run("python3 -c %s %s %s", program, pem, url).rc for pem in ("/etc/ssl/holdfast/etcd.pem", "/root/lost.pem")]
+    answers = [
+        host.run("python3 -c %s %s %s", program, pem, url).rc
+        for pem in ("/etc/ssl/holdfast/etcd.pem", "/root/lost.pem")
+    ]
     host.check_output("rm /root/lost.pem")
     assert answers == [0, 1]
 

@@ -16,10 +16,24 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.preflight.mod
 _USERS = {"postgresql_user_": "patroni_users", "valkey_user_": "valkey_users"}
 _REPOSITORY = "pgbackrest_"
 _OFFSITE = "offsite_"
-# Made by roles, with no variable of its own.
-_INTERNAL = {"valkey_respread": "valkey"}
-# Made with the others, but on no host until the cluster is watched.
-_OF_MONITORING = ("valkey_monitor", "valkey_watcher")
+# Secrets of the services. Most are made whatever the inventory has, but hosts use one only if each of its groups has members.
+SECRETS = {
+    "etcd_root": ("etcd",),
+    "etcd_patroni": ("postgresql",),
+    "patroni": ("postgresql",),
+    "postgresql_superuser": ("postgresql",),
+    "postgresql_replication": ("postgresql",),
+    "postgresql_rewind": ("postgresql",),
+    "postgresql_dump": ("postgresql", "backup"),
+    "pgbouncer": ("balancer",),
+    "pgbouncer_console": ("balancer",),
+    "valkey_admin": ("valkey",),
+    "valkey_replication": ("valkey",),
+    "valkey_respread": ("valkey",),
+    "valkey_backup": ("valkey", "backup"),
+    "valkey_monitor": ("valkey", "monitoring"),
+    "valkey_watcher": ("valkey", "monitoring"),
+}
 
 
 @rule("authority", reads=("cluster_secrets_dir", "tls_folder"))
@@ -100,12 +114,10 @@ def secrets_of_others(inventory: Inventory) -> Iterator[Problem]:
 
 def needed(name: str, host: Host, inventory: Inventory) -> bool:
     """Return whether the inventory as it is now still takes a secret from its file."""
-    variable = f"cluster_{name}_password"
-    if variable in inventory.collection.options:
-        watched = bool(inventory.members("monitoring")) or "monitoring_enabled" in host.given
-        return variable not in host.given and (watched or name not in _OF_MONITORING)
-    if name in _INTERNAL:
-        return bool(inventory.members(_INTERNAL[name]))
+    if name in SECRETS:
+        # A Prometheus elsewhere needs no host of the group.
+        groups = set(SECRETS[name]) - ({"monitoring"} if "monitoring_enabled" in host.given else set())
+        return f"cluster_{name}_password" not in host.given and all(map(inventory.members, groups))
     for prefix, users in _USERS.items():
         if name.startswith(prefix):
             return any(

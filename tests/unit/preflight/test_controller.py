@@ -3,10 +3,13 @@
 
 from __future__ import annotations
 
+import re
 import subprocess
+from pathlib import Path
 
 import pytest
 from ansible_collections.holdfast.persistence.plugins.action import preflight as action
+from ansible_collections.holdfast.persistence.plugins.module_utils.preflight.controller import SECRETS
 from ansible_collections.holdfast.persistence.plugins.modules import host_probe
 
 OURS, OTHERS, NEXT = "11" * 32, "22" * 32, "33" * 32
@@ -119,6 +122,20 @@ def test_secrets_of_monitoring_are_missed_only_where_the_cluster_is_watched(samp
     lost = folder(sample, authorities=[OURS], secrets=["etcd_root"]).probe(secrets=frozenset({"valkey_watcher"}))
     assert "missing_secret" not in lost.rules()
     assert "missing_secret" in lost.groups(monitoring=("node1",)).rules()
+
+
+@pytest.mark.parametrize(("name", "group"), [("valkey_admin", "valkey"), ("pgbouncer_console", "balancer")])
+def test_the_secret_of_a_tier_without_hosts_is_not_missed(sample, name, group):
+    """No host has it, so recover_secrets.yml can't bring it back."""
+    lost = folder(sample, authorities=[OURS], secrets=["etcd_root"]).probe(secrets=frozenset({name}))
+    assert "missing_secret" in lost.rules()
+    assert "missing_secret" not in lost.groups(**{group: ()}).rules()
+
+
+def test_preflight_knows_every_secret_that_a_role_takes_by_its_whole_name():
+    texts = [path.read_text() for path in (Path(__file__).parents[3] / "roles").rglob("*.yml")]
+    taken = {name for text in texts for name in re.findall(r"persistence\.secret', '(\w+)',", text)}
+    assert taken == set(SECRETS)
 
 
 CERTIFICATE = """-----BEGIN CERTIFICATE-----
