@@ -15,8 +15,8 @@ author:
   - The holdfast.persistence authors (@holdfast)
 description:
   - Writes the configuration file of each instance, the ACL file that they share and their data folders.
-  - Brings running servers to it by C(CONFIG SET) and C(ACL LOAD); a certificate that is newer on disk than in the
-    server is loaded again. No client is disconnected by any of it.
+  - Gives running servers these settings and users; a certificate that is newer on disk than in the server is loaded again.
+    No client is disconnected by any of it.
   - Nothing is restarted. What only a restart can bring about is returned in RV(restart_needed).
   - Settings are compared with the running server itself, so that a run that was killed at any point, or somebody's
     C(CONFIG SET), is seen and completed by the next run. A server gets its settings before its file does, so a value
@@ -308,7 +308,7 @@ class Instance:
         if server is None:
             return
         if step.verb == steps.LOAD_ACL:
-            self._loaded += [step.path] if server.load_acl() else []
+            self._loaded += [step.path] if server.load_acl(step.text) else []
         elif step.verb == steps.KNOW_ACL:
             server.memory.files[step.path], server.memory.acl = digest(step.text), server.acl_digest()
         elif step.verb == steps.LEFT:

@@ -22,7 +22,7 @@ from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 from ports import free_ports, is_free
 
 ROOT = Path(__file__).resolve().parents[2]
-SUITES = {"8.1": "trixie", "9.1": "forky"}
+SUITES = {"8.0": "bookworm-backports", "8.1": "trixie", "9.1": "forky"}
 PASSWORD = "correct-horse"
 
 

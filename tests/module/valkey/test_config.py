@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import random
+import re
 import shutil
 import subprocess
 import tempfile
@@ -20,6 +21,7 @@ from valkey_servers import binaries, make_certificates
 
 PASSWORD = "correct-horse"
 USERS = "user default off\nuser admin on >{password} ~* &* +@all\n"
+OLDEST_AND_NEWEST = pytest.mark.parametrize("host", ["8.0", "9.1"], indirect=True)
 
 
 @dataclass
@@ -94,10 +96,12 @@ class Host:
 
 
 @pytest.fixture
-def host() -> Iterator[Host]:
+def host(request: pytest.FixtureRequest) -> Iterator[Host]:
+    """Of Valkey 9.1, unless a test names another version."""
+    version = getattr(request, "param", "9.1")
     folder = Path(tempfile.mkdtemp(prefix="valkey-config-"))
     make_certificates(folder / "tls")
-    found = Host(folder, binaries("9.1"), free_ports(1)[0])
+    found = Host(folder, binaries(version), free_ports(1)[0])
     yield found
     found.stop()
     shutil.rmtree(folder)
@@ -156,6 +160,7 @@ def test_a_setting_that_left_waits_for_a_restart_until_there_was_one(running: Ho
     assert entry(configure(running))["restart"] == []
 
 
+@OLDEST_AND_NEWEST
 def test_users_and_certificates_are_loaded_where_they_changed(running: Host) -> None:
     running.users += "user reader on >secret ~* +get\n"
     done = configure(running)
@@ -167,13 +172,28 @@ def test_users_and_certificates_are_loaded_where_they_changed(running: Host) -> 
     assert not configure(running)["changed"]
 
 
+@OLDEST_AND_NEWEST
 def test_users_that_the_server_refuses_stay_as_they_were(running: Host) -> None:
     before = (running.folder / "users.acl").read_text()
-    running.users += "user broken on >secret nonsense\n"
+    users = running.ask("ACL", "LIST")
+    running.users = running.users.replace("off", "off +ping") + "user new on >secret\nuser broken on >secret nonsense\n"
     told = fail_module("valkey_config", running.arguments())
     assert f"valkey {running.port}: " in told and "Correct valkey_users; the servers keep the users they had" in told
     assert (running.folder / "users.acl").read_text() == before
-    assert running.ask("PING") == "PONG"
+    assert running.ask("ACL", "LIST") == users
+
+
+@pytest.mark.parametrize("host", ["8.0"], indirect=True)
+def test_an_old_server_gets_one_by_one_the_users_that_a_start_would_give_it(running: Host) -> None:
+    first = running.users
+    for users in ("user gone on >a ~* +get\nuser app on >a ~* &* +@all\n", "user app on >b ~a:* +get (~b:* +set)\n"):
+        running.users = first + users
+        assert entry(configure(running))["loaded"] == [f"{running.folder}/users.acl"]
+    assert not configure(running)["changed"]
+    assert set(re.findall(r"cmdstat_acl\|(\w+)", running.ask("INFO", "commandstats"))) == {"list", "setuser", "deluser"}
+    live = running.ask("ACL", "LIST")
+    running.restart()
+    assert running.ask("ACL", "LIST") == live
 
 
 def test_an_unknown_setting_is_refused_before_anything_changes(running: Host) -> None:

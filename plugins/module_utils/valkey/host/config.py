@@ -181,6 +181,19 @@ def for_version(text: str, version: str) -> str:
     return _SINCE.sub(lambda match: match[3] if numbers >= (int(match[1]), int(match[2])) else "", text)
 
 
+def users_of(acl: str) -> dict[str, list[str]]:
+    """Return the rules of each user, by name, of an ACL file or of the lines of ACL LIST. Raises Refusal for another kind of line."""
+    users: dict[str, list[str]] = {}
+    for number, line in enumerate(acl.splitlines(), 1):
+        words = line.split()
+        if not words:
+            continue
+        if len(words) < 2 or words[0] != "user" or words[1] in users:
+            raise Refusal(f"line {number} of the users is not `user NAME RULES` with a name of its own")
+        users[words[1]] = words[2:]
+    return users
+
+
 def check_apart(wished: Mapping[int, Mapping[str, str]]) -> None:
     """Raise Refusal where two instances, given by port, would write into one another's files."""
     for name in ("dir", "unixsocket"):

@@ -7,19 +7,23 @@ import hashlib
 import json
 import os
 import time
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
 from ansible_collections.holdfast.persistence.plugins.module_utils.files.content import read_text, replace_file
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.host.config import (
     refused_for_ever,
+    users_of,
+    version_numbers,
 )
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.host.local import LocalServer
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.topology import parse_spaces
 
 # File systems stamp times from a clock that ticks up to 10 ms late (CONFIG_HZ=100).
 CLOCK_GRAIN = 0.05
+# Valkey 8.0.1 of Debian 12 crashed in a run that changed users. Older servers than this get their users one by one.
+LOADS_USERS_SINCE = (8, 1)
 
 
 @dataclass
@@ -126,11 +130,33 @@ class Server:
         """Return the digest of the users that the server knows."""
         return digest("\n".join(self._link.call("ACL", "LIST")))
 
-    def load_acl(self) -> bool:
-        """Make the server load its ACL file; return whether that changed its users. Raises Refusal."""
-        before = self.acl_digest()
-        self._link.call("ACL", "LOAD")
-        return self.acl_digest() != before
+    def load_acl(self, text: str) -> bool:
+        """Give the server the users of its ACL file, which has this text; return whether that changed them.
+
+        Raises Refusal, after which the server has the users of before.
+        """
+        before = self._link.call("ACL", "LIST")
+        if version_numbers(self.version) >= LOADS_USERS_SINCE:
+            self._link.call("ACL", "LOAD")
+        else:
+            self._set_users(users_of(text), users_of("\n".join(before)))
+        return self._link.call("ACL", "LIST") != before
+
+    def _set_users(self, wished: Mapping[str, Sequence[str]], known: Mapping[str, Sequence[str]]) -> None:
+        """Set each user in one step, so that no client is refused meanwhile, and then delete the others."""
+        done = []
+        try:
+            for name, rules in wished.items():
+                self._link.call("ACL", "SETUSER", name, "reset", *rules)
+                done.append(name)
+        except Refusal:
+            for name in done:
+                self._link.call(
+                    "ACL", *(("SETUSER", name, "reset", *known[name]) if name in known else ("DELUSER", name))
+                )
+            raise
+        for name in known.keys() - wished.keys() - {"default"}:
+            self._link.call("ACL", "DELUSER", name)
 
     def set_live(self, settings: dict[str, str]) -> list[str]:
         """Set settings in one step; return names that the server can only change at its start. Raises Refusal."""
