@@ -192,6 +192,7 @@ argument_specs:
         description:
           - Seconds for which, after an update, the old process serves the clients that it has. Those that are still there are disconnected
             then, each after its transaction. Meanwhile C(switchover.yml) refuses, as it could not pause them.
+          - PgBouncer 1.18 of Debian 12 can't wait, and disconnects them at once.
       pgbouncer_log_connections:
         description: Whether every client's coming and going is logged.
         type: bool
