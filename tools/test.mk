@@ -81,7 +81,7 @@ valkey-minimum: bootstrap ## Count the slots that real rebalances move, ours and
 
 .PHONY: azure-packages
 azure-packages: bootstrap
-	@. tools/lib.sh && install_packages zstd=zstd npm=npm node=nodejs
+	@. tools/lib.sh && install_packages zstd=zstd age=age npm=npm node=nodejs
 	@python -m pip install --quiet --disable-pip-version-check --requirement tests/witness/requirements.txt
 
 # HOLDFAST_WITNESS: a program that reads and writes event stores through Marten and Akka.NET.
@@ -95,9 +95,9 @@ daemons: bootstrap ## Let Marten's daemons and actors of Akka.NET live through p
 	PYTHONPATH=tests $(PYTEST) -s molecule/default/journeys/test_daemons.py
 
 .PHONY: event-journeys
-event-journeys: azure-packages ## Leave Azure for the running lab, export through a failover, and take it back to the moment of an archive of events (HOLDFAST_WITNESS; packages from npm)
+event-journeys: azure-packages ## Leave Azure for the running lab, encrypt an archive, export through a failover, and take it back to the moment of an archive of events (HOLDFAST_WITNESS; packages from npm)
 	PYTHONPATH=tests:tests/module:tests/witness $(PYTEST) -s \
-		molecule/default/journeys/test_{leaving_azure,export_failover,recovery_point}.py
+		molecule/default/journeys/test_{leaving_azure,encrypted_archive,export_failover,recovery_point}.py
 
 .PHONY: driver-packages
 driver-packages:
