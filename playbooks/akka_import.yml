@@ -58,7 +58,8 @@
           schema: "{{ __options.akka_import_schema }}"
           snapshot_schema: "{{ __options.akka_import_snapshot_schema }}"
           ordering: "{{ __options.akka_import_ordering }}"
-          identity: "{{ lookup('ansible.builtin.unvault', __options.akka_import_identity | expanduser | realpath) if __options.akka_import_identity else '' }}"
+          identity: "{{ lookup('ansible.builtin.unvault', __options.akka_import_identity | expanduser | realpath)
+            if __options.akka_import_identity else '' }}"
           on_conflict: "{{ __options.akka_import_on_conflict }}"
 
 - name: Close PostgreSQL to the backup host

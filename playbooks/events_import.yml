@@ -56,7 +56,8 @@
           database: "{{ __options.events_import_database }}"
           schema: "{{ __options.events_import_schema }}"
           mode: "{{ __options.events_import_mode }}"
-          identity: "{{ lookup('ansible.builtin.unvault', __options.events_import_identity | expanduser | realpath) if __options.events_import_identity else '' }}"
+          identity: "{{ lookup('ansible.builtin.unvault', __options.events_import_identity | expanduser | realpath)
+            if __options.events_import_identity else '' }}"
           on_conflict: "{{ __options.events_import_on_conflict }}"
           rebuild_keys: "{{ __options.events_import_rebuild_keys }}"
           documents: "{{ __options.events_import_documents }}"
