@@ -66,7 +66,8 @@ def encrypted(source: IO[Any], chosen: Sequence[str]) -> Iterator[IO[Any]]:
     if not chosen:
         yield source
         return
-    with _running(_to(chosen), source, "encrypt a part") as process:
+    with contextlib.ExitStack() as stack:
+        process = stack.enter_context(_running(_to(chosen), source, "encrypt a part"))
         # If age ends early, the writer gets an error and does not wait for a reader.
         source.close()
         yield cast("IO[Any]", process.stdout)
@@ -79,7 +80,9 @@ def opened(path: str, identity: str) -> Iterator[IO[Any]]:
         with open(path, "rb") as file:
             yield file
         return
-    with _running(["--decrypt", "--identity=-", path], subprocess.PIPE, f"decrypt {path} whole") as process:
+    with contextlib.ExitStack() as stack:
+        options = ["--decrypt", "--identity=-", path]
+        process = stack.enter_context(_running(options, subprocess.PIPE, f"decrypt {path} whole"))
         with cast("IO[Any]", process.stdin) as told:
             told.write(identity.encode())
         yield cast("IO[Any]", process.stdout)

@@ -279,7 +279,9 @@ def decompressed(path: str, identity: str = "") -> Iterator[int]:
 
     Parameters: identity, which opens the file if it is encrypted.
     """
-    with encryption.opened(path, identity) as content, _zstd(["-dc", "--quiet"], content.fileno()) as process:
+    with contextlib.ExitStack() as stack:
+        content = stack.enter_context(encryption.opened(path, identity))
+        process = stack.enter_context(_zstd(["-dc", "--quiet"], content.fileno()))
         try:
             yield _pipe(process.stdout).fileno()
         except BaseException:
