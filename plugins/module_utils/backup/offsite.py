@@ -53,24 +53,7 @@ class Target:
         self._context = context
         self.encrypted = bool(declared.get("crypt_password"))
         self._key = declared.get("digest_key") or ""
-        self._environment = self._settings()
-
-    def _settings(self) -> dict[str, str]:
-        declared = self._declared
-        values = _s3(declared) if declared["type"] == "s3" else _azure(declared)
-        found = {f"RCLONE_CONFIG_{_BASE.upper()}_{key.upper()}": str(value) for key, value in values.items() if value}
-        found["RCLONE_CONFIG"] = "/dev/null"
-        if declared.get("ca_file"):
-            found["RCLONE_CA_CERT"] = declared["ca_file"]
-        if self.encrypted:
-            crypt = {
-                "type": "crypt",
-                "remote": self._base(),
-                "password": _obscured(declared["crypt_password"]),
-                "filename_encryption": "standard",
-            }
-            found.update({f"RCLONE_CONFIG_{_CRYPT.upper()}_{key.upper()}": value for key, value in crypt.items()})
-        return found
+        self._environment = _settings(declared, self._base())
 
     def _base(self) -> str:
         declared = self._declared
@@ -218,6 +201,24 @@ def _taken_out(path: str) -> bytes:
     with open(path, "rb") as file:
         os.unlink(path)
         return file.read(1024)
+
+
+def _settings(declared: Mapping[str, Any], base: str) -> dict[str, str]:
+    """Return the environment that tells rclone of a place. base: the path below which its copies lie."""
+    values = _s3(declared) if declared["type"] == "s3" else _azure(declared)
+    found = {f"RCLONE_CONFIG_{_BASE.upper()}_{key.upper()}": str(value) for key, value in values.items() if value}
+    found["RCLONE_CONFIG"] = "/dev/null"
+    if declared.get("ca_file"):
+        found["RCLONE_CA_CERT"] = declared["ca_file"]
+    if declared.get("crypt_password"):
+        crypt = {
+            "type": "crypt",
+            "remote": base,
+            "password": _obscured(declared["crypt_password"]),
+            "filename_encryption": "standard",
+        }
+        found.update({f"RCLONE_CONFIG_{_CRYPT.upper()}_{key.upper()}": value for key, value in crypt.items()})
+    return found
 
 
 def _s3(declared: Mapping[str, Any]) -> dict[str, Any]:
