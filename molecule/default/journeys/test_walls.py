@@ -75,12 +75,10 @@ def test_etcd_refuses_a_members_revoked_certificate(lab: Lab, lost: dict[str, st
         "import ssl, sys, urllib.request; context = ssl.create_default_context(cafile='/etc/ssl/holdfast/ca.crt'); "
         "context.load_cert_chain(sys.argv[1]); urllib.request.urlopen(sys.argv[2], context=context, timeout=30)"
     )
-    host.check_output("umask 077; printf %%s %s > /root/lost.pem", former)
-    answers = [
-        host.run("python3 -c %s %s %s", program, pem, url).rc
-        for pem in ("/etc/ssl/holdfast/etcd.pem", "/root/lost.pem")
-    ]
-    host.check_output("rm /root/lost.pem")
+    copy = host.check_output("mktemp")
+    host.check_output("printf %%s %s > %s", former, copy)
+    answers = [host.run("python3 -c %s %s %s", program, pem, url).rc for pem in ("/etc/ssl/holdfast/etcd.pem", copy)]
+    host.check_output("rm %s", copy)
     assert answers == [0, 1]
 
 
