@@ -45,20 +45,24 @@ UNPRIVILEGED = [
 
 
 # What an ansible.cfg of somebody else may say beside the inventory and where collections are.
+# Settings that would hide each other stand apart: with one fork no host runs ahead, and a cache of facts matters where gathering is smart.
 SETTINGS = {
-    "ansible_managed": ["ansible_managed = written by {uid} on {host} at %Y-%m-%d %H:%M:%S"],
-    "fact_caching": [
+    "hosts that run ahead": [
+        "strategy = ansible.builtin.free",
+        "ansible_managed = written by {uid} on {host} at %Y-%m-%d %H:%M:%S",
+        "gathering = smart",
         "fact_caching = ansible.builtin.jsonfile",
         "fact_caching_connection = facts",
         "fact_caching_timeout = 0",
+        "hash_behaviour = merge",
+        "jinja2_native = true",
     ],
-    "gathering": ["gathering = explicit"],
-    "hash_behaviour": ["hash_behaviour = merge"],
-    "any_errors_fatal": ["any_errors_fatal = true"],
-    "forks": ["forks = 1"],
-    "inject_facts_as_vars": ["inject_facts_as_vars = false"],
-    "jinja2_native": ["jinja2_native = true"],
-    "strategy": ["strategy = ansible.builtin.free"],
+    "one host at a time": [
+        "forks = 1",
+        "gathering = explicit",
+        "inject_facts_as_vars = false",
+        "any_errors_fatal = true",
+    ],
 }
 
 
@@ -201,11 +205,10 @@ def test_check_and_status(operator: Operator) -> None:
     assert patroni_leader(operator.lab) in status.stdout
 
 
-@pytest.mark.parametrize("case", [*SETTINGS, "all at once"])
+@pytest.mark.parametrize("case", SETTINGS)
 def test_site_changes_nothing_whatever_an_ansible_cfg_says(operator: Operator, case: str) -> None:
-    settings = SETTINGS[case] if case in SETTINGS else [line for lines in SETTINGS.values() for line in lines]
     config = operator.home / "foreign.cfg"
-    config.write_text("\n".join([(operator.home / "ansible.cfg").read_text().strip(), *settings, ""]))
+    config.write_text("\n".join([(operator.home / "ansible.cfg").read_text().strip(), *SETTINGS[case], ""]))
     cache = operator.home / "facts"
     shutil.rmtree(cache, ignore_errors=True)
     cache.mkdir()
