@@ -6,6 +6,7 @@ from __future__ import annotations
 import contextlib
 import sys
 from collections.abc import Iterable, Iterator, Mapping
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from typing import Any
 
@@ -102,10 +103,17 @@ class Account:
         return self._rows(filters, None)
 
     def _rows(self, filters: Iterable[str], select: list[str] | None) -> Iterator[Row]:
-        with _in_words(f"table {self._way.table}"):
-            for text in filters:
-                for entity in self._table.query_entities(text, select=select, results_per_page=1000):
-                    yield _row(entity)
+        pages = (
+            [_row(entity) for entity in page]
+            for text in filters
+            for page in self._table.query_entities(text, select=select, results_per_page=1000).by_page()
+        )
+        # The service makes the next page while the caller works on this one.
+        with _in_words(f"table {self._way.table}"), ThreadPoolExecutor(1) as reader:
+            coming = reader.submit(next, pages, None)
+            while (rows := coming.result()) is not None:
+                coming = reader.submit(next, pages, None)
+                yield from rows
 
     def blobs(self, prefix: str) -> Iterator[tuple[str, Mapping[str, str]]]:
         """Return names and metadata of blobs. Raises Refusal."""
