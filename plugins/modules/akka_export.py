@@ -19,6 +19,7 @@ description:
   - For Akka.Persistence.Sql in both mappings, and for Akka.Persistence.PostgreSql, whose tables are those of the mapping V(postgresql).
 extends_documentation_fragment:
   - holdfast.persistence.events
+  - holdfast.persistence.events_export
 options:
   mapping:
     description: The table mapping of the application.
@@ -33,28 +34,6 @@ options:
     description: Schema of the snapshots. O(schema), or V(akka_snapshots) with the mapping V(postgresql), if not given.
     type: str
     default: ''
-  cluster:
-    description: Name of the cluster, for the catalogue.
-    type: str
-    default: ''
-  parallel:
-    description: Parts that are read at a time.
-    type: int
-    default: 2
-  rate:
-    description: Bytes a second that are written at most. No limit where V(0).
-    type: int
-    default: 0
-  recipients:
-    description:
-      - Public keys of age (C(age1...)) for which the files are encrypted. The manifest stays readable. Needs C(age) on the host.
-    type: list
-    elements: str
-    default: []
-  level:
-    description: Level of zstd, a number from 1 to 19.
-    type: int
-    default: 1
 """
 
 EXAMPLES = r"""
@@ -142,14 +121,10 @@ def main() -> None:
     module = AnsibleModule(
         argument_spec={
             **arguments.SHARED,
+            **arguments.EXPORT,
             "mapping": {"type": "str", "choices": list(akka.MAPPINGS), "default": "default"},
             "schema": {"type": "str", "default": ""},
             "snapshot_schema": {"type": "str", "default": ""},
-            "cluster": {"type": "str", "default": ""},
-            "parallel": {"type": "int", "default": 2},
-            "rate": {"type": "int", "default": 0},
-            "recipients": {"type": "list", "elements": "str", "default": []},
-            "level": {"type": "int", "default": 1},
         },
         supports_check_mode=True,
     )

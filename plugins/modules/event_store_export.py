@@ -20,15 +20,12 @@ description:
     left as it is.
 extends_documentation_fragment:
   - holdfast.persistence.events
+  - holdfast.persistence.events_export
 options:
   schema:
     description: Schema that holds C(mt_events).
     type: str
     default: events
-  cluster:
-    description: Name of the cluster, for the catalogue.
-    type: str
-    default: ''
   since:
     description: Time from which on events are taken, by their timestamp, with an offset from UTC. From the first event if not given.
     type: str
@@ -68,24 +65,6 @@ options:
     type: list
     elements: str
     default: []
-  parallel:
-    description: Parts that are read at a time.
-    type: int
-    default: 2
-  rate:
-    description: Bytes a second that are written at most. No limit where V(0).
-    type: int
-    default: 0
-  recipients:
-    description:
-      - Public keys of age (C(age1...)) for which the files are encrypted. The manifest stays readable. Needs C(age) on the host.
-    type: list
-    elements: str
-    default: []
-  level:
-    description: Level of zstd, a number from 1 to 19.
-    type: int
-    default: 1
 """
 
 EXAMPLES = r"""
@@ -173,8 +152,8 @@ def main() -> None:
     module = AnsibleModule(
         argument_spec={
             **arguments.SHARED,
+            **arguments.EXPORT,
             "schema": {"type": "str", "default": "events"},
-            "cluster": {"type": "str", "default": ""},
             "since": {"type": "str", "default": ""},
             "until": {"type": "str", "default": ""},
             "tenants": {"type": "list", "elements": "str", "default": []},
@@ -183,10 +162,6 @@ def main() -> None:
             "format": {"type": "str", "choices": ["archive", "jsonl"], "default": "archive"},
             "documents": {"type": "bool", "default": True},
             "carry": {"type": "list", "elements": "str", "default": []},
-            "parallel": {"type": "int", "default": 2},
-            "rate": {"type": "int", "default": 0},
-            "recipients": {"type": "list", "elements": "str", "default": []},
-            "level": {"type": "int", "default": 1},
         },
         supports_check_mode=True,
     )

@@ -29,6 +29,13 @@ SHARED: dict[str, dict[str, Any]] = {
     "folder": {"type": "path", "default": "/var/lib/holdfast/backup"},
     "archive": {"type": "str", "required": True},
 }
+EXPORT: dict[str, dict[str, Any]] = {
+    "cluster": {"type": "str", "default": ""},
+    "parallel": {"type": "int", "default": 2},
+    "rate": {"type": "int", "default": 0},
+    "recipients": {"type": "list", "elements": "str", "default": []},
+    "level": {"type": "int", "default": 1},
+}
 
 
 def reach(options: Mapping[str, Any]) -> Reach:
