@@ -106,6 +106,7 @@ LAB_VALUES = {
     "CLUSTER_NAME": "lab",
     "FIRST": "lab",
     "SECOND": "lab",
+    "age1...": "age1lpy2xf6ld9mry86zfjtaynmp04v8nxr9fzsv2a4fjr3q2m4qs5csy6kha4",
     "node5": "node4",
     "orders": "orderdb",
     "orders_b": "orderuser",
