@@ -130,6 +130,8 @@ def fixed(lab: Lab, faults: Sequence[Fault], folder: Path, minutes: float) -> in
     _add_figures(lab, folder, outcome)
     if outcome.violations or outcome.failures:
         keep(lab, folder, outcome, begin)
+        # Last, as the end of a log is what people read, and all that some systems keep.
+        print(report.reasons(trials, violations), file=sys.stderr)
     return len(outcome.violations) + len(outcome.failures)
 
 
@@ -176,7 +178,7 @@ def _write_report(folder: Path, outcome: Outcome, seconds: float, left: Sequence
             + "\n".join(f"- {n} x {words}" for words, n in checker.problems(history.operations).most_common(15)),
             "Not run:\n\n"
             + "\n".join(f"- {name}: {why}" for name, why in catalogue.NOT_RUN.items())
-            + "".join(f"\n- {name}: the time was over" for name in left),
+            + (f"\n- for lack of time: {', '.join(left)}" if left else ""),
         ]
     )
     (folder / "report.md").write_text(text + "\n", encoding="utf-8")
@@ -189,7 +191,7 @@ def _write_report(folder: Path, outcome: Outcome, seconds: float, left: Sequence
         "plain_lost": outcome.plain,
     }
     (folder / "report.json").write_text(json.dumps(data, indent=1), encoding="utf-8")
-    print(text)
+    print(text, flush=True)
 
 
 # Schedules by chance

@@ -91,6 +91,13 @@ def verdict(violations: Sequence[Violation]) -> str:
     return "\n".join(lines)
 
 
+def reasons(trials: Sequence[Trial], violations: Sequence[Violation]) -> str:
+    """Return why a campaign failed: each trial with a problem, then the broken promises."""
+    lines = [f"FAILED after {len(trials)} faults, the last of which was {trials[-1].fault if trials else 'none'}:"]
+    lines += [line(trial) for trial in trials if trial.problem]
+    return "\n".join([*lines, verdict(violations)])
+
+
 def leaders(probes: Iterable[Probe]) -> list[tuple[str, float, float]]:
     """Return the times in which a server was seen taking writes."""
     spans: list[tuple[str, float, float]] = []

@@ -31,6 +31,13 @@ def test_violations_are_counted_by_kind_and_few_are_shown() -> None:
     assert text.count("set:") == 5
 
 
+def test_a_failed_campaign_names_what_failed_and_nothing_else() -> None:
+    stuck = report.Trial("replica stopped", "node2", 30.0, 40.0, problem="did not come back")
+    text = report.reasons([TRIAL, stuck], [Violation("lost", "set", "7 is not there")])
+    assert "replica stopped (node2)" in text and "did not come back" in text and "set: 7 is not there" in text
+    assert TRIAL.fault not in text
+
+
 def test_looks_of_one_server_become_one_span_until_it_stops_writing() -> None:
     looks = [Probe("a", t / 10, t / 10 + 0.01, t < 20) for t in range(30)]
     assert [(node, start) for node, start, _end in report.leaders(looks)] == [("a", 0.0)]
