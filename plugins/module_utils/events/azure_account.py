@@ -25,6 +25,8 @@ except ImportError:
     DefaultAzureCredential = None
 
 KEYS = ("PartitionKey", "RowKey", "highestSequenceNr", "utcTicks", "tags")
+# Rows that the service gives for one request at most.
+PAGE = 1000
 
 
 @dataclass(frozen=True)
@@ -106,7 +108,7 @@ class Account:
         pages = (
             [_row(entity) for entity in page]
             for text in filters
-            for page in self._table.query_entities(text, select=select, results_per_page=1000).by_page()
+            for page in self._table.query_entities(text, select=select, results_per_page=PAGE).by_page()
         )
         # The service makes the next page while the caller works on this one.
         with _in_words(f"table {self._way.table}"), ThreadPoolExecutor(1) as reader:

@@ -33,16 +33,15 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.events.azure 
     Read,
     Survey,
 )
-from ansible_collections.holdfast.persistence.plugins.module_utils.events.azure_account import Account, Row, Way
+from ansible_collections.holdfast.persistence.plugins.module_utils.events.azure_account import PAGE, Account, Row, Way
 from ansible_collections.holdfast.persistence.plugins.module_utils.events.export import STATE, Place, Unfinished
 from ansible_collections.holdfast.persistence.plugins.module_utils.files.content import replace_file
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 
 PART_EVENTS = 50_000
 LEVEL = 3
-# Requests that are under way at a time, and what one of them gives at most.
+# Requests that are under way at a time.
 REQUESTS = 8
-PAGE = 1000
 # In the order in which rows are written.
 COLUMNS = {"default": (*akka.NAMES["default"].needed, "writer_uuid"), "postgresql": akka.NAMES["postgresql"].needed}
 TAG_COLUMNS = ("ordering_id", "tag", "sequence_nr", "persistence_id")
