@@ -46,7 +46,7 @@ _become() { # through the suite's own loader and libraries, whatever this machin
 
 # serve SUITE PORT OPTIONS: a server on loopback that answers; its log is $folder/PORT/log.
 serve() {
-  mkdir "$folder/$2"
+  mkdir -p "$folder/$2"
   _become "$1" valkey-server --port "$2" --bind 127.0.0.1 --dir "$folder/$2" --save '' "${@:3}" > "$folder/$2/log" &
   servers+=($!)
   until [ "$(program "$1" valkey-cli -p "$2" PING 2> /dev/null)" = PONG ]; do kill -0 "${servers[@]}"; done

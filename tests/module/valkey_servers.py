@@ -10,7 +10,7 @@ import shutil
 import subprocess
 import tempfile
 import time
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
@@ -24,6 +24,14 @@ from ports import free_ports, is_free
 ROOT = Path(__file__).resolve().parents[2]
 SUITES = {"8.0": "bookworm-backports", "8.1": "trixie", "9.1": "forky"}
 PASSWORD = "correct-horse"
+
+
+def wait_for(condition: Callable[[], bool], seconds: float = 60.0, pause: float = 0.05) -> None:
+    """Return as soon as a condition holds; fail after so many seconds."""
+    deadline = time.monotonic() + seconds
+    while not condition():
+        assert time.monotonic() < deadline, "waited too long"
+        time.sleep(pause)
 
 
 def binaries(version: str) -> Path:

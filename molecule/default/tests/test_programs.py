@@ -14,7 +14,13 @@ from .conftest import ROOT, Lab, ansible_playbook
 FOLDER = "/usr/local/lib/holdfast/programs"
 ON_POSTGRESQL = {"etcd-leader-away", "patroni-follow", "patroni-guard", "pgbackrest-replica"}
 ON_MONITORED = {"holdfast-check", "holdfast-metrics"}
-ON_CONVERGED = ON_POSTGRESQL | {"pgbouncer-hold", "pgbouncer-reload", "pgbouncer-renew", "valkey-respread"}
+ON_CONVERGED = ON_POSTGRESQL | {
+    "pgbouncer-hold",
+    "pgbouncer-reload",
+    "pgbouncer-renew",
+    "valkey-respread",
+    "valkey-yield",
+}
 
 
 def versions(host: Host) -> dict[str, str]:

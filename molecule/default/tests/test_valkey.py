@@ -66,6 +66,24 @@ def test_every_node_sees_the_same_cluster(lab: Lab, node: str, port: int) -> Non
     assert sorted(slot for run in slots for slot in run) == list(range(16384))
 
 
+def test_a_killed_primary_comes_back_as_a_replica(lab: Lab) -> None:
+    node, port = instances(lab, primaries=True)[0]
+    host, unit = lab.hosts[node], f"valkey-server@{port}"
+    killed = host.check_output(f"systemctl show --value --property InvocationID {unit}")
+    host.check_output(f"systemctl kill --signal KILL {unit}")
+
+    def started_anew(told: str) -> bool:
+        return killed not in told and "ActiveState=active" in told
+
+    assert started_anew(eventually(lambda: host.check_output(f"systemctl show {unit}"), started_anew))
+    with lab.valkey_admin(node, port) as connection:
+        link = eventually(lambda: connection.info("replication").get("master_link_status"), lambda told: told == "up")
+        assert link == "up"
+        # Back to the placement that other tests expect.
+        connection.execute_command("CLUSTER", "FAILOVER")
+        assert eventually(lambda: connection.info("replication")["role"], lambda role: role == "master") == "master"
+
+
 def test_each_host_has_one_primary_and_replicas_are_elsewhere(lab: Lab) -> None:
     def spread(found: list[dict[str, str]]) -> bool:
         return sorted(host_of(entry) for entry in found if is_primary(entry)) == sorted(lab.addresses.values())

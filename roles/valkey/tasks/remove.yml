@@ -1,7 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# First: it could make a replica here a primary that is about to be deleted.
-- name: remove | Delete the program that spreads primaries over hosts
+# First: valkey-respread could make a replica here a primary that is about to be deleted.
+- name: remove | Delete the programs of this role
   holdfast.persistence.program:
     programs: "{{ __valkey_own_programs | map('combine', {'state': 'absent'}) }}"
 

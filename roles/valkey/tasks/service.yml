@@ -9,6 +9,10 @@
   module_defaults:
     group/holdfast.persistence.valkey: "{{ cluster_valkey_connection }}"
 
+- name: service | Install the program that holds a killed primary back until a replica leads
+  holdfast.persistence.program:
+    programs: "{{ __valkey_own_programs | selectattr('name', 'eq', 'valkey-yield') }}"
+
 - name: service | Run this host's instances, and none that the package made
   holdfast.persistence.unit:
     name: "{{ item }}"

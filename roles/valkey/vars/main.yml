@@ -68,6 +68,21 @@ __valkey_own_programs:
       quiet: "{{ valkey_respread_after | int }}"
       sockets: "{{ __valkey_ports | map('regex_replace', '^(.*)$', '/run/valkey-\\1/valkey.sock') }}"
       nodes: "{{ __valkey_nodes }}"
+  - name: valkey-yield
+    files:
+      - path: /etc/systemd/system/valkey-server@.service.d/holdfast.conf
+        content: |
+          # Written by Ansible (holdfast.persistence.valkey), on top of Debian's unit.
+          [Service]
+          # A primary that was killed lets its replica take over, which has the last writes.
+          ExecStartPre={{ __valkey_yield }} starting /etc/valkey/valkey-%i.conf
+          ExecStopPost={{ __valkey_yield }} stopped /etc/valkey/valkey-%i.conf
+          # That wait has a bound of its own, and loading takes as long as the data need.
+          TimeoutStartSec=infinity
+# "-": a server has to start even if the program is damaged. "+": the sandbox of the unit lets no other program run.
+__valkey_yield: >-
+  -+/usr/bin/setpriv --reuid valkey --regid valkey --init-groups --no-new-privs
+  /usr/bin/python3 -I /usr/local/lib/holdfast/programs/valkey-yield
 
 # The exporter gets no settings: among them is the password of replication. Root's own program judges two of them.
 __valkey_monitor_rules: >-

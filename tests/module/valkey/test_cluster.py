@@ -6,13 +6,12 @@ from __future__ import annotations
 import re
 import signal
 import time
-from collections.abc import Callable
 
 import pytest
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.connection import Client, Endpoint, Options
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.topology import parse_nodes
 from run_module import fail_module, finish, run_module, start
-from valkey_servers import ValkeyServers
+from valkey_servers import ValkeyServers, wait_for
 
 KINDS = [("8.1", False), ("9.1", False), ("8.1", True), ("9.1", True)]
 IDS = ["8.1 plain", "9.1 plain", "8.1 tls", "9.1 tls"]
@@ -37,13 +36,6 @@ def writes(servers: ValkeyServers) -> set[str]:
 
 def arguments(servers: ValkeyServers, **more: object) -> dict[str, object]:
     return {"nodes": servers.nodes(), **servers.login, **more}
-
-
-def wait_for(condition: Callable[[], bool], seconds: float = 30.0, pause: float = 0.05) -> None:
-    deadline = time.monotonic() + seconds
-    while not condition():
-        assert time.monotonic() < deadline, "waited too long"
-        time.sleep(pause)
 
 
 @pytest.mark.parametrize(("version", "secure"), KINDS, ids=IDS)

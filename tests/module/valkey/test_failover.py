@@ -5,25 +5,16 @@ from __future__ import annotations
 
 import re
 import signal
-import time
-from collections.abc import Callable
 from typing import Any
 
 import pytest
 import valkey_load
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.rolling import order
 from run_module import fail_module, run_module
-from valkey_servers import ValkeyServers, binaries
+from valkey_servers import ValkeyServers, binaries, wait_for
 
 KEYS = 2000
 HEALTHY = {"node_unreachable", "node_failed", "node_suspected", "replica_link_down", "replicas_missing"}
-
-
-def wait_for(condition: Callable[[], bool], seconds: float = 30.0) -> None:
-    deadline = time.monotonic() + seconds
-    while not condition():
-        assert time.monotonic() < deadline, "waited too long"
-        time.sleep(0.1)
 
 
 def form(servers: ValkeyServers) -> list[dict[str, Any]]:

@@ -4,12 +4,11 @@
 from __future__ import annotations
 
 import signal
-import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 
 import pytest
 from run_module import fail_module, run_module
-from valkey_servers import ValkeyServers
+from valkey_servers import ValkeyServers, wait_for
 
 TAG = "{a}"
 NUMBER = 200
@@ -17,13 +16,6 @@ NUMBER = 200
 
 def arguments(servers: ValkeyServers, **more: object) -> dict[str, object]:
     return {"nodes": servers.nodes(), **servers.login, **more}
-
-
-def wait_for(condition: Callable[[], bool], seconds: float = 30.0) -> None:
-    deadline = time.monotonic() + seconds
-    while not condition():
-        assert time.monotonic() < deadline, "waited too long"
-        time.sleep(0.05)
 
 
 @pytest.fixture(scope="module", params=["8.1", "9.1"])

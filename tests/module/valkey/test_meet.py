@@ -4,23 +4,14 @@
 from __future__ import annotations
 
 import subprocess
-import time
-from collections.abc import Callable
 from typing import Any
 
 import pytest
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.topology import parse_nodes
 from run_module import fail_module, run_module
-from valkey_servers import PASSWORD, ValkeyServers
+from valkey_servers import PASSWORD, ValkeyServers, wait_for
 
 KEYS = 300
-
-
-def wait_for(condition: Callable[[], bool], seconds: float = 60.0) -> None:
-    deadline = time.monotonic() + seconds
-    while not condition():
-        assert time.monotonic() < deadline, "waited too long"
-        time.sleep(0.1)
 
 
 class MovingServers(ValkeyServers):

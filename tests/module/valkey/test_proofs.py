@@ -5,14 +5,12 @@ from __future__ import annotations
 
 import os
 import shutil
-import time
-from collections.abc import Callable
 
 import pytest
 from ports import free_ports
 from run_module import fail_module, run_module
 from valkey_load import fill, missing
-from valkey_servers import ValkeyServers
+from valkey_servers import ValkeyServers, wait_for
 
 SETTINGS = {"maxmemory": "0", "cluster-allow-replica-migration": "no"}
 PEER = bool(os.environ.get("HOLDFAST_PEER"))
@@ -34,13 +32,6 @@ LOOKS = {
 OTHERS = {"config|resetstat", "replconf", "psync", "acl|whoami", "role"}
 
 pytestmark = pytest.mark.long
-
-
-def wait_for(condition: Callable[[], bool], seconds: float = 30.0) -> None:
-    deadline = time.monotonic() + seconds
-    while not condition():
-        assert time.monotonic() < deadline, "waited too long"
-        time.sleep(0.05)
 
 
 def wish(servers: ValkeyServers, weights: list[float], **more: object) -> dict[str, object]:

@@ -7,13 +7,12 @@ import json
 import os
 import subprocess
 import sys
-import time
 from pathlib import Path
 from typing import Any
 
 import pytest
 from run_module import ROOT, run_module
-from valkey_servers import PASSWORD, ValkeyServers
+from valkey_servers import PASSWORD, ValkeyServers, wait_for
 
 PROGRAM = ROOT / "roles" / "valkey" / "files" / "valkey_respread.py"
 HOSTS = ("node1", "node2", "node3")
@@ -51,16 +50,9 @@ def crowd(servers: ValkeyServers) -> None:
     """Let node1 lead two shards."""
     formed = run_module("valkey_cluster", {"nodes": servers.nodes(), **servers.login})
     replica = next(n for n in formed["nodes"] if n["role"] == "replica" and n["host"] == "node1")
-    run_until(lambda: servers.cli(int(replica["name"].split(":")[1]), "CLUSTER", "FAILOVER") == "OK")
+    wait_for(lambda: servers.cli(int(replica["name"].split(":")[1]), "CLUSTER", "FAILOVER") == "OK")
     planned = {"nodes": servers.nodes(), **servers.login}
-    run_until(lambda: bool(run_module("valkey_cluster", planned, check=True)["plan"]))
-
-
-def run_until(condition: Any, seconds: float = 30.0) -> None:
-    deadline = time.monotonic() + seconds
-    while not condition():
-        assert time.monotonic() < deadline, "waited too long"
-        time.sleep(0.1)
+    wait_for(lambda: bool(run_module("valkey_cluster", planned, check=True)["plan"]))
 
 
 @pytest.mark.parametrize(("version", "secure"), [("8.1", True), ("9.1", False)], ids=["8.1 tls", "9.1 plain"])
@@ -76,7 +68,7 @@ def test_primaries_are_spread_without_a_controller(version: str, secure: bool, t
                 said.extend(found.stdout.splitlines())
             return bool(said)
 
-        run_until(spread)
+        wait_for(spread)
         assert len(said) == 1
         assert "took over from" in said[0]
         after = run_module("valkey_cluster", {"nodes": servers.nodes(), **servers.login}, check=True)
@@ -93,7 +85,7 @@ def test_nothing_happens_while_a_node_is_down(tmp_path: Path) -> None:
         port = int(dead["name"].split(":")[1])
         servers.kill(port)
         others = [p for p in servers.ports if p != port]
-        run_until(lambda: all("fail" in servers.cli(p, "CLUSTER", "NODES") for p in others))
+        wait_for(lambda: all("fail" in servers.cli(p, "CLUSTER", "NODES") for p in others))
         for _look in range(3):
             for host in HOSTS:
                 found = look(servers, host, tmp_path, quiet=0.0)

@@ -34,6 +34,11 @@ class Told:
     epoch: int
 
 
+def view_of(text: str) -> View:
+    """Return the cluster as a nodes.conf has it. Raises Refusal."""
+    return parse_nodes("\n".join(line for line in text.splitlines() if line.strip() and not line.startswith("vars ")))
+
+
 def problem(text: str | None) -> str:
     """Return what is wrong with the content of a nodes.conf, None for no file; empty when nothing is."""
     if text is None:
@@ -42,7 +47,7 @@ def problem(text: str | None) -> str:
     if not lines:
         return "is empty"
     try:
-        view = parse_nodes("\n".join(line for line in lines if not line.startswith("vars ")))
+        view = view_of(text)
     except Refusal as error:
         return f"can't be read ({error})"
     if sum(node.myself for node in view.nodes) != 1:

@@ -1,0 +1,87 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Hold the start of a Valkey primary back until its replica leads, if the primary may have lost its last writes.
+
+    valkey-yield starting CONFIGURATION     before the server starts
+    valkey-yield stopped CONFIGURATION      after it has ended; systemd tells how (EXIT_CODE, EXIT_STATUS)
+
+The unit of each instance runs both. The program reads files only, so it needs no password.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import glob
+import os
+import sys
+import time
+from collections.abc import Iterator, Mapping
+
+from ansible_collections.holdfast.persistence.plugins.module_utils.files.content import read_text, replace_file, sync
+from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.host import identity, yielding
+from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.host.config import parse_config
+from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.topology import View
+
+# Lies among an instance's data from an orderly end to the next start. Neither a kill nor a power loss leaves it.
+MARK = "shut-down"
+NODES = "nodes.conf"
+POLL_SECONDS = 0.2
+
+
+def views(pattern: str) -> Iterator[View]:
+    """Return the cluster as each usable nodes.conf of a pattern has it."""
+    for path in glob.glob(pattern):
+        text = read_text(path)
+        if not identity.problem(text):
+            yield identity.view_of(text)
+
+
+def wait(view: View, settings: Mapping[str, str]) -> str:
+    """Wait until another instance of this host knows of a successor, or no election will come; return which it was."""
+    patience = yielding.patience(settings)
+    deadline = time.monotonic() + patience
+    neighbours = os.path.join(os.path.dirname(settings["dir"]), "*", NODES)
+    while time.monotonic() < deadline:
+        if elected := yielding.successor(view, views(neighbours)):
+            return f"The replica on {elected.address} leads now, and this server will follow it."
+        time.sleep(POLL_SECONDS)
+    return f"No instance of this host has heard of an election in {patience:g} s. The server starts with the data that it has."
+
+
+def starting(settings: Mapping[str, str]) -> None:
+    """Return when the server may start. Raises OSError."""
+    mark = os.path.join(settings["dir"], MARK)
+    whole = yielding.kept_everything(settings, shut_down=os.path.exists(mark))
+    view = next(views(os.path.join(settings["dir"], NODES)), None)
+    if not whole and view and yielding.successors(view):
+        print("This primary may lack its last writes. Its start waits until a replica has taken over.", flush=True)
+        print(wait(view, settings))
+    with contextlib.suppress(FileNotFoundError):
+        os.unlink(mark)
+        sync(settings["dir"])
+
+
+def stopped(settings: Mapping[str, str]) -> None:
+    """Leave the mark if the server ended in order. Raises OSError."""
+    if (os.environ.get("EXIT_CODE"), os.environ.get("EXIT_STATUS")) == ("exited", "0"):
+        replace_file(os.path.join(settings["dir"], MARK), "", mode=0o640)
+
+
+def main() -> int:
+    """Run; return the exit status."""
+    steps = {"starting": starting, "stopped": stopped}
+    if len(sys.argv) != 3 or sys.argv[1] not in steps:
+        print(__doc__, file=sys.stderr)
+        return 2
+    _program, step, path = sys.argv
+    try:
+        with open(path, encoding="utf-8") as stream:
+            steps[step](parse_config(stream.read(), path))
+    except (Refusal, OSError) as error:
+        print(f"valkey-yield {step}: {error}", file=sys.stderr)
+        return 1
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

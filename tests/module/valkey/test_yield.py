@@ -1,0 +1,66 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The program that holds a killed primary back, run around real servers as their unit runs it."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+import sys
+from collections.abc import Iterator
+
+import pytest
+from run_module import ROOT, run_module
+from valkey_servers import ValkeyServers, wait_for
+
+PROGRAM = ROOT / "roles" / "valkey" / "files" / "valkey_yield.py"
+SETTINGS = {"appendonly": "yes", "cluster-node-timeout": "3000", "repl-diskless-sync-delay": "0"}
+KEY = "b"
+
+
+@pytest.fixture(params=["8.1", "9.1"])
+def servers(request: pytest.FixtureRequest) -> Iterator[ValkeyServers]:
+    """Three shards with a replica each."""
+    with ValkeyServers(request.param, 6, settings=SETTINGS) as running:
+        run_module("valkey_cluster", {"nodes": running.nodes(), **running.login})
+        yield running
+
+
+def step(servers: ValkeyServers, port: int, name: str, **told: str) -> str:
+    """Run a step of the program for a server; return what it said. told: what systemd says."""
+    environment = {**os.environ, "PYTHONPATH": str(ROOT / ".link"), **told}
+    command = [sys.executable, PROGRAM, name, servers.folder / str(port) / "valkey.conf"]
+    return subprocess.run(command, env=environment, capture_output=True, text=True, timeout=60, check=True).stdout
+
+
+def owner(servers: ValkeyServers) -> int:
+    """Return the port of the primary that has KEY."""
+    (port,) = (port for port in servers.ports if not servers.cli(port, "GET", KEY, check=False).startswith("MOVED"))
+    return port
+
+
+def test_a_write_that_only_the_replica_has_survives_the_restart_of_its_primary(servers: ValkeyServers) -> None:
+    port = owner(servers)
+    (log,) = (servers.folder / str(port) / "appendonlydir").glob("*.incr.aof")
+    before = log.stat().st_size
+    servers.cli(port, "SET", KEY, "confirmed")
+    wait_for(lambda: sum(size == "1" for size in servers.all("DBSIZE").values()) == 2)
+    servers.kill(port)
+    # As if the command had still been in memory.
+    os.truncate(log, before)
+    step(servers, port, "stopped", EXIT_CODE="killed", EXIT_STATUS="KILL")
+    assert "leads now" in step(servers, port, "starting")
+    servers.start(port)
+    servers.wait(port)
+    wait_for(lambda: "master_link_status:up" in servers.cli(port, "INFO", "replication", check=False))
+    assert servers.cli(owner(servers), "GET", KEY) == "confirmed"
+
+
+@pytest.mark.parametrize("servers", ["8.1"], indirect=True)
+def test_an_orderly_end_excuses_one_start_and_no_wait_is_endless(servers: ValkeyServers) -> None:
+    port = owner(servers)
+    # Nobody is left to elect.
+    for one in servers.ports:
+        servers.kill(one)
+    step(servers, port, "stopped", EXIT_CODE="exited", EXIT_STATUS="0")
+    assert step(servers, port, "starting") == ""
+    assert "The server starts with the data that it has" in step(servers, port, "starting")
