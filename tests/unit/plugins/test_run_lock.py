@@ -96,7 +96,9 @@ def test_the_lock_lives_as_long_as_its_run(tmp_path: Path, end: signal.Signals |
     path, gate = tmp_path / "run.lock", tmp_path / "gate"
     lock = {"holdfast.persistence.run_lock": {"path": str(path)}}
     wait: dict[str, object] = {"ansible.builtin.wait_for": {"path": str(gate), "timeout": 300}}
-    with subprocess.Popen(playbook(tmp_path, lock, lock, wait), env=ENVIRONMENT, stdout=subprocess.DEVNULL) as first:
+    # A test run that a shell has put into the background would hand on that SIGINT is ignored.
+    command = ["env", "--default-signal=INT", *playbook(tmp_path, lock, lock, wait)]
+    with subprocess.Popen(command, env=ENVIRONMENT, stdout=subprocess.DEVNULL) as first:
         wait_for(path, there=True)
         second = subprocess.run(playbook(tmp_path, lock), env=ENVIRONMENT, capture_output=True, text=True, check=False)
         assert second.returncode != 0
