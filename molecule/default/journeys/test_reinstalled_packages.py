@@ -49,7 +49,7 @@ def test_a_host_without_the_policy_is_named(lab: Lab, instead: str) -> None:
     kept = host.file(POLICY).content_string
     try:
         host.check_output(f"{instead} {POLICY}")
-        checked = ansible_playbook(ROOT / "playbooks/check.yml")
+        checked = ansible_playbook(ROOT / "playbooks/check.yml", "--extra-vars", "check_fail_on=warning")
         assert checked.returncode != 0
         told = [line for line in failures(checked).splitlines() if "restarts_held" in line]
         assert [name in line for line in told] == [True]
