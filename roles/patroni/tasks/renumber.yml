@@ -6,14 +6,14 @@
 - name: renumber | Run Patroni with the configuration
   ansible.builtin.import_tasks: run.yml
 
-- name: renumber | Use the certificate that names the new address
-  ansible.builtin.import_tasks: certificate.yml
-
 # A running Patroni takes new addresses of etcd from etcd alone (reload_config in dcs/etcd.py of Patroni 4.0): one that lost all members
 # at once never finds them again. A new process does, and takes PostgreSQL over as it runs.
-- name: renumber | Bring Patroni back to etcd
-  when: not ansible_check_mode
+# Nor does a Patroni reload while it waits for the end of a primary, which takes minutes if the archive has moved too.
+- name: renumber | Bring Patroni to the new addresses
   block:
+    - name: renumber | Use the certificate that names the new address
+      ansible.builtin.import_tasks: certificate.yml
+
     - name: renumber | Wait until Patroni finds etcd
       holdfast.persistence.patroni_cluster_info:
       module_defaults:
@@ -22,9 +22,10 @@
       until: __patroni_found is succeeded
       retries: "{{ cluster_timings[patroni_timing].patroni.ttl // 2 }}"
       delay: 2
+      when: not ansible_check_mode
   rescue:
     # In good order it would stop PostgreSQL; killed, it is started again by systemd.
-    - name: renumber | Begin a new process of a Patroni that has lost etcd
+    - name: renumber | Begin a new process of a Patroni that keeps the old addresses
       ansible.builtin.command:
         argv: [systemctl, kill, --kill-whom=main, --signal=KILL, patroni.service]
       changed_when: true
