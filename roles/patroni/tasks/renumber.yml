@@ -10,6 +10,8 @@
 # at once never finds them again. A new process does, and takes PostgreSQL over as it runs.
 # Nor does a Patroni reload while it waits for the end of a primary, which takes minutes if the archive has moved too.
 - name: renumber | Bring Patroni to the new addresses
+  # Otherwise one rescued host takes the others into the rescue, and later plays leave those out.
+  any_errors_fatal: false
   block:
     - name: renumber | Use the certificate that names the new address
       ansible.builtin.import_tasks: certificate.yml
@@ -29,3 +31,4 @@
       ansible.builtin.command:
         argv: [systemctl, kill, --kill-whom=main, --signal=KILL, patroni.service]
       changed_when: true
+      any_errors_fatal: true
