@@ -3,8 +3,10 @@
 
 from __future__ import annotations
 
+import re
+
 import pytest
-from lab_access import ROOT, Lab, ansible_playbook, changes, failures, patroni_leader, psql
+from lab_access import ROOT, Lab, ansible_playbook, changes, patroni_leader, psql
 from newcomers import Newcomers
 from testinfra.host import Host
 
@@ -51,8 +53,7 @@ def test_a_host_without_the_policy_is_named(lab: Lab, instead: str) -> None:
         host.check_output(f"{instead} {POLICY}")
         checked = ansible_playbook(ROOT / "playbooks/check.yml", "--extra-vars", "check_fail_on=warning")
         assert checked.returncode != 0
-        told = [line for line in failures(checked).splitlines() if "restarts_held" in line]
-        assert [name in line for line in told] == [True]
+        assert set(re.findall(r"WARNING +(\S+) +\[restarts_held\]", checked.stdout)) == {name}
     finally:
         host.check_output(f"rm -f {POLICY}")
         changes(ansible_playbook(ROOT / "playbooks/site.yml", "--tags", "host"))
