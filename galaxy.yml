@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 namespace: holdfast
 name: persistence
-version: 0.1.0
+version: 0.2.0
 readme: README.md
 authors:
   - The holdfast.persistence authors

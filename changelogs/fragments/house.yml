@@ -1,3 +1,0 @@
----
-bugfixes:
-  - The preflight accepts the rule ``database_shadowed`` in ``preflight_skip_rules``, as all others; the page of its rules explains the rule.
