@@ -25,6 +25,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.topolo
 # Lies among an instance's data from an orderly end to the next start. Neither a kill nor a power loss leaves it.
 MARK = "shut-down"
 NODES = "nodes.conf"
+# Nothing tells this program of an election: it reads the files again after so long.
 POLL_SECONDS = 0.2
 
 
