@@ -34,9 +34,9 @@ argument_specs:
         elements: str
         default: []
       akka_export_parallel:
-        description: Parts that are read at a time.
+        description: Parts that are read at a time; 0 means two, and one on a primary whose database others use.
         type: int
-        default: 2
+        default: 0
       akka_export_rate:
         description: Bytes a second that are written at most; no limit where 0.
         type: int

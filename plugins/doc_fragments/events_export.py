@@ -17,9 +17,9 @@ options:
     type: str
     default: ''
   parallel:
-    description: Parts that are read at a time.
+    description: Parts that are read at a time. V(0) means two, and one on a primary whose database others use.
     type: int
-    default: 2
+    default: 0
   rate:
     description: Bytes a second that are written at most. No limit where V(0).
     type: int

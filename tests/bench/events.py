@@ -44,8 +44,8 @@ verb, folder, name, database, port, programs = sys.argv[2:8]
 options = dict(word.split("=", 1) for word in sys.argv[8:])
 reach = Reach(programs, "127.0.0.1", int(port), "postgres", database)
 if verb == "export":
-    rate = int(options.pop("rate", 0))
-    export.export(reach, export.Place(folder), export.Order(name, "events", ranges.selection(**options), rate=rate))
+    pace = {word: int(options.pop(word, 0)) for word in ("rate", "parallel")}
+    export.export(reach, export.Place(folder), export.Order(name, "events", ranges.selection(**options), **pace))
 else:
     archive, path = export.load(folder, export.require(folder, name))
     mode, rebuild = options.get("mode", "preserve"), options.get("rebuild") == "yes"
@@ -132,7 +132,7 @@ class Bench:
         self.memory[name] = max(self.memory.get(name, 0), int(told))
 
     def export(self, *options: str) -> None:
-        """Export the whole store with two workers."""
+        """Export the whole store."""
         shutil.rmtree(self.folder / "events", ignore_errors=True)
         self.ours("export", "export", "all", "store", *options)
 
@@ -207,9 +207,13 @@ def fill(bench: Bench, options: argparse.Namespace) -> None:
     bench.tenth = (f"since={since.isoformat()}", f"until={until.isoformat()}")
 
 
-def writers_wait(bench: Bench, work: Callable[[], None]) -> float:
-    """Return the 99th percentile of the milliseconds that an append to the store takes while some work lasts."""
+def writers_wait(bench: Bench, work: Callable[[], None]) -> tuple[float, float]:
+    """Return the 99th percentile of the milliseconds that an append to the store takes while some work lasts, and the work's seconds."""
     taken = []
+    # What the way before left to be written is not this one's.
+    bench.server.run("postgres", "CHECKPOINT")
+    os.sync()
+    first = time.monotonic()
     with bench.server.connect("store") as connection, ThreadPoolExecutor(1) as beside:
         done = beside.submit(work)
         while not done.done():
@@ -218,7 +222,7 @@ def writers_wait(bench: Bench, work: Callable[[], None]) -> float:
             taken.append(time.monotonic() - begun)
             time.sleep(1 / APPENDS)
         done.result()
-    return 1000 * statistics.quantiles(taken, n=100)[-1]
+    return 1000 * statistics.quantiles(taken, n=100)[-1], time.monotonic() - first
 
 
 def show_writers(bench: Bench, runs: int) -> None:
@@ -227,16 +231,18 @@ def show_writers(bench: Bench, runs: int) -> None:
         "nothing": lambda: time.sleep(UNDISTURBED_SECONDS),
         "pg_dump, zstd 3": bench.dump,
         "export": bench.export,
+        "export, two parts at a time": lambda: bench.export("parallel=2"),
         f"export at {RATE / 1e6:g} MB/s": lambda: bench.export(f"rate={RATE}"),
     }
     turns = [[writers_wait(bench, work) for work in ways.values()] for _run in range(runs)]
     found = dict(zip(ways, zip(*turns, strict=True), strict=True))
-    print("\n| beside a writer | p99 of an append, ms | from, to | times that beside nothing |\n|---|---|---|---|")
-    for name, waits in found.items():
-        median = statistics.median(waits)
-        print(
-            f"| {name} | {median:.1f} | {min(waits):.1f}, {max(waits):.1f} | {median / statistics.median(found['nothing']):.2f} |"
-        )
+    undisturbed = statistics.median(wait for wait, _seconds in found["nothing"])
+    print("\n| beside a writer | seconds | p99 of an append, ms | from, to | times that beside nothing |")
+    print("|---|---|---|---|---|")
+    for name, seen in found.items():
+        waits, seconds = zip(*seen, strict=True)
+        median, spread = statistics.median(waits), f"{min(waits):.1f}, {max(waits):.1f}"
+        print(f"| {name} | {statistics.median(seconds):.1f} | {median:.1f} | {spread} | {median / undisturbed:.2f} |")
 
 
 def postgres_seconds(server: Server) -> float:

@@ -7,7 +7,7 @@ import base64
 import json
 import operator
 from collections.abc import Iterable, Iterator, Mapping
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from typing import Any
 
 from ansible_collections.holdfast.persistence.plugins.module_utils.events.azure_account import Row
@@ -64,7 +64,7 @@ class Recorded:
 
     def keys(self, filters: Iterable[str]) -> Iterator[Row]:
         """Return rows without payloads."""
-        return (replace(row, payload=b"", adapter="") for row in self._matching(filters))
+        return (row._replace(payload=b"", adapter="") for row in self._matching(filters))
 
     def rows(self, filters: Iterable[str]) -> Iterator[Row]:
         """Return whole rows."""

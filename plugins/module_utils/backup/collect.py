@@ -13,6 +13,7 @@ from typing import Any
 
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup import (
     catalogue,
+    clock,
     offsite,
     physical,
     retention,
@@ -135,7 +136,7 @@ def plan_retention(context: Context, engine: str) -> list[retention.Decision]:
 def plan_items(entries: Sequence[Entry], context: Context, rule: retention.Rule) -> list[retention.Decision]:
     """Return what a rule makes of backups, with what drills said of them."""
     proofs, _faults = store.read_proofs(context.backup_dir)
-    return retention.plan(catalogue.items(catalogue.with_proofs(entries, proofs)), rule, contexts.now().timestamp())
+    return retention.plan(catalogue.items(catalogue.with_proofs(entries, proofs)), rule, clock.now().timestamp())
 
 
 def limits(context: Context) -> dict[str, Limits]:
@@ -238,7 +239,7 @@ def process_start(pid: int) -> str:
 
 def findings(context: Context, collected: Collected, found_jobs: Sequence[Mapping[str, Any]]) -> list[Finding]:
     """Return what is not as it should be with this host's backups, repositories and jobs."""
-    moment = contexts.now().timestamp()
+    moment = clock.now().timestamp()
     since = min((job["since"] for job in found_jobs), default=moment)
     result = [
         _young(finding, limits(context), moment - since)
@@ -321,4 +322,4 @@ def metrics(context: Context, collected: Collected, found_jobs: Sequence[Mapping
         if job["last"] and job["last"].get("end")
     ]
     up = {name: not problem for name, problem in collected.repositories.items()}
-    return exposed.metrics(collected.entries, limits(context), contexts.now().timestamp(), up, ended)
+    return exposed.metrics(collected.entries, limits(context), clock.now().timestamp(), up, ended)

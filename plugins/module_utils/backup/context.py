@@ -4,7 +4,6 @@
 from __future__ import annotations
 
 import contextlib
-import datetime
 import json
 import os
 import shutil
@@ -16,7 +15,6 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import manifest as manifests
 from ansible_collections.holdfast.persistence.plugins.module_utils.files.content import make_folders, replace_file
 from ansible_collections.holdfast.persistence.plugins.module_utils.files.lock import locked
 from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.cluster import Cluster, Member, parse_cluster
@@ -89,11 +87,6 @@ def load(path: str = CONFIG) -> Context:
             return Context(json.load(file))
     except (OSError, ValueError) as error:
         raise Refusal(f"{path}: {error}. Run site.yml.") from error
-
-
-def now() -> datetime.datetime:
-    """Return the time, in UTC."""
-    return datetime.datetime.now(datetime.UTC)
 
 
 def run(
@@ -238,8 +231,3 @@ def write_state(context: Context, name: str, content: Mapping[str, Any]) -> None
     make_folders(context.state_dir)
     text = json.dumps({"host": socket.gethostname(), **content}, indent=1)
     replace_file(state_path(context, name), f"{text}\n", mode=0o644)
-
-
-def stamp() -> str:
-    """Return the time as manifests tell it."""
-    return manifests.iso(now())

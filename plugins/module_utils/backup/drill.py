@@ -9,8 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import context as contexts
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import store
+from ansible_collections.holdfast.persistence.plugins.module_utils.backup import clock, store
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.context import Context, Result
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.jobs import Job
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.proofs import Check, Proof
@@ -58,7 +57,7 @@ def run(drills: Mapping[str, Drill], context: Context, job: Job) -> Result:
     if not seen and not missing:
         missing = [f"{engine}: nothing was restored" for engine in engines]
     for item in seen:
-        store.write_proof(context.backup_dir, proof_of(item, job.name, contexts.stamp()))
+        store.write_proof(context.backup_dir, proof_of(item, job.name, clock.stamp()))
     failed = [f"{item.engine} {item.label}: {_failures(item)}" for item in seen if not _passed(item)]
     if failed or missing:
         raise Refusal("not proved: " + "; ".join([*failed, *missing]))

@@ -12,8 +12,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
+from ansible_collections.holdfast.persistence.plugins.module_utils.backup import clock, logical
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup import context as contexts
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import logical
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.context import Context
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.dump import (
     Dump,
@@ -149,7 +149,7 @@ WHERE c.relkind IN ('r', 'p') AND n.nspname NOT LIKE 'pg\\_%' AND n.nspname <> '
 
 def _swap(server: Server, name: str, into: str, exists: bool) -> str:
     """Give a database its name; the one that had it is kept. Both happen, or none."""
-    kept = f"{into}_before_{contexts.now():%Y%m%dT%H%M%S}" if exists else ""
+    kept = f"{into}_before_{clock.now():%Y%m%dT%H%M%S}" if exists else ""
     renames = [f"ALTER DATABASE {identifier(into)} RENAME TO {identifier(kept)}"] if exists else []
     renames.append(f"ALTER DATABASE {identifier(name)} RENAME TO {identifier(into)}")
     deadline = time.monotonic() + SWAP_SECONDS
@@ -206,7 +206,7 @@ def _load_tables(server: Server, wish: Wish, dump: Dump, exists: bool, check: bo
     _refuse_dependents(server, into, there)
     if check:
         return {"database": into, "replaces": bool(there), "tables": len(wish.tables)}
-    kept = f"before_{contexts.now():%Y%m%dt%H%M%S}" if there else ""
+    kept = f"before_{clock.now():%Y%m%dt%H%M%S}" if there else ""
     with _filled(server, wish, dump, f"{into}_tables") as name:
         selected = [f"--table={qualified(table)}" for table in wish.tables]
         text = server.run("pg_dump", *selected, f"--dbname={conninfo(name)}")

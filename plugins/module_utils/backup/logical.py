@@ -9,9 +9,9 @@ import shutil
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
+from ansible_collections.holdfast.persistence.plugins.module_utils.backup import clock, store
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup import context as contexts
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup import manifest as manifests
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import store
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.context import Context, Result
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.jobs import Job
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.manifest import Manifest
@@ -112,7 +112,7 @@ def _from_any(context: Context, candidates: Sequence[Member], section: str, name
 
 
 def _dump(context: Context, member: Member, section: str, name: str, parallel: int) -> Manifest:
-    started = contexts.now()
+    started = clock.now()
     label = manifests.new_label(started, section, store.names(context.backup_dir, ENGINE))
     lsn, version, replica = query(context, member.host, _POSITION).split()
     properties = read_properties(lambda sql: query(context, member.host, sql), name) if name else {}
@@ -129,7 +129,7 @@ def _dump(context: Context, member: Member, section: str, name: str, parallel: i
             label=label,
             set=context.set,
             start=manifests.iso(started),
-            end=contexts.stamp(),
+            end=clock.stamp(),
             position={
                 "lsn": lsn,
                 "timeline": member.timeline,

@@ -24,7 +24,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import catalogue, retention, store
+from ansible_collections.holdfast.persistence.plugins.module_utils.backup import catalogue, clock, retention, store
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup import context as contexts
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup import manifest as manifests
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.context import Context, Result
@@ -239,7 +239,7 @@ def _azure(declared: Mapping[str, Any]) -> dict[str, Any]:
     endpoint = _url(declared.get("endpoint"), declared.get("port"))
     if endpoint and declared.get("uri_style", "host") == "path":
         # rclone puts the account before the host name, unless it is given a whole URL with a signature.
-        query = signature(declared["account"], declared["key"], contexts.now() + SIGNATURE_LASTS)
+        query = signature(declared["account"], declared["key"], clock.now() + SIGNATURE_LASTS)
         return {"type": "azureblob", "sas_url": f"{endpoint}/{declared['account']}?{query}"}
     return {
         "type": "azureblob",
@@ -356,6 +356,6 @@ def _worth_copying(
         for found in everything
         if found.manifest
     ]
-    plan = retention.plan(catalogue.items(entries), rule, contexts.now().timestamp())
+    plan = retention.plan(catalogue.items(entries), rule, clock.now().timestamp())
     kept = {decision.label for decision in plan if decision.keep}
     return [found for found in missing if found.label in kept]

@@ -6,7 +6,7 @@ from __future__ import annotations
 import os
 from collections.abc import Sequence
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import account, instance, physical
+from ansible_collections.holdfast.persistence.plugins.module_utils.backup import account, clock, instance, physical
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup import context as contexts
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.context import Context
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.drill import Seen
@@ -31,7 +31,7 @@ def drill(context: Context, job: Job) -> list[Seen]:
         item = newest([entry for entry in stanza.backups if entry.repository == repository["number"]])
         if item is None:
             raise Refusal(f"repository {repository['name']} has no backup")
-        begin = contexts.now().timestamp()
+        begin = clock.now().timestamp()
         try:
             checks, rto, rpo = _recovered(context, job, repository["number"], item.label, begin)
         except Refusal as error:

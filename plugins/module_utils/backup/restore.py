@@ -13,6 +13,7 @@ from typing import Any
 
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup import (
     account,
+    clock,
     instance,
     logical,
     physical,
@@ -141,7 +142,7 @@ def plan_physical(context: Context, wish: Wish) -> recovery.Plan:
         system_identifier=last.system_identifier,
         timeline=timeline,
         history=history(context, answers.stanza, timeline),
-        now=contexts.now().timestamp(),
+        now=clock.now().timestamp(),
         label=wish.label,
     )
 

@@ -14,6 +14,7 @@ from typing import Any
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup import (
     account,
     catalogue,
+    clock,
     collect,
     offsite,
     store,
@@ -97,7 +98,7 @@ def _told(context: Context, job: Job) -> Iterator[dict[str, Result]]:
         "job": job.name,
         "kind": job.kind,
         "set": context.set,
-        "start": contexts.stamp(),
+        "start": clock.stamp(),
         "pid": os.getpid(),
         "process_start": collect.process_start(os.getpid()),
     }
@@ -108,14 +109,14 @@ def _told(context: Context, job: Job) -> Iterator[dict[str, Result]]:
     except BaseException as error:
         known = isinstance(error, Refusal)
         message = str(error) if known else f"{type(error).__name__}: {error}"
-        ended = {"state": "failed", "ok": False, "end": contexts.stamp(), "message": message}
+        ended = {"state": "failed", "ok": False, "end": clock.stamp(), "message": message}
         contexts.write_state(context, job.name, {**begun, **ended})
         raise
     result = told["result"]
     ended = {
         "state": "skipped" if result.skipped else "done",
         "ok": True,
-        "end": contexts.stamp(),
+        "end": clock.stamp(),
         "message": result.message,
         "labels": {engine: list(labels) for engine, labels in result.labels.items()},
         "bytes": result.bytes,
@@ -187,7 +188,7 @@ def prune(context: Context, job: Job) -> Result:
             store.sweep(context.backup_dir, engine)
             for label, reason in doomed(context, engine):
                 found = store.look(context.backup_dir, engine, label)
-                store.remove(context.backup_dir, engine, label, reason, contexts.stamp())
+                store.remove(context.backup_dir, engine, label, reason, clock.stamp())
                 gone.setdefault(engine, []).append(label)
                 size += found.manifest.bytes if found.manifest else 0
             for target in offsite.targets(context):
@@ -213,7 +214,7 @@ def _prune_target(context: Context, target: offsite.Target, engine: str) -> list
     labels = []
     for label, reason in doomed_off_site(context, target, engine):
         event = {
-            "time": contexts.stamp(),
+            "time": clock.stamp(),
             "engine": engine,
             "label": label,
             "repository": target.name,
@@ -248,7 +249,7 @@ def report(context: Context, deep: bool = False) -> dict[str, Any]:
     found_jobs = collect.jobs(context)
     return {
         "cluster": context.cluster,
-        "time": contexts.stamp(),
+        "time": clock.stamp(),
         "backups": [catalogue.to_dict(entry) for entry in collected.entries],
         "repositories": dict(collected.repositories),
         "jobs": found_jobs,

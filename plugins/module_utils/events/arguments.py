@@ -31,7 +31,7 @@ SHARED: dict[str, dict[str, Any]] = {
 }
 EXPORT: dict[str, dict[str, Any]] = {
     "cluster": {"type": "str", "default": ""},
-    "parallel": {"type": "int", "default": 2},
+    "parallel": {"type": "int", "default": 0},
     "rate": {"type": "int", "default": 0},
     "recipients": {"type": "list", "elements": "str", "default": []},
     "level": {"type": "int", "default": 1},

@@ -13,6 +13,7 @@ import hashlib
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
+from typing import NamedTuple
 from urllib.parse import quote, unquote
 
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
@@ -45,8 +46,7 @@ def number_of(row_key: str) -> int:
     return int(row_key) if _NUMBER.match(row_key) else 0
 
 
-@dataclass(frozen=True)
-class Content:
+class Content(NamedTuple):
     """What an application has serialized: bytes, id of the serializer, its manifest."""
 
     data: bytes
@@ -54,8 +54,7 @@ class Content:
     manifest: str
 
 
-@dataclass(frozen=True)
-class Event:
+class Event(NamedTuple):
     """An event out of its envelope. adapter: manifest of an event adapter; writer: id of the actor's incarnation; ticks: of its time."""
 
     persistence_id: str
@@ -206,7 +205,7 @@ class Survey:
         if not number and row_key != HIGHEST:
             self.strange.append(f"{partition} {row_key}")
             return
-        actor = self.actors.setdefault(partition, Actor())
+        actor = self.actors.get(partition) or self.actors.setdefault(partition, Actor())
         actor.highest = max(actor.highest, highest, number)
         self.newest = max(self.newest, ticks)
         if tags and "/" in unescape(partition):
@@ -348,8 +347,11 @@ def _value(value: str | int | bytes | bool | None) -> str:
     if isinstance(value, bytes):
         return "\\\\x" + value.hex()
     if isinstance(value, str):
-        return value.translate(_ESCAPED)
-    return "\\N" if value is None else {True: "t", False: "f"}[value] if isinstance(value, bool) else str(value)
+        # Few texts need it, and the search is much faster.
+        return value.translate(_ESCAPED) if "\\" in value or not value.isprintable() else value
+    if isinstance(value, bool):
+        return "t" if value else "f"
+    return "\\N" if value is None else str(value)
 
 
 def values(data: Iterable[bytes]) -> Iterator[list[str]]:

@@ -8,7 +8,7 @@ import sys
 from collections.abc import Iterable, Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, NamedTuple
 
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 
@@ -25,12 +25,13 @@ except ImportError:
     DefaultAzureCredential = None
 
 KEYS = ("PartitionKey", "RowKey", "highestSequenceNr", "utcTicks", "tags")
+# The library spends time on each property that it is sent.
+PROPERTIES = (*KEYS, "payload", "manifest")
 # Rows that the service gives for one request at most.
 PAGE = 1000
 
 
-@dataclass(frozen=True)
-class Row:
+class Row(NamedTuple):
     """A row of the journal's table. payload is empty where only keys were asked for."""
 
     partition: str
@@ -102,9 +103,9 @@ class Account:
 
     def rows(self, filters: Iterable[str]) -> Iterator[Row]:
         """Return whole rows, by partition and key. Raises Refusal."""
-        return self._rows(filters, None)
+        return self._rows(filters, list(PROPERTIES))
 
-    def _rows(self, filters: Iterable[str], select: list[str] | None) -> Iterator[Row]:
+    def _rows(self, filters: Iterable[str], select: list[str]) -> Iterator[Row]:
         pages = (
             [_row(entity) for entity in page]
             for text in filters

@@ -17,9 +17,8 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import asdict, dataclass, field
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import context as contexts
+from ansible_collections.holdfast.persistence.plugins.module_utils.backup import clock, store
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup import manifest as manifests
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import store
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.manifest import File
 from ansible_collections.holdfast.persistence.plugins.module_utils.events import akka, azure, export, psql
 from ansible_collections.holdfast.persistence.plugins.module_utils.events import akka_follow as follow
@@ -150,11 +149,11 @@ class _Spool:
                 "snapshot_schema": snapshot_schema,
             },
             selection={},
-            source={"asked": self.order.told, "database": "", "time": contexts.stamp(), "newest": newest},
+            source={"asked": self.order.told, "database": "", "time": clock.stamp(), "newest": newest},
             parts=tuple(self.parts),
             totals=totals,
         )
-        unfinished = Unfinished(self.path, self.label, contexts.now())
+        unfinished = Unfinished(self.path, self.label, clock.now())
         self.path = export.finish(Place(""), unfinished, archive, tuple(self.files))
 
 
@@ -216,7 +215,7 @@ def _begun(folder: str, order: Order) -> _Spool:
         ):
             shutil.rmtree(path)
     if spool is None:
-        label = manifests.new_label(contexts.now(), order.name, store.names(folder, archives.ENGINE))
+        label = manifests.new_label(clock.now(), order.name, store.names(folder, archives.ENGINE))
         spool = _Spool(order, store.begin(folder, archives.ENGINE, label), label)
     spool.open()
     return spool

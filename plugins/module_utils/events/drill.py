@@ -12,7 +12,13 @@ import os
 import time
 from collections.abc import Iterator
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import account, catalogue, instance, store
+from ansible_collections.holdfast.persistence.plugins.module_utils.backup import (
+    account,
+    catalogue,
+    clock,
+    instance,
+    store,
+)
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup import context as contexts
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup import manifest as manifests
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.context import Context
@@ -54,7 +60,7 @@ def drill(context: Context, job: Job) -> list[Seen]:
 
 
 def _drilled(context: Context, label: str) -> Seen:
-    begin = contexts.now().timestamp()
+    begin = clock.now().timestamp()
     rto = rpo = None
     try:
         archive, path = export.load(context.backup_dir, label)

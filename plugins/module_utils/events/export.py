@@ -14,9 +14,8 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import asdict, dataclass, field
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import context as contexts
+from ansible_collections.holdfast.persistence.plugins.module_utils.backup import clock, store
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup import manifest as manifests
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import store
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.manifest import File, Manifest
 from ansible_collections.holdfast.persistence.plugins.module_utils.events import archive as archives
 from ansible_collections.holdfast.persistence.plugins.module_utils.events import encryption, marten, psql, ranges
@@ -49,8 +48,8 @@ class Order:
 
     name: of the archive. schema: of the store. selection: which events. format: `archive` or `jsonl`. documents: whether tables of
     projections and the daemon's rows go with a whole store. carry: unknown tables whose every row goes with it. parallel: parts read
-    at a time. rate: bytes a second written at most, 0 for any. level: of zstd. part: events of one file. recipients: for whom the
-    files are encrypted. more: what else the order says, for other kinds of archives.
+    at a time, 0 for what `workers_of` finds. rate: bytes a second written at most, 0 for any. level: of zstd. part: events of one
+    file. recipients: for whom the files are encrypted. more: what else the order says, for other kinds of archives.
     """
 
     name: str
@@ -59,7 +58,7 @@ class Order:
     format: str = "archive"
     documents: bool = True
     carry: tuple[str, ...] = ()
-    parallel: int = 2
+    parallel: int = 0
     rate: int = 0
     # Of events, full of random ids, level 1 makes smaller files than level 3, in half the time (docs/benchmarks/events.md).
     level: int = 1
@@ -347,7 +346,7 @@ class Writer:
             waiting.put(task)
         trouble: list[BaseException] = []
         guard = threading.Lock()
-        workers = max(1, min(self.order.parallel, len(tasks)))
+        workers = max(1, min(self.order.parallel or workers_of(self.holder), len(tasks)))
 
         def one() -> None:
             try:
@@ -388,6 +387,15 @@ class Writer:
         return {"rows": rows, "bytes": written.bytes, "sha256": written.sha256, "query": task.query}
 
 
+def workers_of(holder: Session) -> int:
+    """Return how many parts are read at a time: one on a primary whose database others use, which leaves them a processor."""
+    in_use = holder.ask(
+        "SELECT NOT pg_is_in_recovery() AND EXISTS (SELECT 1 FROM pg_stat_activity WHERE datname = current_database() "
+        "AND usesysid IS NOT NULL AND application_name NOT LIKE 'holdfast%')"
+    )
+    return 1 if in_use == "t" else ranges.WORKERS
+
+
 def _source(holder: Session, reach: Reach, order: Order, kind: str) -> dict[str, Any]:
     told = holder.data(
         "SELECT json_build_object('server_version', current_setting('server_version_num')::int, "
@@ -401,7 +409,7 @@ def _source(holder: Session, reach: Reach, order: Order, kind: str) -> dict[str,
 
 def _folder(backup_dir: str, order: Order, source: Mapping[str, Any]) -> Unfinished:
     """Return the unfinished archive of a killed run of the same order, or a new one."""
-    now = contexts.now()
+    now = clock.now()
     for name in store.names(backup_dir, ENGINE):
         label = name.removesuffix(manifests.PARTIAL)
         if not manifests.is_partial(name) or label.partition("-")[2] != order.name:
@@ -462,7 +470,7 @@ def finish(place: Place, unfinished: Unfinished, archive: Archive, files: tuple[
         label=unfinished.label,
         set=place.set,
         start=manifests.iso(unfinished.begun),
-        end=contexts.stamp(),
+        end=clock.stamp(),
         position={name: archive.source[name] for name in ("lsn", "snapshot") if name in archive.source},
         versions={"postgresql": f"{server // 10000}.{server % 10000}"} if server else {},
         files=files,

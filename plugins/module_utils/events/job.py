@@ -7,8 +7,8 @@ import datetime
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+from ansible_collections.holdfast.persistence.plugins.module_utils.backup import clock, logical
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup import context as contexts
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import logical
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.context import Context, Result
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.jobs import Job
 from ansible_collections.holdfast.persistence.plugins.module_utils.events import (
@@ -39,7 +39,7 @@ def run(context: Context, job: Job) -> Result:
     options = dict(job.options)
     days = options.pop("days", 0)
     if days:
-        today = contexts.now().replace(hour=0, minute=0, second=0, microsecond=0)
+        today = clock.now().replace(hour=0, minute=0, second=0, microsecond=0)
         options["until"] = today.isoformat()
         options["since"] = (today - datetime.timedelta(days=days)).isoformat()
     made = make(context, {"archive": job.name, **options}, again=True)
@@ -53,7 +53,7 @@ def order_of(wish: Mapping[str, Any]) -> tuple[str, Order]:
     """Return kind and order of what an operator wrote. Raises Refusal."""
     kind = wish.get("kind") or archives.MARTEN
     name = archives.check_name(wish.get("archive") or "")
-    parallel, rate = int(wish.get("parallel") or 2), int(wish.get("rate") or 0)
+    parallel, rate = int(wish.get("parallel") or 0), int(wish.get("rate") or 0)
     recipients = encryption.recipients(wish.get("recipients") or ())
     if kind == archives.AKKA:
         mapping = wish.get("mapping") or "default"

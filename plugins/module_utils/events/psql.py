@@ -8,6 +8,7 @@ A session is one psql that lives as long as its block, so that transactions, sna
 from __future__ import annotations
 
 import contextlib
+import fcntl
 import hashlib
 import json
 import os
@@ -27,12 +28,15 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.refusal impor
 from ansible_collections.holdfast.persistence.plugins.module_utils.running import Process
 
 _BLOCK = 1 << 18
+# The largest pipe that Linux gives anybody by default (pipe(7)).
+_PIPE = 1 << 20
+_NICE = 10
 _LONGEST_ERROR = 1500
 _NOISE = ("LOCATION:", "NOTICE:", "WARNING:", "HINT:")
 _STATE = re.compile(r"(?:ERROR|FATAL):\s+([0-9A-Z]{5}):\s*")
 _SETTINGS = (
     "-c timezone=UTC -c datestyle=ISO -c intervalstyle=iso_8601 -c extra_float_digits=1 -c bytea_output=hex -c client_encoding=UTF8 "
-    "-c statement_timeout=0 -c idle_in_transaction_session_timeout=0 -c lock_timeout=0 -c row_security=off"
+    "-c statement_timeout=0 -c idle_in_transaction_session_timeout=0 -c lock_timeout=0 -c row_security=off -c jit=off"
 )
 
 
@@ -84,15 +88,14 @@ class Session:
             f"--dbname={conninfo(reach.database)}",
         ]
         try:
-            self._process = Process(
-                ["setpriv", "--pdeathsig=KILL", "--", *command],
+            self._process = _in_background(
+                command,
                 stdin=subprocess.PIPE,
                 stdout=subprocess.PIPE,
                 stderr=self._errors,
                 text=True,
                 encoding="utf-8",
                 bufsize=1,
-                cwd="/",
                 env={
                     **os.environ,
                     "LC_ALL": "C.UTF-8",
@@ -231,11 +234,13 @@ def compress(
 
     Parameters: produce, writes the content to the descriptor that it is given and returns the number of rows; level of zstd; rate,
     bytes a second that may be written, 0 for any; recipients, for whom the frame is encrypted.
+    The file is on disk for certain only when its archive is finished; a run that continues an archive compares digests first.
     """
     reading, writing = os.pipe()
+    _widen(writing)
     with (
         open(path, "wb") as file,
-        _zstd([f"-{level}", "--check", "--quiet", "--stdout"], reading) as process,
+        _zstd([f"-{level}", "--single-thread", "--check", "--quiet", "--stdout"], reading) as process,
         encryption.encrypted(_pipe(process.stdout), recipients) as content,
     ):
         os.close(reading)
@@ -249,8 +254,6 @@ def compress(
             drain.join()
         if process.wait() != 0 or not written:
             raise Refusal(f"zstd ended with status {process.returncode} while {path} was written")
-        file.flush()
-        os.fsync(file.fileno())
     return written[0], rows
 
 
@@ -267,6 +270,9 @@ def _drain(source: IO[Any], file: IO[bytes], rate: float) -> Written:
     while block := os.read(source.fileno(), _BLOCK):
         digest.update(block)
         file.write(block)
+        file.flush()
+        # Linux begins to write now, in small steps: a whole file at once would hold up commits on the same disk.
+        os.posix_fadvise(file.fileno(), size, len(block), os.POSIX_FADV_DONTNEED)
         size += len(block)
         if rate:
             time.sleep(max(0.0, size / rate - (time.monotonic() - begun)))
@@ -283,6 +289,7 @@ def decompressed(path: str, identity: str = "") -> Iterator[int]:
         content = stack.enter_context(encryption.opened(path, identity))
         process = stack.enter_context(_zstd(["-dc", "--quiet"], content.fileno()))
         try:
+            _widen(_pipe(process.stdout).fileno())
             yield _pipe(process.stdout).fileno()
         except BaseException:
             process.kill()
@@ -296,8 +303,22 @@ def decompressed(path: str, identity: str = "") -> Iterator[int]:
 
 def _zstd(options: Sequence[str], stdin: int) -> Process:
     try:
-        return Process(
-            ["setpriv", "--pdeathsig=KILL", "--", "zstd", *options], stdin=stdin, stdout=subprocess.PIPE, cwd="/"
-        )
+        return _in_background(["zstd", *options], stdin=stdin, stdout=subprocess.PIPE)
     except OSError as error:
         raise Refusal(f"zstd can't be started: {error.strerror}") from error
+
+
+def _in_background(command: Sequence[str], **options: Any) -> Process:
+    """Start a program that ends with this thread, and takes the processor from nobody when a few rows arrive. Raises OSError."""
+    process = Process(["setpriv", "--pdeathsig=KILL", "--", *command], cwd="/", **options)
+    # A sandbox may forbid that, which costs speed only.
+    with contextlib.suppress(OSError):
+        os.sched_setscheduler(process.pid, os.SCHED_BATCH, os.sched_param(0))
+        os.setpriority(os.PRIO_PROCESS, process.pid, max(_NICE, os.getpriority(os.PRIO_PROCESS, 0)))
+    return process
+
+
+def _widen(pipe: int) -> None:
+    """Let a pipe hold enough that its two ends seldom wait for each other, unless the user has too many such pipes."""
+    with contextlib.suppress(PermissionError):
+        fcntl.fcntl(pipe, fcntl.F_SETPIPE_SZ, _PIPE)

@@ -12,6 +12,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.refusal impor
 
 PART_EVENTS = 200_000
 LEAST_EVENTS = 20_000
+WORKERS = 2
 ARCHIVED = ("include", "exclude", "only")
 
 
@@ -85,8 +86,10 @@ def conditions(chosen: Selection, alias: str = "e", has_tenants: bool = True) ->
 
 
 def part_size(events: int, most: int, parallel: int) -> int:
-    """Return how many events a file holds, at most: small exports are cut, too, so that every worker has two files or more."""
-    return min(most, max(LEAST_EVENTS, -(-events // (2 * max(1, parallel)))))
+    """Return how many events a file holds, at most: every worker has as many files as the others, and two or more."""
+    workers = parallel or WORKERS
+    rounds = max(2, -(-events // (most * workers)))
+    return min(most, max(LEAST_EVENTS, -(-events // (rounds * workers))))
 
 
 def plan(bounds: Sequence[tuple[int, int] | None], events: Sequence[int], size: int = PART_EVENTS) -> list[Range]:

@@ -14,6 +14,7 @@ import sys
 
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup import (
     account,
+    clock,
     collect,
     context,
     drill,
@@ -67,7 +68,7 @@ def run(host: Context, options: argparse.Namespace) -> object:
 def now(host: Context, options: argparse.Namespace) -> object:
     """Back up several engines now as one set; one that fails does not keep the others from it."""
     runner.end_on_signals()
-    shared = Context(host.config, options.set or context.now().strftime("%Y%m%dT%H%M%SZ"))
+    shared = Context(host.config, options.set or clock.now().strftime("%Y%m%dT%H%M%SZ"))
     made: dict[str, dict] = {}
     errors = []
     for job in runner.jobs_for_now(options.engines.split(","), options.type, options.upload, runner.where(host)):

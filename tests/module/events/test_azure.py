@@ -4,7 +4,6 @@
 from __future__ import annotations
 
 import json
-from dataclasses import replace
 
 import pytest
 from ansible_collections.holdfast.persistence.plugins.module_utils.events import (
@@ -112,7 +111,7 @@ def test_an_emptied_actor_keeps_its_number_until_it_writes(move):
         row for row in move.account.table if row.partition == "account-0014" and row.key != "highestSequenceNr"
     )
     payload = template.payload.replace(b"account-0014", b"account-0013").replace(b"\x10\x03\x1a", b"\x10\x0a\x1a")
-    move.account.table.append(replace(template, partition="account-0013", key=f"{10:019}", payload=payload))
+    move.account.table.append(template._replace(partition="account-0013", key=f"{10:019}", payload=payload))
     move.run()
     assert move.server.query("target", kept) == [(10, False)]
 
@@ -205,7 +204,7 @@ def test_what_is_no_journal_and_what_would_be_lost_is_refused(move):
         ({"payload": b"no envelope"}, "no envelope"),
         ({"adapter": "v2"}, "has the manifest v2 of an event adapter"),
     ):
-        move.account.table = [replace(row, **change)]
+        move.account.table = [row._replace(**change)]
         with pytest.raises(azure_read.Refusal, match=words):
             move.read()
     assert json.dumps(move.events()) == "[]"

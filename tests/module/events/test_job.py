@@ -10,7 +10,14 @@ from datetime import timedelta
 from pathlib import Path
 
 import pytest
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import collect, drill, jobs, runner, store
+from ansible_collections.holdfast.persistence.plugins.module_utils.backup import (
+    clock,
+    collect,
+    drill,
+    jobs,
+    runner,
+    store,
+)
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup import context as contexts
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.context import Context
 from ansible_collections.holdfast.persistence.plugins.module_utils.events import drill as events_drill
@@ -120,8 +127,8 @@ def test_a_drill_finds_a_stream_with_a_gap(server, host, monkeypatch):
 def test_whole_days_before_this_one(server, host, monkeypatch):
     server.make("source", f"{NEW}/guid")
     # Not the time of day: a test that begins before midnight may end after it.
-    noon = contexts.now().replace(hour=12)
-    monkeypatch.setattr(contexts, "now", lambda: noon)
+    noon = clock.now().replace(hour=12)
+    monkeypatch.setattr(clock, "now", lambda: noon)
     server.run("source", f"UPDATE events.mt_events SET timestamp = '{noon - timedelta(days=1)}' WHERE seq_id <= 10")
     server.run("source", f"UPDATE events.mt_events SET timestamp = '{noon}' WHERE seq_id > 10")
     assert runner.run(host, parsed(options={"database": "source", "days": 1}), ENGINES).message == "10 events of source"

@@ -328,6 +328,14 @@ def grow(server, name, events):
     )
 
 
+def test_an_export_reads_one_part_at_a_time_on_a_primary_that_others_use(server, store):
+    server.make("source", f"{NEW}/guid")
+    with Session(store.reach("source"), export.PROGRAM) as holder, server.connect("postgres"):
+        assert export.workers_of(holder) == 2
+        with server.connect("source"):
+            assert export.workers_of(holder) == 1
+
+
 def test_a_killed_export_goes_on_and_takes_what_has_changed_anew(server, store):
     server.make("source", f"{NEW}/guid")
     grow(server, "source", 20_000)

@@ -8,7 +8,7 @@ import pathlib
 from typing import Any
 
 import pytest
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import collect
+from ansible_collections.holdfast.persistence.plugins.module_utils.backup import clock, collect
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup import context as contexts
 from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest.gaps import Gap
 
@@ -33,7 +33,7 @@ def job(**changes: Any) -> dict[str, Any]:
 
 
 def rules(tmp_path: pathlib.Path, monkeypatch: pytest.MonkeyPatch, now: float, **changes: Any) -> list[tuple[str, str]]:
-    monkeypatch.setattr(contexts, "now", lambda: datetime.datetime.fromtimestamp(now, datetime.UTC))
+    monkeypatch.setattr(clock, "now", lambda: datetime.datetime.fromtimestamp(now, datetime.UTC))
     host = contexts.Context({"cluster": "lab", "backup_dir": str(tmp_path), "state_dir": str(tmp_path)})
     gaps = changes.pop("gaps", {})
     found = collect.findings(host, collect.Collected([], {}, gaps=gaps), [job(**changes)])

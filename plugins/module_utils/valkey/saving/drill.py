@@ -7,9 +7,8 @@ import contextlib
 import time
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import context as contexts
+from ansible_collections.holdfast.persistence.plugins.module_utils.backup import clock, store
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup import manifest as manifests
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import store
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.context import Context
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.drill import Seen
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.jobs import Job
@@ -27,7 +26,7 @@ def drill(context: Context, _job: Job) -> list[Seen]:
     known = store.labels(context.backup_dir, backup.ENGINE)
     if not known:
         raise Refusal(f"{context.backup_dir} has no backup of Valkey")
-    begin = contexts.now().timestamp()
+    begin = clock.now().timestamp()
     found = store.look(context.backup_dir, backup.ENGINE, known[-1], deep=True)
     if found.problems or found.manifest is None:
         return [
@@ -61,7 +60,7 @@ def _shard(source: Source, client: Any, shard: Shard, kind: str) -> list[Check]:
     exact = kind == backup.RDB or not ends
     ok = there == shard.keys if exact else there <= shard.keys
     checks = [Check(f"{shard.name} keys", ok, f"{there} of {shard.keys}")]
-    now = contexts.now().timestamp() * 1000
+    now = clock.now().timestamp() * 1000
     lasting = {
         (sample.database, sample.key.encode("utf-8", "surrogateescape")): sample
         for sample in shard.samples
