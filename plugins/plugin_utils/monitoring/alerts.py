@@ -112,10 +112,11 @@ def _postgresql(timing: Timing) -> list[Alert]:
         ),
         Alert(
             "PostgreSQLMemberDown",
-            'up{job="patroni"} == 0 or patroni_postgres_running == 0',
+            # Patroni keeps its one connection, so it does not see a postmaster that stands still and lets nobody in.
+            'max by (cluster, host) (up{job="patroni"} == 0 or patroni_postgres_running == 0 or holdfast_postgresql_up == 0)',
             2 * timing.failover,
             "warning",
-            "PostgreSQL or Patroni of {{ $labels.host }} does not run",
+            "PostgreSQL or Patroni of {{ $labels.host }} does not answer",
             "service-down",
         ),
         Alert(
