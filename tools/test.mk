@@ -245,6 +245,10 @@ renumber: bootstrap ## Give hosts of the running lab other addresses, one and al
 monitoring: bootstrap ## Ask and switch a running lab that has HOLDFAST_MONITORING=1: targets, strangers, alerts
 	HOLDFAST_MONITORING=1 $(PYTEST) -s molecule/default/journeys/test_monitoring.py
 
+.PHONY: planned-work
+planned-work: bootstrap ## Switch, update and rotate a running lab that has HOLDFAST_MONITORING=1 for an hour: no alert comes
+	HOLDFAST_MONITORING=1 $(PYTEST) -s molecule/default/journeys/test_planned_work.py
+
 .PHONY: guard
 guard: bootstrap ## Stop the postmaster and fill the disks of the running lab's primary, with the guard and without
 	$(PYTEST) -s molecule/default/journeys/test_guard.py
