@@ -207,35 +207,25 @@ def _connection(endpoint: Endpoint, options: Options) -> Any:
         "socket_timeout": options.timeout,
         "socket_connect_timeout": options.timeout,
     }
-    if not options.tls:
-        return library.connection.Connection(**common)
-    kind = _named(options.server_name) if options.server_name else library.connection.SSLConnection
-    return kind(
-        **common,
-        ssl_cert_reqs="required",
-        ssl_check_hostname=True,
-        ssl_ca_certs=options.ca_cert,
-        ssl_certfile=options.client_cert,
-        ssl_keyfile=options.client_key or options.client_cert,
-    )
+    kind = _secured(options) if options.tls else library.connection.Connection
+    return kind(**common)
 
 
-def _named(name: str) -> Any:
-    """Return a class of connections that check certificates for a name, wherever they lead to.
+def _secured(options: Options) -> Any:
+    """Return a class of connections with TLS.
 
-    The library has no option for this: it checks for the host that it connects to (SSLConnection of valkey 6.2 and redis 5 to 7).
+    The library's own class checks certificates for no name but the host's, and adds all authorities of the system to the one that it
+    is given, reading them anew for each connection (SSLConnection of valkey 6.2 and redis 4 to 7).
     """
+    base: Any = library.connection.Connection
 
-    base: Any = library.connection.SSLConnection
+    def connect(self: Any) -> ssl.SSLSocket:
+        context = ssl.create_default_context(cafile=options.ca_cert)
+        if options.client_cert:
+            context.load_cert_chain(options.client_cert, options.client_key)
+        return context.wrap_socket(base._connect(self), server_hostname=options.server_name or self.host)
 
-    def wrap(self: Any, sock: Any) -> Any:
-        address, self.host = self.host, name
-        try:
-            return base._wrap_socket_with_ssl(self, sock)
-        finally:
-            self.host = address
-
-    return type("Named", (base,), {"_wrap_socket_with_ssl": wrap})
+    return type("Secured", (base,), {"_connect": connect})
 
 
 class _Translated:

@@ -53,8 +53,9 @@ __monitoring_valkey_files: >-
   {%- endfor -%}
   {{ found }}
 # The exporter gives a password only to the address beside which it stands here.
+# That of Debian 12 (1.45) looks for the address without the user, later ones for that with the user.
 __monitoring_valkey_passwords: >-
-  {{ dict(__monitoring_valkey_ports | map('regex_replace', '^(.*)$', 'rediss://monitor@' ~ __monitoring_host ~ ':\1')
+  {{ dict(['rediss://', 'rediss://monitor@'] | product([__monitoring_host ~ ':'], __monitoring_valkey_ports) | map('join')
      | product([cluster_valkey_monitor_password])) }}
 
 # What holdfast-metrics needs of the tiers that this host has part in.

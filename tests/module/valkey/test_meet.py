@@ -4,12 +4,13 @@
 from __future__ import annotations
 
 import subprocess
+from pathlib import Path
 from typing import Any
 
 import pytest
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.topology import parse_nodes
 from run_module import fail_module, run_module
-from valkey_servers import PASSWORD, ValkeyServers, wait_for
+from valkey_servers import PASSWORD, ValkeyServers, make_certificates, wait_for
 
 KEYS = 300
 
@@ -127,3 +128,11 @@ def test_certificates_are_checked_for_the_name_that_is_given() -> None:
         assert run_module("valkey_meet", wish)["changed"] is False
         assert "TLS failed" in fail_module("valkey_meet", {**wish, "server_name": "another.example"})
         assert "TLS failed" in fail_module("valkey_meet", {**wish, "server_name": None})
+
+
+def test_the_authority_that_is_given_is_the_only_one(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    with MovingServers("8.1", 1, secure=True) as servers:
+        wish = {"nodes": servers.nodes(), **servers.login}
+        monkeypatch.setenv("SSL_CERT_FILE", wish["ca_cert"])
+        assert run_module("valkey_meet", {**wish, "ca_cert": None})["changed"] is False
+        assert "TLS failed" in fail_module("valkey_meet", {**wish, "ca_cert": str(make_certificates(tmp_path).ca)})
