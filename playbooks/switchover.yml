@@ -153,6 +153,15 @@
           register: __switchover_resumed
           when: inventory_hostname in __switchover_balancers and __switchover_arm.pause is defined
 
+    # Patroni may have been asked, and may finish later.
+    - name: Show that the switchover was not seen to finish
+      ansible.builtin.fail:
+        msg: >-
+          The switchover from {{ __switchover.previous_leader }} to {{ __switchover.leader }} was not seen to finish, and the pools serve again.
+          The message of {{ __switchover.previous_leader }} above says why; status.yml shows who leads.
+      when: __switchover_wanted and not __switchover_succeeded and __switchover_armed | length == __switchover_balancers | length
+      run_once: true
+
     - name: Show that nothing was switched
       ansible.builtin.fail:
         msg: >-

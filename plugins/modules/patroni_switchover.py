@@ -356,12 +356,12 @@ def switch(module: AnsibleModule, client: Client, cluster: Cluster, chosen: Plan
 
 
 def missed(client: Client, chosen: Plan, wait: float, request: Request) -> str:
-    """Return what to say when the candidate doesn't lead in time. Raises PatroniError and Refusal."""
+    """Return what to say if the candidate takes no writes in time. Raises PatroniError and Refusal."""
     now = parse_cluster(client.get("/cluster")).leader
     said = request.answer or (str(request.error) if request.error else "nothing")
-    who = f"{now.name} leads now" if now else "nobody leads now"
+    who = f"{now.name if now else 'nobody'} holds the leader's lock now"
     return (
-        f"{chosen.candidate} does not lead after {wait:g} s, {who}; Patroni answered: {said}. "
+        f"{chosen.candidate} takes no writes after {wait:g} s, {who}; Patroni answered: {said}. "
         "Look at the journals (journalctl -u patroni) of both, then run again"
     )
 
