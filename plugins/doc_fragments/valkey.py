@@ -23,7 +23,7 @@ options:
     type: bool
     default: false
   ca_cert:
-    description: PEM file of the certificate authorities that servers' certificates are checked against. Those of the system count only without it.
+    description: PEM file of the certificate authorities that servers' certificates are checked against, in place of the system's.
     type: path
   client_cert:
     description: PEM file of the client's certificate, for servers that demand one. It may hold the private key too.

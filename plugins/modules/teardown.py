@@ -80,6 +80,7 @@ import os
 import shutil
 
 from ansible.module_utils.basic import AnsibleModule
+from ansible_collections.holdfast.persistence.plugins.module_utils.files import mounts
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusals
 from ansible_collections.holdfast.persistence.plugins.module_utils.teardown import (
     Unit,
@@ -103,12 +104,6 @@ def read_units(module: AnsibleModule, names: list[str]) -> list[Unit]:
         return []
     found = parse_units(systemctl(module, "show", f"--property={PROPERTIES}", *names))
     return [found[name] for name in names if name in found]
-
-
-def read_mounts() -> list[str]:
-    """Return the mount points of this host (man 5 proc: the second field, with octal escapes)."""
-    with open("/proc/self/mounts", "rb") as stream:
-        return [os.fsdecode(line.split()[1].decode("unicode_escape").encode("latin-1")) for line in stream]
 
 
 def there(path: str) -> bool:
@@ -179,7 +174,7 @@ def main() -> None:
         supports_check_mode=True,
     )
     try:
-        wished = check_paths(module.params["paths"], read_mounts())
+        wished = check_paths(module.params["paths"], [mount.path for mount in mounts.read()])
     except Refusals as error:
         module.fail_json(msg=f"Nothing was stopped or deleted: {error}")
     units = [unit for unit in read_units(module, module.params["units"]) if unit.load != "not-found" or unit.runs]

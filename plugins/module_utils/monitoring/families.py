@@ -26,6 +26,11 @@ HOST = {
     ),
     "holdfast_work_left_seconds": Family("How long that work still takes at its rate so far.", ("operation",)),
     "holdfast_unit_active": Family("Whether a declared unit of systemd is active.", ("unit",)),
+    "holdfast_filesystem_avail_bytes": Family(
+        "Room on a disk that is mounted within a closed folder, where node exporter cannot look.",
+        ("device", "mountpoint"),
+    ),
+    "holdfast_filesystem_size_bytes": Family("Size of such a disk.", ("device", "mountpoint")),
     "holdfast_certificate_end_timestamp_seconds": Family(
         "When the certificate in a file ends, to the day, in seconds since 1970.", ("file",)
     ),

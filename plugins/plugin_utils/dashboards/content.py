@@ -317,7 +317,9 @@ HOSTS = Dashboard(
             "Share in use. PostgreSQL stops when its disk is full.",
             (
                 '1 - node_filesystem_avail_bytes{cluster="$cluster",fstype=~"ext4|xfs|btrfs|zfs|overlay"}'
-                ' / node_filesystem_size_bytes{cluster="$cluster",fstype=~"ext4|xfs|btrfs|zfs|overlay"}',
+                ' / node_filesystem_size_bytes{cluster="$cluster",fstype=~"ext4|xfs|btrfs|zfs|overlay"}'
+                ' or 1 - holdfast_filesystem_avail_bytes{cluster="$cluster"}'
+                ' / holdfast_filesystem_size_bytes{cluster="$cluster"}',
                 "{host} {mountpoint}",
             ),
             unit="share",

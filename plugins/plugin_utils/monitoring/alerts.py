@@ -420,7 +420,12 @@ def _hosts(timing: Timing) -> list[Alert]:
     disks = 'fstype!~"ramfs|squashfs|nsfs|fuse.*"'
     # A device counts once, wherever else parts of it are mounted.
     device = "min by (cluster, host, device)"
-    room = f"{device} (node_filesystem_avail_bytes{{{disks}}} / node_filesystem_size_bytes{{{disks}}})"
+    tellers = ("node", "holdfast")
+    shares = " or ".join(
+        f"{who}_filesystem_avail_bytes{{{disks}}} / {who}_filesystem_size_bytes{{{disks}}}" for who in tellers
+    )
+    tomorrow = " or ".join(f"predict_linear({who}_filesystem_avail_bytes{{{disks}}}[6h], 24 * 3600)" for who in tellers)
+    room = f"{device} ({shares})"
     memory = "node_memory_MemAvailable_bytes / node_memory_MemTotal_bytes"
     ends = "min by (cluster, host, file) (holdfast_certificate_end_timestamp_seconds) - time()"
     return [
@@ -471,7 +476,7 @@ def _hosts(timing: Timing) -> list[Alert]:
         ),
         Alert(
             "DiskFills",
-            f"{room} < 0.3 and {device} (predict_linear(node_filesystem_avail_bytes{{{disks}}}[6h], 24 * 3600)) < 0",
+            f"{room} < 0.3 and {device} ({tomorrow}) < 0",
             30 * MINUTE,
             "warning",
             "{{ $labels.device }} of {{ $labels.host }} is full within a day",

@@ -26,7 +26,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.findings impo
 from ansible_collections.holdfast.persistence.plugins.module_utils.haproxy.asking import Asker
 from ansible_collections.holdfast.persistence.plugins.module_utils.haproxy.runtime import ask
 from ansible_collections.holdfast.persistence.plugins.module_utils.haproxy.stats import parse_stats
-from ansible_collections.holdfast.persistence.plugins.module_utils.monitoring import duty, rules, samples
+from ansible_collections.holdfast.persistence.plugins.module_utils.monitoring import disks, duty, rules, samples
 from ansible_collections.holdfast.persistence.plugins.module_utils.monitoring.exposition import Sample, render
 from ansible_collections.holdfast.persistence.plugins.module_utils.monitoring.families import HOST
 from ansible_collections.holdfast.persistence.plugins.module_utils.patroni import beside, fencing
@@ -114,6 +114,7 @@ class Readers:
         yield "units", OFTEN, partial(reading.units, briefly, self._settings["units"])
         yield "operation", OFTEN, operation
         yield "work", OFTEN, note.look
+        yield "disks", OFTEN, lambda: list(disks.closed())
         yield "host", RARELY, self.host
         if has("vip"):
             yield "addresses", OFTEN, partial(reading.addresses, briefly)
@@ -368,6 +369,7 @@ class Collector:
         yield from samples.operation(known("operation", {}))
         yield from samples.work(known("work", []))
         yield from samples.host(known("units", []), known("host", {}).get("certificates", []), now)
+        yield from known("disks", [])
         if "addresses" in answers:
             vip = self._settings["vip"]
             yield Sample("holdfast_address_held", vip in known("addresses"), {"address": vip})

@@ -177,13 +177,21 @@ def test_each_fires_for_its_cause_and_ends_with_it(promtool: str, tmp_path: Path
     judge(promtool, tmp_path, test, interval="1m")
 
 
-def test_a_server_that_lets_nobody_in_is_down_whatever_patroni_says(promtool: str, tmp_path: Path) -> None:
-    name = "PostgreSQLMemberDown"
-    cause: list[Series] = [("patroni_postgres_running", 1, 1), ("holdfast_postgresql_up", 1, 0)]
+@pytest.mark.parametrize(
+    ("name", "cause"),
+    [
+        ("PostgreSQLMemberDown", [("patroni_postgres_running", 1, 1), ("holdfast_postgresql_up", 1, 0)]),
+        *[
+            (name, [(text.replace("node_", "holdfast_"), well, bad) for text, well, bad in CAUSES[name]])
+            for name in ("DiskFull", "DiskFills")
+        ],
+    ],
+)
+def test_what_only_our_own_metrics_see_fires_too(promtool: str, tmp_path: Path, name: str, cause: list[Series]) -> None:
     test = {
         "interval": "1m",
         "input_series": [series_of(name, series) for series in cause],
-        "promql_expr_test": [firing(name, WELL - 1, False), firing(name, WELL + 3, True)],
+        "promql_expr_test": [firing(name, WELL - 1, False), firing(name, WELL + BAD - 1, True)],
     }
     judge(promtool, tmp_path, test, interval="1m")
 
