@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import signal
 import subprocess
 import sys
@@ -135,8 +136,8 @@ def backup(lab: Lab) -> Wound:
     command = ["docker", "exec", backup_host(lab), "runuser", "-u", "postgres", "--", "pgbackrest", "--stanza=lab"]
     command += ["--type=full", "--log-level-console=info", "backup"]
     work = Work(*command)
-    # The next thing that it does is to copy.
-    work.await_moment(lambda: "check archive for prior segment" in work.said, "the copying")
+    # The next thing that it does is to copy. Where nobody writes, the segment is no prior one.
+    work.await_moment(lambda: bool(re.search("check archive for (prior )?segment ", work.said)), "the copying")
     wound = breakage.postmaster("KILL")(lab)
     under_way, begun = work.runs, time.monotonic()
 
