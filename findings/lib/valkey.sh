@@ -12,8 +12,14 @@ finish() {
 }
 trap finish EXIT
 
-# unpack SUITE VERSION: server and client with all that they need, C library included, from where apt here gets Debian.
+# unpack SUITE VERSION [PACKAGE...]: server and client, and other packages.
 unpack() {
+  fetch "$1" "valkey-server=$2" "valkey-tools=$2" "${@:3}"
+  program "$1" valkey-server --version
+}
+
+# fetch SUITE PACKAGE...: packages with all that they need, C library included, from where apt here gets Debian.
+fetch() {
   local apt=$folder/$1.apt root=$folder/$1 archive package
   mkdir -p "$apt"/lists/partial "$apt"/archives/partial "$root"
   : > "$apt/status"
@@ -21,11 +27,10 @@ unpack() {
   archive=$(apt-get indextargets --format '$(REPO_URI)' 'Created-By: Packages' | grep --max-count=1 --extended-regexp '/debian/?$')
   echo "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $archive $1 main" > "$apt/sources.list"
   _apt "$apt" update
-  _apt "$apt" --yes --download-only install "valkey-server=$2" "valkey-tools=$2" > /dev/null
+  _apt "$apt" --yes --download-only install "${@:2}" > /dev/null
   for package in "$apt"/archives/*.deb; do
     dpkg-deb --extract "$package" "$root"
   done
-  program "$1" valkey-server --version
 }
 
 _apt() { # FOLDER ARGUMENTS
@@ -39,8 +44,8 @@ program() { (_become "$@"); }
 
 _become() { # through the suite's own loader and libraries, whatever this machine's are
   local root=$folder/$1 libraries loader
-  libraries=$(dirname "$(find "$root/usr" -name 'libc.so.6' -print -quit)")
-  loader=$(find "$root/usr" -name 'ld-linux*.so.*' -print -quit)
+  libraries=$(dirname "$(find "$root" -name libc.so.6 -print -quit)")
+  loader=$(find "$root" -name 'ld-linux*.so.*' -type f -print -quit)
   exec "$loader" --library-path "$libraries:$root/usr/lib" "$root/usr/bin/$2" "${@:3}"
 }
 

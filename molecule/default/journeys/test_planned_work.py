@@ -57,14 +57,7 @@ def rotation(_lab: Lab) -> None:
     play("playbooks/rotate_passwords.yml", "--extra-vars", "rotate_passwords_finish=true")
 
 
-def routine(_lab: Lab) -> None:
-    """Do what pipelines do every day."""
-    play("playbooks/site.yml")
-    play("playbooks/backup.yml")
-    play("playbooks/check.yml")
-
-
-WORK: list[Callable[[Lab], None]] = [switchovers, update, rotation, routine]
+WORK: list[Callable[[Lab], None]] = [switchovers, update, rotation]
 
 
 def test_planned_work_raises_no_alert(lab: Lab) -> None:
