@@ -50,7 +50,9 @@ class Load:
     def _connect(self) -> psycopg.Connection[Any]:
         # A client whose address has moved to another balancer would wait for its answer for hours, and the test with it.
         patience = {"connect_timeout": 30, "keepalives_idle": 60}
-        return self._lab.sql(self._lab.vip, 6432, "orderdb", prepare_threshold=0 if self._prepared else None, **patience)
+        return self._lab.sql(
+            self._lab.vip, 6432, "orderdb", prepare_threshold=0 if self._prepared else None, **patience
+        )
 
     def _work(self, client: int) -> None:
         ledger, number = self._ledgers[client], 0
