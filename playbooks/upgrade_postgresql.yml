@@ -4,7 +4,7 @@
 # what prevents it, and how long clients would wait. Run it again after an interruption: it continues there.
 # In place (pg_upgrade) where that is possible, else into a copy that follows by logical replication: `-e upgrade_way=logical` takes that way
 # anyway, and `-e upgrade_action=copy` makes the copy and leaves the rest to a later run.
-# `-e upgrade_action=rehearse` upgrades the newest backup on the backup host, and touches nothing else.
+# `-e upgrade_action=rehearse` upgrades the newest backup on the backup host, and touches nothing else; an upgrade in place wants that first.
 # `-e upgrade_action=back` returns to the old version until clients write to the new one, `-e upgrade_action=cleanup` deletes the old data.
 - name: Know what is asked for
   ansible.builtin.import_playbook: parts/contract.yml

@@ -107,6 +107,14 @@
         cluster_postgresql_version: "{{ __upgrade_host.__upgrade_new.version }}"
       when: __upgrade_host.__upgrade_begins or __options.upgrade_action == 'rehearse' and 'backup' in group_names
 
+    - name: Ask what the last rehearsal found
+      holdfast.persistence.postgresql_upgrade_rehearsal:
+        step: look
+        version: "{{ __upgrade_host.__upgrade_new.version }}"
+        bin_dir: "{{ __upgrade_host.__upgrade_new.bin_dir }}"
+      register: __upgrade_rehearsed
+      when: __upgrade_host.__upgrade_goes and inventory_hostname in (groups['backup'] | default([]))[:1]
+
 - name: Ask both versions, Patroni and the pools
   hosts: postgresql:balancer
   gather_facts: false
@@ -158,10 +166,17 @@
       {%- set _ = found.both.append('Patroni is paused: resume it (patronictl resume) once whoever paused it is done') -%}
       {%- endif -%}
       {{ found }}
-    # Where neither way is possible, all that prevents them is told.
+    # The way logical needs no rehearsal: its copy is one, and is compared before clients wait.
+    __upgrade_unrehearsed: >-
+      {%- set problem = hostvars[groups['backup'] | first].__upgrade_rehearsed.problem | default('') if groups['backup'] | default([])
+                        else 'no host is in the group backup, on which the upgrade could be rehearsed' -%}
+      {%- set in_place = __upgrade_asked == 'in_place' or __upgrade_asked == 'auto' and not __upgrade_found.in_place -%}
+      {{ [problem ~ ': run this playbook with -e upgrade_action=rehearse first, or go without by -e upgrade_accept=rehearsal']
+         if problem and in_place and 'rehearsal' not in __options.upgrade_accept else [] }}
+    # Where neither way is possible, all that prevents them is told. A check shows its plan without a rehearsal, too.
     __upgrade_problems: >-
       {{ __upgrade_found.both + ((__upgrade_found.in_place + __upgrade_found.logical) | unique
-         if __upgrade_found.logical or __upgrade_asked == 'in_place' else []) }}
+         if __upgrade_found.logical or __upgrade_asked == 'in_place' else []) + ([] if ansible_check_mode else __upgrade_unrehearsed) }}
   tasks:
     - name: Know the cluster's variables
       ansible.builtin.import_role:
@@ -234,6 +249,7 @@
              ~ ' indexes are sorted anew before clients write. With -e upgrade_way=logical clients wait for about 5 s, after all data was copied.'
              if __upgrade_plan.plan
              else 'The new version is not installed yet: without --check it is installed, and both are asked before anything stops.' }}
+          {{ 'Without --check this is refused, as ' ~ __upgrade_unrehearsed[0] ~ '.' if __upgrade_unrehearsed else '' }}
           {{ '' if groups['balancer'] | default([]) else 'No host is in the group balancer: connections break, because nothing pauses them.' }}
       when: __upgrade_wanted and __upgrade_plan.plan is defined and __upgrade_way == 'in_place'
 

@@ -33,7 +33,7 @@ argument_specs:
         description: Problems that you accept, by the word that stands in them.
         type: list
         elements: str
-        choices: [partitions, schema, slots, unlogged, writes]
+        choices: [partitions, rehearsal, schema, slots, unlogged, writes]
         default: []
       upgrade_alone:
         description: Whether clients may write before a replica streams. What they write then is on one host alone.

@@ -16,7 +16,14 @@ author:
 description:
   - Restores the newest physical backup on this host, where nobody uses it, upgrades it by C(pg_upgrade), and takes it down.
   - Says how long the upgrade of the cluster will take. Needs a host on which the role C(backup) has set up drills, and room for the data.
+  - The verdict is kept beside the proofs of drills. A rehearsal that is killed counts as failed.
 options:
+  step:
+    description: V(rehearse) tries the upgrade. V(look) only tells whether the last rehearsal worked, and is younger than a day.
+    type: str
+    choices: [rehearse, look]
+    default: rehearse
+    version_added: 0.3.0
   version:
     description: The major version to go to.
     type: int
@@ -45,7 +52,7 @@ options:
     default: 86400
 attributes:
   check_mode:
-    description: Does nothing.
+    description: Only looks.
     support: full
   diff_mode:
     description: There is no diff.
@@ -68,31 +75,49 @@ EXAMPLES = r"""
 """
 
 RETURN = r"""
+problem:
+  description: Why rehearsals do not speak for the upgrade; empty if the last one does.
+  type: str
+  returned: with O(step=look), and in check mode
+  sample: the upgrade to PostgreSQL 17 was not rehearsed
+  version_added: 0.3.0
 backup:
   description: Label of the backup.
   type: str
-  returned: success, outside of check mode
+  returned: after a rehearsal
   sample: 20261126-041243F
 seconds:
   description: How long the upgrade took (C(upgrade)), sorting indexes anew (C(sort)), and how long clients will wait (C(stop)), estimated.
   type: dict
-  returned: success, outside of check mode
+  returned: after a rehearsal
   sample: {upgrade: 4.1, sort: 0.3, stop: 14.4}
 indexes:
   description: How many indexes had to be sorted anew.
   type: int
-  returned: success, outside of check mode
+  returned: after a rehearsal
   sample: 12
 """
 
 import os
+from functools import partial
 from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import account, instance, physical
+from ansible_collections.holdfast.persistence.plugins.module_utils.backup import (
+    account,
+    clock,
+    instance,
+    physical,
+    proofs,
+    store,
+)
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup import context as contexts
+from ansible_collections.holdfast.persistence.plugins.module_utils.backup.context import Context
 from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest.repository import newest
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.rehearsal import rehearse
+from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.rehearsal import (
+    Rehearsal,
+    rehearse,
+)
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.server import Server
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 
@@ -100,9 +125,34 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.refusal impor
 PORT = 5435
 
 
-def run(params: dict[str, Any]) -> dict[str, Any]:
-    """Restore, upgrade, tell. Raises Refusal, OSError."""
-    context = contexts.load()
+def look(version: int) -> dict[str, Any]:
+    """Tell what earlier rehearsals say of an upgrade; a host without backup jobs has had none. Raises Refusal."""
+    found, _unreadable = store.read_proofs(contexts.load().backup_dir) if os.path.exists(contexts.CONFIG) else ([], [])
+    return {"problem": proofs.unrehearsed(found, version, clock.now().timestamp())}
+
+
+def note(context: Context, label: str, version: int, problem: str, stop: float | None = None) -> None:
+    """Keep the verdict over a backup. stop: seconds that clients will wait. Raises Refusal, OSError."""
+    verdict, checks = "failed" if problem else "proved", (proofs.Check("upgrade", not problem, problem),)
+    name = proofs.rehearsal_name(version)
+    proof = proofs.Proof(proofs.UPGRADE, label, name, clock.stamp(), verdict, rto_seconds=stop, checks=checks)
+    with account.working_in(context.backup_dir):
+        store.write_proof(context.backup_dir, proof)
+
+
+def try_on(context: Context, arguments: list[str], params: dict[str, Any]) -> Rehearsal:
+    """Restore a backup by these arguments of pgBackRest, and upgrade it. Raises Refusal, OSError."""
+    parent = os.path.join(context.backup_dir, account.SERVERS)
+    with instance.restored(context, arguments, parent=parent, port=PORT, timeout=params["timeout"]) as found:
+        where = (instance.USER, found.folder, found.port)
+        version = int(found.query("SHOW server_version_num")) // 10000
+        old = Server(version, found.data_dir, found.bin_dir, *where, os.path.join(found.folder, "postgresql.conf"))
+        new = Server(params["version"], os.path.join(found.folder, "new"), params["bin_dir"], *where)
+        return rehearse(old, new, params["probes"], os.cpu_count() or 1)
+
+
+def run(context: Context, params: dict[str, Any]) -> dict[str, Any]:
+    """Try the upgrade on the newest backup, keep the verdict, tell. Raises Refusal, OSError."""
     own = [item for item in context.section("pgbackrest")["repositories"] if item["own"]]
     if not own:
         raise Refusal("this host restores from no repository", "Run the rehearsal on the backup host")
@@ -110,17 +160,15 @@ def run(params: dict[str, Any]) -> dict[str, Any]:
     backup = newest([item for item in physical.look(context, number).backups if item.repository == number])
     if backup is None:
         raise Refusal(f"repository {own[0]['name']} has no backup", "Make one by backup.yml")
-    arguments = [f"--repo={number}", f"--set={backup.label}", "--type=default"]
-    parent = os.path.join(context.backup_dir, account.SERVERS)
-    with (
-        contexts.lock("drill", 60, "a rehearsal of an upgrade"),
-        instance.restored(context, arguments, parent=parent, port=PORT, timeout=params["timeout"]) as found,
-    ):
-        where = (instance.USER, found.folder, found.port)
-        version = int(found.query("SHOW server_version_num")) // 10000
-        old = Server(version, found.data_dir, found.bin_dir, *where, os.path.join(found.folder, "postgresql.conf"))
-        new = Server(params["version"], os.path.join(found.folder, "new"), params["bin_dir"], *where)
-        done = rehearse(old, new, params["probes"], os.cpu_count() or 1)
+    keep = partial(note, context, backup.label, params["version"])
+    with contexts.lock("drill", 60, "a rehearsal of an upgrade"):
+        keep("it did not come to its end")
+        try:
+            done = try_on(context, [f"--repo={number}", f"--set={backup.label}", "--type=default"], params)
+        except (Refusal, OSError) as error:
+            keep(str(error))
+            raise
+        keep("", round(done.stop, 1))
     seconds = {"upgrade": round(done.upgrade, 1), "sort": round(done.sort, 1), "stop": round(done.stop, 1)}
     return {"backup": backup.label, "seconds": seconds, "indexes": done.indexes}
 
@@ -130,6 +178,7 @@ def main() -> None:
     probe = {"database": {"type": "str", "default": "postgres"}, "query": {"type": "str", "required": True}}
     module = AnsibleModule(
         argument_spec={
+            "step": {"type": "str", "choices": ["rehearse", "look"], "default": "rehearse"},
             "version": {"type": "int", "required": True},
             "bin_dir": {"type": "path", "required": True},
             "probes": {"type": "list", "elements": "dict", "default": [], "options": probe},
@@ -137,10 +186,10 @@ def main() -> None:
         },
         supports_check_mode=True,
     )
-    if module.check_mode:
-        module.exit_json(changed=False)
     try:
-        module.exit_json(changed=False, **run(module.params))
+        if module.check_mode or module.params["step"] == "look":
+            module.exit_json(changed=False, **look(module.params["version"]))
+        module.exit_json(changed=True, **run(contexts.load(), module.params))
     except (Refusal, OSError) as error:
         module.fail_json(msg=f"The cluster was not touched. The upgrade would fail, or could not be tried: {error}")
 

@@ -13,7 +13,7 @@ import subprocess
 import time
 
 import valkey_load
-from lab_access import Lab
+from lab_access import Lab, ansible_playbook, failures
 from sql_load import CLIENTS, Load
 from test_rotation import KEYS, check, clients, data, play, refused, unchanged, valkey_access
 
@@ -21,6 +21,7 @@ __all__ = ["data"]
 
 TO = os.environ.get("HOLDFAST_UPGRADE_TO", "trixie")
 UPGRADE = "playbooks/upgrade_release.yml"
+POSTGRESQL = "playbooks/upgrade_postgresql.yml"
 # A client meets the end of its connection: once where its balancer boots, once where the address comes to the next one.
 ENDS = 2
 FAMILIES = (
@@ -98,6 +99,24 @@ def test_wal_arrives_and_backups_are_made(lab: Lab) -> None:
     assert re.search("check command end: completed successfully", found)
 
 
+def test_an_upgrade_in_place_wants_a_rehearsal_that_worked(lab: Lab) -> None:
+    upgrade = (POSTGRESQL, "--extra-vars", f"confirm_upgrade={lab.cluster}")
+    rehearse = (POSTGRESQL, "--extra-vars", "upgrade_action=rehearse")
+    probe = '{"upgrade_probes": [{"database": "orderdb", "query": "SELECT false"}]}'
+    before = server_version(lab)
+    for words, said in (
+        (upgrade, "was not rehearsed"),
+        ((*rehearse, "--extra-vars", probe), "did not answer these probes"),
+        (upgrade, "failed: the upgraded data did not answer"),
+    ):
+        done = ansible_playbook(*words)
+        assert done.returncode != 0
+        assert said in failures(done)
+    assert server_version(lab) == before
+    play(*rehearse)
+    assert re.search(r"upgrade to \d+: proved", lab.backup.check_output("holdfast-backup catalogue"))
+
+
 def test_postgresql_goes_to_its_next_major_version_while_clients_wait(lab: Lab) -> None:
     """ICU orders apostrophes anew from one release to the next: a unique index would miss names and let them in twice."""
     before = server_version(lab)
@@ -110,7 +129,7 @@ def test_postgresql_goes_to_its_next_major_version_while_clients_wait(lab: Lab) 
         connection.cursor().executemany("INSERT INTO names VALUES (%s)", [(name,) for name in names])
     with clients(lab):
         begun = time.time()
-        play("playbooks/upgrade_postgresql.yml", "--extra-vars", f"confirm_upgrade={lab.cluster}")
+        play(POSTGRESQL, "--extra-vars", f"confirm_upgrade={lab.cluster}")
         print(f"PostgreSQL {before} to {server_version(lab)} in {time.time() - begun:.0f} s")
     assert server_version(lab) > before
     with lab.sql(lab.vip, 6432, "orderdb") as connection:
@@ -125,7 +144,7 @@ def test_a_backup_of_the_new_version_can_be_restored(lab: Lab) -> None:
 
 
 def test_the_old_data_goes_when_nobody_wants_it_back(lab: Lab) -> None:
-    play("playbooks/upgrade_postgresql.yml", "--extra-vars", f"confirm_upgrade={lab.cluster} upgrade_action=cleanup")
+    play(POSTGRESQL, "--extra-vars", f"confirm_upgrade={lab.cluster} upgrade_action=cleanup")
     for host in lab.hosts.values():
         assert len(host.check_output(f"ls -d /var/lib/postgresql/*/{lab.cluster}").split()) == 1
     unchanged()

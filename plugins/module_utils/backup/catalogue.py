@@ -10,7 +10,7 @@ from typing import Any
 
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup import retention
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.manifest import Manifest, iso, seconds
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.proofs import Proof
+from ansible_collections.holdfast.persistence.plugins.module_utils.backup.proofs import UPGRADE, Proof
 from ansible_collections.holdfast.persistence.plugins.module_utils.findings import Finding
 from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest.repository import Stanza, format_lsn
 
@@ -24,6 +24,7 @@ class Entry:
     series: what it is a backup of, beyond its engine: its kind, for a dump also the database. repository: name of the place;
     location: where in it. start and end in seconds since 1970. good: whole and usable; problem says why not. proved and drill:
     when a drill restored it and which; failed: when a drill could not. needs: labels it can't be restored without.
+    rehearsal: the last upgrade that was tried on it, with the verdict.
     """
 
     engine: str
@@ -47,6 +48,7 @@ class Entry:
     drill: str = ""
     rto_seconds: float | None = None
     needs: tuple[str, ...] = ()
+    rehearsal: str = ""
 
 
 @dataclass(frozen=True)
@@ -142,6 +144,8 @@ def with_proofs(entries: Iterable[Entry], found: Iterable[Proof]) -> list[Entry]
     """Return the entries with what drills said of them, the newest first. A copy of a set elsewhere has its own proof."""
     ordered = sorted(found, key=lambda proof: seconds(proof.proved))
     result = [_with_newest(entry, [proof for proof in ordered if _is_of(proof, entry)]) for entry in entries]
+    tried = {(POSTGRESQL, one.label): f"{one.drill}: {one.verdict}" for one in ordered if one.engine == UPGRADE}
+    result = [replace(entry, rehearsal=tried.get((entry.engine, entry.label), "")) for entry in result]
     return sorted(result, key=lambda entry: (-entry.end, entry.engine, entry.label, entry.repository))
 
 

@@ -2,6 +2,7 @@
 """Proofs: what a drill found out about one backup. No I/O.
 
 A proof lies in `<backup_dir>/proofs/<engine>/<label>.json`. pgBackRest's backups have the engine `postgresql` and pgBackRest's label.
+What a rehearsal of an upgrade found out about one of those has the engine `upgrade`.
 """
 
 from __future__ import annotations
@@ -16,6 +17,8 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.refusal impor
 FORMAT = 1
 FOLDER = "proofs"
 VERDICTS = ("proved", "failed")
+UPGRADE = "upgrade"
+REHEARSAL_SECONDS = 86_400
 
 
 @dataclass(frozen=True)
@@ -82,3 +85,22 @@ def newest(found: Iterable[Proof]) -> dict[tuple[str, str], Proof]:
     for proof in sorted(found, key=lambda item: seconds(item.proved)):
         result[proof.engine, proof.label] = proof
     return result
+
+
+def rehearsal_name(version: int) -> str:
+    """Return what stands as the drill in the proof of a rehearsal. version: the major version of PostgreSQL that it went to."""
+    return f"upgrade to {version}"
+
+
+def unrehearsed(found: Iterable[Proof], version: int, now: float) -> str:
+    """Return why rehearsals do not speak for an upgrade to a major version; empty if the last one does. now: seconds since 1970."""
+    own = [proof for proof in found if (proof.engine, proof.drill) == (UPGRADE, rehearsal_name(version))]
+    if not own:
+        return f"the upgrade to PostgreSQL {version} was not rehearsed"
+    last = max(own, key=lambda proof: seconds(proof.proved))
+    if not last.ok:
+        why = "; ".join(check.detail for check in last.checks if not check.ok)
+        return f"the rehearsal of {last.proved} with the backup {last.label} failed: {why}"
+    if now - seconds(last.proved) > REHEARSAL_SECONDS:
+        return f"the last rehearsal is of {last.proved}; allowed is one of the last {REHEARSAL_SECONDS // 3600} hours"
+    return ""

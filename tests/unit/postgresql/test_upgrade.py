@@ -82,7 +82,7 @@ def test_words_that_accept_are_documented() -> None:
 def test_the_playbook_takes_every_word_that_accepts() -> None:
     spec = yaml.safe_load((ROOT / "playbooks/specs/upgrade_postgresql.yml").read_text())
     words = spec["argument_specs"]["main"]["options"]["upgrade_accept"]["choices"]
-    assert words == sorted({*judge.ACCEPTABLE, *following.ACCEPTABLE, steps.WRITES})
+    assert words == sorted({*judge.ACCEPTABLE, *following.ACCEPTABLE, steps.WRITES, "rehearsal"})
 
 
 def test_another_release_round_is_told_in_words() -> None:
