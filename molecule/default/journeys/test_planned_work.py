@@ -13,23 +13,17 @@ from collections.abc import Callable
 
 import newer_packages
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.monitoring.alerts import planned
+from faults.alerts import CALM
 from faults.lab import Lab as Victims
 from faults.watch import Prometheus
-from lab_access import Lab, ansible_playbook, eventually, failures, patroni_leader
+from lab_access import Lab, eventually, patroni_leader
 from sql_load import Load
+from test_rotation import CERTIFICATES, PASSWORDS, play, rotate_passwords
 
 MINUTES = int(os.environ.get("HOLDFAST_PLANNED_MINUTES", "60"))
 SWITCHOVERS = int(os.environ.get("HOLDFAST_SWITCHOVERS", "20"))
-# Longer than alerts stay quiet after a playbook.
-QUIET_SECONDS = 480
 # For so long a lost host, member, route or service has to last until its alert fires.
 SPEAKING_SECONDS = 150
-
-
-def play(*arguments: str) -> None:
-    """Run a playbook that has to succeed."""
-    done = ansible_playbook(*arguments)
-    assert done.returncode == 0, failures(done)
 
 
 def switchovers(lab: Lab) -> None:
@@ -51,10 +45,9 @@ def update(lab: Lab) -> None:
 
 def rotation(_lab: Lab) -> None:
     """Rotate certificates and passwords."""
-    play("playbooks/rotate_certificates.yml")
-    play("playbooks/rotate_passwords.yml")
-    play("molecule/default/connection.yml")
-    play("playbooks/rotate_passwords.yml", "--extra-vars", "rotate_passwords_finish=true")
+    play(CERTIFICATES)
+    rotate_passwords()
+    play(PASSWORDS, "--extra-vars", "rotate_passwords_finish=true")
 
 
 WORK: list[Callable[[Lab], None]] = [switchovers, update, rotation]
@@ -62,7 +55,7 @@ WORK: list[Callable[[Lab], None]] = [switchovers, update, rotation]
 
 def test_planned_work_raises_no_alert(lab: Lab) -> None:
     prometheus, begun = Prometheus(Victims()), time.monotonic()
-    assert eventually(prometheus.firing, lambda found: not found, QUIET_SECONDS) == []
+    assert eventually(prometheus.firing, lambda found: not found, CALM) == []
     raised = []
     with Load(lab, prepared=False, pause=0.1) as load:
         for turn, work in enumerate(itertools.cycle(WORK)):
@@ -71,7 +64,7 @@ def test_planned_work_raises_no_alert(lab: Lab) -> None:
                 break
             work(lab)
             took = time.monotonic() - first
-            assert eventually(lambda: prometheus.series(planned()), lambda found: not found, QUIET_SECONDS) == []
+            assert eventually(lambda: prometheus.series(planned()), lambda found: not found, CALM) == []
             # No condition tells that nothing comes.
             time.sleep(SPEAKING_SECONDS)
             found = prometheus.begun(first)
