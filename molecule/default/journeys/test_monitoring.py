@@ -154,6 +154,9 @@ def test_preflight_names_a_target_that_is_out_of_reach(lab: Lab, watcher: str) -
 def test_the_program_is_small(lab: Lab, watcher: str) -> None:
     for host in (*lab.hosts.values(), lab.backup):
         process = host.check_output("systemctl show --property=MainPID --value holdfast-metrics")
+        resident = host.check_output(f"sed -n 's/^VmRSS:[^0-9]*//p' /proc/{process}/status").split()[0]
+        # Python with the libraries for TLS, PostgreSQL, Valkey and YAML takes 28 MiB before it does anything.
+        assert int(resident) < 50 * 1024
         # Pages of Python and of libraries that other processes have, too, count by their share.
         share = host.check_output(f"sed -n 's/^Pss:[^0-9]*//p' /proc/{process}/smaps_rollup").split()[0]
         assert int(share) < 40 * 1024
