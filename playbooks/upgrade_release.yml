@@ -8,6 +8,12 @@
   vars:
     __playbook: upgrade_release
 
+- name: One run at a time
+  ansible.builtin.import_playbook: parts/lock.yml
+
+- name: Finish the packages of an interrupted upgrade
+  ansible.builtin.import_playbook: parts/upgrade_release_mend.yml
+
 - name: Refuse what cannot work, before anything changes
   ansible.builtin.import_playbook: preflight.yml
   vars:
@@ -15,9 +21,6 @@
 
 - name: Refuse while etcd takes no writes
   ansible.builtin.import_playbook: parts/refuse_etcd_full.yml
-
-- name: One run at a time
-  ansible.builtin.import_playbook: parts/lock.yml
 
 - name: Plan the order, and refuse what the next release could not carry on
   ansible.builtin.import_playbook: parts/upgrade_release_plan.yml

@@ -10,12 +10,6 @@
   roles:
     - role: holdfast.persistence.cluster
   tasks:
-    - name: Look for an upgrade that was interrupted
-      ansible.builtin.stat:
-        path: /etc/holdfast/upgrading
-        get_checksum: false
-      register: __upgrade_begun
-
     - name: Look at addresses, and at long work
       holdfast.persistence.host_status:
       register: __upgrade_status

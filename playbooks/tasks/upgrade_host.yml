@@ -27,12 +27,7 @@
 
     - name: Fetch the packages while the host serves
       ansible.builtin.include_tasks: upgrade_host_fetch.yml
-
-    - name: Note that the upgrade begins
-      holdfast.persistence.files:
-        files:
-          - path: /etc/holdfast/upgrading
-            content: "{{ __options.upgrade_to }}\n"
+      when: not __upgrade_found.begun
 
     - name: Hand Valkey's shards over to other hosts
       ansible.builtin.include_role:
@@ -49,12 +44,18 @@
         pause_timeout: "{{ __options.switchover_pause_timeout }}"
       when: "'balancer' in group_names and not __upgrade_found.begun"
 
+    - name: Note that the upgrade begins
+      holdfast.persistence.files:
+        files:
+          - path: /etc/holdfast/upgrading
+            content: "{{ __options.upgrade_to }}\n"
+
     # In one breath: between the two this host has the address and refuses connections.
     - name: Close the pools, and give the virtual address away
       ansible.builtin.command:
         argv: [systemd-run, --quiet, --wait, --collect, /bin/sh, -c, systemctl stop pgbouncer.service; systemctl stop keepalived.service]
       changed_when: true
-      when: "'balancer' in group_names and not __upgrade_found.begun"
+      when: "'balancer' in group_names"
 
     - name: Stop what runs here
       ansible.builtin.systemd_service:
@@ -65,6 +66,7 @@
     - name: Upgrade all packages
       ansible.builtin.apt:
         upgrade: full
+        update_cache: "{{ __upgrade_found.begun }}"
         # Configuration files that this collection has written stay; new ones come from site.yml.
         dpkg_options: force-confdef,force-confold
         policy_rc_d: 101

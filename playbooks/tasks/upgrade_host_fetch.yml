@@ -10,7 +10,7 @@
 
     - name: Fetch the packages
       ansible.builtin.command:
-        argv: [apt-get, --yes, --download-only, full-upgrade]
+        argv: [apt-get, --yes, --option, DPkg::Lock::Timeout=300, --download-only, full-upgrade]
       changed_when: true
   rescue:
     - name: Point the package sources back

@@ -33,8 +33,11 @@ def chance() -> random.Random:
     return random.Random(seed)
 
 
-def kill(seconds: float, *arguments: str) -> Killed:
-    """Start a playbook and kill it, after so many seconds; what it has at work on hosts continues. One that ends must end well."""
+def kill(seconds: float, *arguments: str, after: str = "") -> Killed:
+    """Start a playbook and kill it, after so many seconds; what it has at work on hosts continues. One that ends must end well.
+
+    after: the name of the play from which the seconds count.
+    """
     process = subprocess.Popen(
         [BIN / "ansible-playbook", "--inventory", INVENTORY, *arguments],
         cwd=ROOT,
@@ -43,9 +46,13 @@ def kill(seconds: float, *arguments: str) -> Killed:
         stderr=subprocess.STDOUT,
         text=True,
     )
+    assert process.stdout is not None
+    before = b""
+    while after and f"PLAY [{after}]".encode() not in before and (more := os.read(process.stdout.fileno(), 1 << 16)):
+        before += more
     try:
         said, _nothing = process.communicate(timeout=seconds)
-        assert process.returncode == 0, said[-3000:]
+        assert process.returncode == 0, (before.decode(errors="replace") + said)[-3000:]
     except subprocess.TimeoutExpired:
         # Its workers are in sessions of their own.
         family = [process.pid, *map(int, Path(f"/proc/{process.pid}/task/{process.pid}/children").read_text().split())]

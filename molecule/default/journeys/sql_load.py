@@ -6,6 +6,7 @@ from __future__ import annotations
 import threading
 import time
 from dataclasses import dataclass, field
+from itertools import pairwise
 from types import TracebackType
 from typing import Any
 
@@ -92,6 +93,11 @@ class Load:
             seconds for ledger in self._ledgers for seconds, begun in list(ledger.stalls) if since <= begun <= until
         ]
         return max(waits, default=0.0)
+
+    def silence(self) -> float:
+        """Return the longest time in which no write of any client was acknowledged, in seconds."""
+        moments = sorted(sum(ledger.stalls[number]) for ledger in self._ledgers for number in ledger.acknowledged)
+        return max(later - earlier for earlier, later in pairwise(moments))
 
     def lost(self) -> int:
         """Return how many acknowledged rows are gone, after the end."""

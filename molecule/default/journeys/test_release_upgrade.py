@@ -11,7 +11,9 @@ import os
 import re
 import subprocess
 import time
+from concurrent.futures import ThreadPoolExecutor
 
+import killed_playbook
 import valkey_load
 from lab_access import Lab, ansible_playbook, failures
 from sql_load import CLIENTS, Load
@@ -22,6 +24,11 @@ __all__ = ["data"]
 TO = os.environ.get("HOLDFAST_UPGRADE_TO", "trixie")
 UPGRADE = "playbooks/upgrade_release.yml"
 POSTGRESQL = "playbooks/upgrade_postgresql.yml"
+# How often each of the two playbooks is killed; with any, a host also loses its power between two packages.
+KILLS = int(os.environ.get("HOLDFAST_UPGRADE_KILLS", "0"))
+GIB = float(os.environ.get("HOLDFAST_UPGRADE_GIB", "1"))
+# Of one row that fill() writes.
+ROW_BYTES = 1024
 # A client meets the end of its connection: once where its balancer boots, once where the address comes to the next one.
 ENDS = 2
 FAMILIES = (
@@ -55,6 +62,61 @@ def server_version(lab: Lab) -> int:
         return int(row[0]) // 10000
 
 
+def fill(lab: Lab) -> None:
+    """Write GIB of rows."""
+    with lab.sql(lab.vip, 6432, "orderdb") as connection:
+        connection.execute("DROP TABLE IF EXISTS upgrade_rows")
+        connection.execute("CREATE TABLE upgrade_rows (id bigserial PRIMARY KEY, text text)")
+        # In parts, so that WAL is archived and replicas follow meanwhile.
+        for _part in range(round(GIB * 8)):
+            connection.execute(
+                "INSERT INTO upgrade_rows (text) SELECT repeat(md5(g::text), 31) FROM generate_series(1, %s) g",
+                ((1 << 27) // ROW_BYTES,),
+            )
+
+
+def digest(lab: Lab) -> object:
+    """Return the number of the rows of fill(), and a sum over them."""
+    with lab.sql(lab.vip, 6432, "orderdb", connect_timeout=120) as connection:
+        return connection.execute("SELECT count(*), sum(hashtextextended(t::text, 0)) FROM upgrade_rows t").fetchone()
+
+
+def cut_the_power_between_packages(lab: Lab) -> None:
+    """Let the first host lose its power while dpkg unpacks, and come back."""
+    container = lab.backup.backend.name
+    with ThreadPoolExecutor() as workers:
+        running = workers.submit(ansible_playbook, UPGRADE, "--extra-vars", f"upgrade_to={TO}")
+        while not running.done():
+            if lab.backup.check_output("dpkg-query --show --showformat '${db:Status-Status}\\n'").count("unpacked") > 20:
+                subprocess.run(["docker", "kill", container], check=True, capture_output=True)
+                break
+            time.sleep(0.5)
+        assert running.result().returncode != 0
+    subprocess.run(["docker", "start", container], check=True, capture_output=True)
+    assert lab.backup.check_output("dpkg --audit || true") != ""
+
+
+def upgrade_unnoticed(lab: Lab) -> None:
+    """Upgrade PostgreSQL while clients work, none of which sees an error."""
+    with clients(lab):
+        begun = time.time()
+        play(POSTGRESQL, "--extra-vars", f"confirm_upgrade={lab.cluster}")
+        print(f"to PostgreSQL {server_version(lab)} with {GIB:g} GiB in {time.time() - begun:.0f} s")
+
+
+def upgrade_with_kills(lab: Lab) -> None:
+    """Upgrade PostgreSQL in many runs. Clients see errors while no server runs, and lose nothing."""
+    upgrade, chance = (POSTGRESQL, "--extra-vars", f"confirm_upgrade={lab.cluster}"), killed_playbook.chance()
+    with Load(lab, prepared=True, pause=0.1) as load:
+        # Each run may come farther than the one before: the first kills fall into the stop, the last ones behind it.
+        for kill in range(KILLS):
+            seconds = chance.uniform(3, 12 + kill**2 / 2)
+            print(killed_playbook.kill(seconds, *upgrade, after="Upgrade while the pools wait"))
+        play(*upgrade)
+    print(f"{load.transactions} transactions, no write for {load.silence():.0f} s, {len(load.errors)} errors")
+    assert load.lost() == 0
+
+
 def test_bad_input_is_refused_before_anything_changes(lab: Lab) -> None:
     refused("upgrade_to is missing", UPGRADE)
     refused("upgrade_to is 'sid'", UPGRADE, "--extra-vars", "upgrade_to=sid")
@@ -70,6 +132,11 @@ def test_hosts_go_to_the_next_release_while_applications_work(lab: Lab) -> None:
         Load(lab, prepared=False, pause=0.1) as load,
         valkey_load.Load(7001, KEYS, valkey_access(lab)) as cluster,
     ):
+        if KILLS:
+            cut_the_power_between_packages(lab)
+        chance = killed_playbook.chance()
+        for _kill in range(KILLS):
+            print(killed_playbook.kill(chance.uniform(30, 120), UPGRADE, "--extra-vars", f"upgrade_to={TO}"))
         play(UPGRADE, "--extra-vars", f"upgrade_to={TO}")
     seen = cluster.seen
     print(
@@ -80,10 +147,12 @@ def test_hosts_go_to_the_next_release_while_applications_work(lab: Lab) -> None:
     print("\n".join(load.errors + [str(error) for error in cluster.seen["errors"]]))
     assert load.lost() == 0
     assert cluster.seen["wrong"] == []
-    assert len(load.errors) <= CLIENTS * ENDS
+    assert len(load.errors) <= CLIENTS * (ENDS + KILLS)
     for host in (*lab.hosts.values(), lab.backup):
         assert host.check_output("grep -o 'VERSION_CODENAME=.*' /etc/os-release") == f"VERSION_CODENAME={TO}"
         assert not host.file("/etc/holdfast/upgrading").exists
+        assert host.check_output("dpkg --audit") == ""
+        assert host.file("/usr/sbin/policy-rc.d").contains("invoke-rc.d")
 
 
 def test_nothing_is_left_to_do(lab: Lab) -> None:
@@ -94,6 +163,7 @@ def test_nothing_is_left_to_do(lab: Lab) -> None:
 
 
 def test_wal_arrives_and_backups_are_made(lab: Lab) -> None:
+    fill(lab)
     lab.backup.check_output("holdfast-backup now --engines postgresql")
     found = lab.backup.check_output("runuser -u postgres -- pgbackrest --stanza=lab check --log-level-console=info")
     assert re.search("check command end: completed successfully", found)
@@ -113,7 +183,7 @@ def test_an_upgrade_in_place_wants_a_rehearsal_that_worked(lab: Lab) -> None:
         assert done.returncode != 0
         assert said in failures(done)
     assert server_version(lab) == before
-    play(*rehearse)
+    print(*re.findall(r"Clients will wait for about \d+ s", str(play(*rehearse))))
     assert re.search(r"upgrade to \d+: proved", lab.backup.check_output("holdfast-backup catalogue"))
 
 
@@ -127,11 +197,10 @@ def test_postgresql_goes_to_its_next_major_version_while_clients_wait(lab: Lab) 
         connection.execute("DROP TABLE IF EXISTS names")
         connection.execute('CREATE TABLE names (name text COLLATE "en-x-icu" UNIQUE)')
         connection.cursor().executemany("INSERT INTO names VALUES (%s)", [(name,) for name in names])
-    with clients(lab):
-        begun = time.time()
-        play(POSTGRESQL, "--extra-vars", f"confirm_upgrade={lab.cluster}")
-        print(f"PostgreSQL {before} to {server_version(lab)} in {time.time() - begun:.0f} s")
+    rows = digest(lab)
+    (upgrade_with_kills if KILLS else upgrade_unnoticed)(lab)
     assert server_version(lab) > before
+    assert digest(lab) == rows
     with lab.sql(lab.vip, 6432, "orderdb") as connection:
         doubled = connection.execute("INSERT INTO names SELECT name || '' FROM names ON CONFLICT DO NOTHING")
         assert doubled.rowcount == 0

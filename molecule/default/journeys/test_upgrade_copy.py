@@ -13,23 +13,13 @@ import time
 
 import killed_playbook
 from lab_access import Lab, ansible_playbook, failures
-from test_release_upgrade import server_version
+from test_release_upgrade import GIB, digest, fill, server_version
 from test_rotation import check, clients, data, play, refused, unchanged
 
 __all__ = ["data"]
 
 UPGRADE = "playbooks/upgrade_postgresql.yml"
-GIB = float(os.environ.get("HOLDFAST_UPGRADE_GIB", "1"))
-# Of one row of the table below.
-ROW_BYTES = 1024
 KILLS = int(os.environ.get("HOLDFAST_UPGRADE_KILLS", "3"))
-DIGEST = "SELECT count(*), sum(hashtextextended(t::text, 0)) FROM upgrade_rows t"
-
-
-def digest(lab: Lab) -> object:
-    """Return the number of rows, and a sum over them."""
-    with lab.sql(lab.vip, 6432, "orderdb", connect_timeout=120) as connection:
-        return connection.execute(DIGEST).fetchone()
 
 
 def upgrade(lab: Lab, *words: str) -> str:
@@ -41,13 +31,8 @@ def upgrade(lab: Lab, *words: str) -> str:
 
 
 def test_what_a_copy_does_not_carry_is_refused_at_once(lab: Lab) -> None:
-    rows = int(GIB * (1 << 30) / ROW_BYTES)
+    fill(lab)
     with lab.sql(lab.vip, 6432, "orderdb") as connection:
-        connection.execute("DROP TABLE IF EXISTS upgrade_rows")
-        connection.execute("CREATE TABLE upgrade_rows (id bigserial PRIMARY KEY, text text)")
-        connection.execute(
-            "INSERT INTO upgrade_rows (text) SELECT repeat(md5(g::text), 31) FROM generate_series(1, %s) g", (rows,)
-        )
         connection.execute("CREATE TABLE upgrade_loose (value json)")
         connection.execute("CREATE UNLOGGED TABLE upgrade_passing AS SELECT 1 AS id")
     # The new version's packages may be installed before it is asked.
@@ -73,7 +58,7 @@ def test_the_copy_takes_over_while_clients_wait_for_seconds(lab: Lab) -> None:
     with clients(lab):
         begun = time.time()
         said = upgrade(lab)
-        print(f"PostgreSQL {before} to {server_version(lab)} in {time.time() - begun:.0f} s")
+        print(f"PostgreSQL {before} to {server_version(lab)} with {GIB:g} GiB in {time.time() - begun:.0f} s")
     print(*re.findall(r"Clients have waited for [\d.]+ s", said))
     assert server_version(lab) > before
     assert digest(lab) == rows
