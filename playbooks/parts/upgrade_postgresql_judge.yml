@@ -94,6 +94,8 @@
   any_errors_fatal: true
   vars:
     __upgrade_host: "{{ hostvars[groups['postgresql'] | first] }}"
+    # Then every host has the packages, and clients may be without a server until this run is through.
+    __upgrade_interrupted: "{{ groups['postgresql'] | map('extract', hostvars) | selectattr('__upgrade_look.under_way') | length > 0 }}"
   tasks:
     - name: Know the cluster's variables
       ansible.builtin.import_role:
@@ -105,7 +107,7 @@
         tasks_from: packages.yml
       vars:
         cluster_postgresql_version: "{{ __upgrade_host.__upgrade_new.version }}"
-      when: __upgrade_host.__upgrade_begins or __options.upgrade_action == 'rehearse' and 'backup' in group_names
+      when: __upgrade_host.__upgrade_begins and not __upgrade_interrupted or __options.upgrade_action == 'rehearse' and 'backup' in group_names
 
     - name: Ask what the last rehearsal found
       holdfast.persistence.postgresql_upgrade_rehearsal:
@@ -113,7 +115,7 @@
         version: "{{ __upgrade_host.__upgrade_new.version }}"
         bin_dir: "{{ __upgrade_host.__upgrade_new.bin_dir }}"
       register: __upgrade_rehearsed
-      when: __upgrade_host.__upgrade_goes and inventory_hostname in (groups['backup'] | default([]))[:1]
+      when: __upgrade_host.__upgrade_goes and not __upgrade_interrupted and inventory_hostname in (groups['backup'] | default([]))[:1]
 
 - name: Ask both versions, Patroni and the pools
   hosts: postgresql:balancer
@@ -147,6 +149,8 @@
     __upgrade_copies: >-
       {{ __upgrade_hosts | map(attribute='__upgrade_look') | map(attribute='state') | selectattr('way', 'defined')
          | rejectattr('reached', 'equalto', 'done') | length > 0 }}
+    # The next steps pause Patroni and the pools, and a run that was killed there has left them so.
+    __upgrade_prepared: "{{ 'prepared' in __upgrade_hosts | map(attribute='__upgrade_look.state.reached', default='') }}"
     __upgrade_asked: >-
       {{ 'logical' if __options.upgrade_action == 'copy' or __upgrade_copies and __options.upgrade_way == 'auto' else __options.upgrade_way }}
     __upgrade_found: >-
@@ -162,7 +166,7 @@
       {%- endfor -%}
       {%- endfor -%}
       {%- set _ = found.both.extend([] if __upgrade_patroni.answered_by | default('') else __upgrade_patroni.errors | default([])) -%}
-      {%- if __asked_patroni.result.paused | default(false) -%}
+      {%- if __asked_patroni.result.paused | default(false) and not __upgrade_prepared -%}
       {%- set _ = found.both.append('Patroni is paused: resume it (patronictl resume) once whoever paused it is done') -%}
       {%- endif -%}
       {{ found }}
@@ -195,6 +199,12 @@
     - name: Judge, unless the upgrade has begun
       when: __upgrade_wanted and __upgrade_begun | length == 0
       block:
+        - name: Resume the pools that a killed run has paused
+          holdfast.persistence.pgbouncer_pool:
+            socket: "/run/postgresql/.s.PGSQL.{{ cluster_ports.pgbouncer }}"
+            state: resumed
+          when: "'balancer' in group_names and __upgrade_prepared"
+
         - name: Ask Patroni whether every member follows
           holdfast.persistence.ask:
             module: holdfast.persistence.patroni_cluster_info

@@ -46,17 +46,6 @@
         name: holdfast.persistence.cluster
         tasks_from: variables.yml
 
-    - name: Make a private folder for what goes to the replicas
-      ansible.builtin.tempfile:
-        state: directory
-        prefix: holdfast-
-      register: __upgrade_folder
-      delegate_to: localhost
-      vars:
-        ansible_become: false
-      run_once: true
-      when: __upgrade_wanted
-
     # No task in here runs once for all hosts: if that one failed, the others would skip what follows.
     - name: Upgrade
       when: __upgrade_wanted
@@ -68,7 +57,7 @@
             tasks_from: coming.yml
           vars:
             cluster_postgresql_version: "{{ __upgrade_new.version }}"
-          when: __upgrade_serves
+          when: __upgrade_serves and not __upgrade_stopped
 
         # A killed run may have left them waiting.
         - name: Resume the pools that an earlier run has paused
@@ -115,38 +104,34 @@
             msg: "pg_upgrade: {{ __upgrade_done.problem }}"
           when: __upgrade_leads and __upgrade_done.problem | default('') | length > 0
 
+        # Now the primary's old data is still whole, and can serve again.
+        - name: Refuse to continue if no replica has received everything
+          ansible.builtin.assert:
+            that: __upgrade_hosts | map(attribute='__upgrade_done.state.late') | reject | length > 1
+            fail_msg: >-
+              No replica had received everything when the primary stopped, so that each would have to copy the data. Run the playbook again when
+              they are close, or let clients write on one host meanwhile (-e upgrade_alone=true).
+            quiet: true
+          when: __upgrade_leads and __upgrade_needs_replica
+
         - name: Start the new version for replicas alone
           holdfast.persistence.postgresql_upgrade:
             step: start
             lead: true
           when: __upgrade_leads
 
-        - name: Fetch the primary's catalogs
-          ansible.builtin.fetch:
+        # Passwords are in there: they pass the controller's memory alone.
+        - name: Read the primary's catalogs
+          ansible.builtin.slurp:
             src: /var/lib/holdfast/upgrade/catalogs.tar.gz
-            dest: "{{ __upgrade_folder.path }}/"
-            flat: true
+          register: __upgrade_catalogs
+          no_log: true
           when: __upgrade_leads and __upgrade_hosts | length > 1
-
-        - name: Give the catalogs to the replicas
-          ansible.builtin.copy:
-            src: "{{ __upgrade_folder.path }}/catalogs.tar.gz"
-            dest: /var/lib/holdfast/upgrade/catalogs.tar.gz
-            mode: "0600"
-          diff: false
-          when: __upgrade_serves and not __upgrade_leads
-
-        - name: Wait until the new version leads
-          holdfast.persistence.patroni_cluster_info:
-            wait: 60
-            expect:
-              members: ["{{ __upgrade_primary }}"]
-            unit: patroni.service
-          when: __upgrade_leads
 
         - name: Build the replicas' data, and indexes whose order may have moved
           holdfast.persistence.postgresql_upgrade:
             step: "{{ 'sort' if __upgrade_leads else 'link' }}"
+            catalogs: "{{ omit if __upgrade_leads else __upgrade_leader.__upgrade_catalogs.content }}"
             statistics_seconds: "{{ __options.upgrade_statistics_seconds }}"
           register: __upgrade_link
           when: __upgrade_serves
@@ -155,22 +140,23 @@
           ansible.builtin.assert:
             that: __upgrade_linked | length > 0
             fail_msg: >-
-              No replica had received everything when the primary stopped, so that each has to copy the data. Run the playbook again when they are
-              close, or let clients write on one host meanwhile (-e upgrade_alone=true).
+              No replica has the files of the primary, so that each has to copy the data. Run the playbook again,
+              or let clients write on one host meanwhile (-e upgrade_alone=true).
             quiet: true
           when: __upgrade_needs_replica
 
-        - name: Start the first replica on the new data
+        # With forks=1 the primary would wait for a replica that nobody starts.
+        - name: Start the first replica on the new data, if hosts go one at a time
           holdfast.persistence.postgresql_upgrade:
             step: start
-          when: inventory_hostname == __upgrade_first
+          when: inventory_hostname == __upgrade_first and ansible_forks == 1
 
-        - name: Open the new version as soon as a replica follows
+        - name: Start the first replica on the new data, and open the new version as soon as a replica follows
           holdfast.persistence.postgresql_upgrade:
-            step: open
+            step: "{{ 'open' if __upgrade_leads else 'start' }}"
             replica: "{{ __upgrade_replica }}"
             patience: 60
-          when: __upgrade_leads
+          when: __upgrade_leads or inventory_hostname == __upgrade_first
       rescue:
         - name: Return to the old version
           ansible.builtin.include_tasks: ../tasks/return_to_old_version.yml
@@ -186,16 +172,6 @@
             # Drivers go by the version that they are told at login.
             renew: true
           when: __upgrade_pause.pause is defined
-
-    - name: Delete what went to the replicas
-      ansible.builtin.file:
-        path: "{{ __upgrade_folder.path }}"
-        state: absent
-      delegate_to: localhost
-      vars:
-        ansible_become: false
-      run_once: true
-      when: __upgrade_folder.path is defined
 
     - name: Show that nothing was upgraded
       ansible.builtin.fail:

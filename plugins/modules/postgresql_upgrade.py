@@ -29,7 +29,7 @@ options:
       - V(upgrade) runs C(pg_upgrade) on the stopped primary. What it refuses is returned as RV(problem).
       - V(link) builds the new data of a replica.
       - V(start) starts Patroni on the new data. With O(lead) no client gets in.
-      - V(sort) builds indexes anew whose order may have moved, and makes first statistics.
+      - V(sort) waits until the new version leads, builds indexes anew whose order may have moved, and makes first statistics.
       - V(open) lets clients in. From then on there is no way back.
       - V(statistics) makes those that C(pg_upgrade) leaves out.
       - V(done) writes down that the upgrade is finished.
@@ -46,6 +46,12 @@ options:
     description: With O(step=stop) on a replica, the position of the primary's last checkpoint.
     type: str
     default: ""
+  catalogs:
+    description:
+      - With O(step=link), the file C(catalogs.tar.gz) that O(step=upgrade) wrote on the primary, in Base64.
+      - Without it the file has to be on the replica already.
+    type: str
+    version_added: 0.3.0
   patience:
     description: How long a replica may take to receive the last WAL with O(step=stop), and to follow with O(step=open), in seconds.
     type: float
@@ -133,6 +139,7 @@ extensions:
   sample: {orders: [pg_stat_statements]}
 """
 
+import base64
 import os
 from collections.abc import Mapping
 from typing import Any
@@ -142,6 +149,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.etcd.client i
 from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.rest import PatroniError
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade import (
     after,
+    carry,
     planning,
     steps,
     stopping,
@@ -156,6 +164,9 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.up
     told_of,
 )
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+
+# From the start of Patroni until its server takes writes.
+LEAD_SECONDS = 60.0
 
 
 class Step:
@@ -172,9 +183,8 @@ class Step:
     def stop(self) -> None:
         """Stop Patroni, which leaves PostgreSQL alone while it is paused, then that. Raises Refusal, OSError."""
         self._host.save(reached=steps.STOPPING)
-        # A host that boots in the middle must not bring the old cluster up.
-        self._host.systemctl("disable", "--now")
-        stopping.stop(self._host, self._params["position"], self._params["patience"])
+        self._host.systemctl("stop")
+        stopping.stop(self._host, self._params["position"], self._params["patience"], disable=True)
 
     def upgrade(self) -> dict[str, Any]:
         """Upgrade the data. Raises OSError."""
@@ -186,6 +196,8 @@ class Step:
 
     def link(self) -> None:
         """Build a replica's data. Raises OSError."""
+        if self._params["catalogs"]:
+            carry.keep(self._host.places.archive, base64.b64decode(self._params["catalogs"]))
         stopping.link(self._host)
 
     def start(self) -> None:
@@ -199,11 +211,14 @@ class Step:
                     self._host.save(late=True)
                 self._host.take_place()
             turning.start(self._host, self._params["config_file"], lead=self._params["lead"])
-        self._host.systemctl("enable", "--now")
+        # In this order Patroni starts while systemd reads its units anew, which takes a second.
+        self._host.systemctl("start")
+        self._host.systemctl("enable")
         self._host.save(reached=steps.RUNNING)
 
     def sort(self) -> None:
         """Build indexes anew. Raises Refusal."""
+        turning.wait_until_leading(self._host.new, LEAD_SECONDS)
         after.sort_anew(self._host.new, self._host.state["moved"], self._jobs)
         after.first_statistics(self._host.new, self._jobs, self._params["statistics_seconds"])
 
@@ -272,6 +287,7 @@ def main() -> None:
             step={"type": "str", "required": True, "choices": [*names, "back", "forget", "cleanup"]},
             plan={"type": "dict", "default": {}},
             position={"type": "str", "default": ""},
+            catalogs={"type": "str", "no_log": True},
             patience={"type": "float", "default": 10},
             lead={"type": "bool", "default": False},
             replica={"type": "str", "default": "none", "choices": ["none", "streaming", "synchronous"]},

@@ -4,7 +4,7 @@
 As a program it is one client, in a process of its own: it reads and writes keys of a cluster until its standard input is
 closed, then prints what it saw as JSON.
 
-    valkey_load.py PORT KEYS LOGIN_AS_JSON DATABASES
+    valkey_load.py '[PORT, KEYS, LOGIN, DATABASES, PAUSE]'
 
 Databases are those of a cluster of Valkey 9 and later (setting cluster-databases): each has the same keys, with values of its own.
 """
@@ -153,15 +153,19 @@ def _missing(client: Client, strings: int, hashes: int, database: int) -> list[s
 
 
 class Load:
-    """A client beside what is tested, of so many databases in turn. After the block `seen` has what it saw.
+    """A client beside what is tested, of so many databases in turn, which rests for pause seconds between operations.
+
+    After the block `seen` has what it saw.
 
     seen: operations, errors (texts), error_times, unknown (redirections to nodes that the library did not know), wrong (keys
     that had another value than acknowledged), wrong_times (when it was acknowledged, 0 for keys filled before), p50, p99,
     longest (ms). Times are seconds since the epoch.
     """
 
-    def __init__(self, port: int, keys: int, login: Mapping[str, Any] | None = None, databases: int = 1) -> None:
-        self._command = [sys.executable, __file__, str(port), str(keys), json.dumps(login or {}), str(databases)]
+    def __init__(
+        self, port: int, keys: int, login: Mapping[str, Any] | None = None, databases: int = 1, pause: float = 0
+    ) -> None:
+        self._command = [sys.executable, __file__, json.dumps([port, keys, login or {}, databases, pause])]
         self.seen: dict[str, Any] = {}
 
     def __enter__(self) -> Load:
@@ -180,7 +184,7 @@ def percentile(ordered: list[float], part: float) -> float:
     return ordered[min(len(ordered) - 1, int(len(ordered) * part))]
 
 
-def _client(port: int, keys: int, login: Mapping[str, Any], databases: int) -> dict[str, Any]:
+def _client(port: int, keys: int, login: Mapping[str, Any], databases: int, pause: float) -> dict[str, Any]:
     """Read filled keys and write own ones until standard input is closed."""
     clients = [cluster_client(port, login, database) for database in range(databases)]
     over = threading.Event()
@@ -198,7 +202,7 @@ def _client(port: int, keys: int, login: Mapping[str, Any], databases: int) -> d
         client.ping()
     print("ready", flush=True)
     threading.Thread(target=wait, daemon=True).start()
-    while not over.is_set():
+    while not over.wait(pause):
         turn += 1
         number = random.randrange(keys)
         database = turn // 2 % databases
@@ -234,4 +238,4 @@ def _client(port: int, keys: int, login: Mapping[str, Any], databases: int) -> d
 
 
 if __name__ == "__main__":
-    print(json.dumps(_client(int(sys.argv[1]), int(sys.argv[2]), json.loads(sys.argv[3]), int(sys.argv[4]))))
+    print(json.dumps(_client(*json.loads(sys.argv[1]))))

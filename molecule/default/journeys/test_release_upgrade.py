@@ -17,7 +17,7 @@ import killed_playbook
 import valkey_load
 from lab_access import Lab, ansible_playbook, failures
 from sql_load import CLIENTS, Load
-from test_rotation import KEYS, check, clients, data, play, refused, unchanged, valkey_access
+from test_rotation import KEYS, VALKEY_PAUSE, check, clients, data, play, refused, unchanged, valkey_access
 
 __all__ = ["data"]
 
@@ -87,7 +87,10 @@ def cut_the_power_between_packages(lab: Lab) -> None:
     with ThreadPoolExecutor() as workers:
         running = workers.submit(ansible_playbook, UPGRADE, "--extra-vars", f"upgrade_to={TO}")
         while not running.done():
-            if lab.backup.check_output("dpkg-query --show --showformat '${db:Status-Status}\\n'").count("unpacked") > 20:
+            if (
+                lab.backup.check_output("dpkg-query --show --showformat '${db:Status-Status}\\n'").count("unpacked")
+                > 20
+            ):
                 subprocess.run(["docker", "kill", container], check=True, capture_output=True)
                 break
             time.sleep(0.5)
@@ -110,7 +113,7 @@ def upgrade_with_kills(lab: Lab) -> None:
     with Load(lab, prepared=True, pause=0.1) as load:
         # Each run may come farther than the one before: the first kills fall into the stop, the last ones behind it.
         for kill in range(KILLS):
-            seconds = chance.uniform(3, 12 + kill**2 / 2)
+            seconds = chance.uniform(12, 20 + kill**2)
             print(killed_playbook.kill(seconds, *upgrade, after="Upgrade while the pools wait"))
         play(*upgrade)
     print(f"{load.transactions} transactions, no write for {load.silence():.0f} s, {len(load.errors)} errors")
@@ -130,7 +133,7 @@ def test_hosts_go_to_the_next_release_while_applications_work(lab: Lab) -> None:
     begun = time.time()
     with (
         Load(lab, prepared=False, pause=0.1) as load,
-        valkey_load.Load(7001, KEYS, valkey_access(lab)) as cluster,
+        valkey_load.Load(7001, KEYS, valkey_access(lab), pause=VALKEY_PAUSE) as cluster,
     ):
         if KILLS:
             cut_the_power_between_packages(lab)

@@ -31,6 +31,8 @@ import valkey_load
 
 KILLS = int(os.environ.get("HOLDFAST_ROTATION_KILLS", "3"))
 KEYS = 500
+# Without one the client and its servers take a core, of two that all hosts share.
+VALKEY_PAUSE = 0.01
 PGBENCH_SECONDS = 3600
 CERTIFICATES = "playbooks/rotate_certificates.yml"
 PASSWORDS = "playbooks/rotate_passwords.yml"
@@ -160,7 +162,7 @@ def clients(lab: Lab, *, logins: bool = True) -> Iterator[None]:
         Load(lab, prepared=prepares(lab), pause=0.1) as load,
         pgbench(lab),
         Newcomers(lab) as newcomers,
-        valkey_load.Load(7001, KEYS, valkey_access(lab)) as cluster,
+        valkey_load.Load(7001, KEYS, valkey_access(lab), pause=VALKEY_PAUSE) as cluster,
     ):
         yield
     print(

@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """What clients see of `pg_upgrade --link` by hand, to compare upgrade_postgresql.yml with.
 
-The steps are those of Patroni's documentation (existing_data, "Major Upgrade of PostgreSQL Version"), typed in no time; all that can be done
-before the stop is done before. `make upgrade-by-hand` runs it on a lab as `make release-upgrade` makes it, which is good for nothing else afterwards.
+The steps are those of Patroni's documentation (existing_data, "Major Upgrade of PostgreSQL Version"), typed in no time;
+all that can be done before the stop is done before. `make upgrade-by-hand` runs it on a lab as `make release-upgrade` makes it, which is
+good for nothing else afterwards.
 """
 
 from __future__ import annotations
@@ -48,15 +49,13 @@ def test_clients_during_an_upgrade_by_hand(lab: Lab) -> None:
         eventually(lambda: primary.run(f"{POSTGRES} pg_isready").rc, lambda code: code == 0, 120)
         for host in replicas:
             host.check_output(start)
-        streaming = eventually(
-            lambda: primary.run(f'{POSTGRES} psql -Atc "{following}"').stdout.strip(), lambda count: count > "0", 900
-        )
+        streaming = eventually(lambda: int(primary.run(f'{POSTGRES} psql -Atc "{following}"').stdout or 0), bool, 900)
         protected = time.time()
         time.sleep(10)
     print(
         f"PostgreSQL {old} to {new} with {GIB:g} GiB by hand: no write for {load.silence():.1f} s, {len(load.errors)} errors, "
         f"{load.lost()} writes lost, no replica for {protected - alone:.0f} s"
     )
-    assert streaming > "0"
-    assert server_version(lab) == new
+    assert streaming > 0
+    assert primary.check_output(f"{POSTGRES} psql -Atc 'SHOW server_version'").startswith(f"{new}.")
     assert digest(lab) == rows

@@ -51,8 +51,7 @@ def pack(old: str, new: str, wal: str, archive: str) -> int:
 
     wal: name of the WAL file with the last checkpoint. Raises OSError.
     """
-    descriptor = os.open(archive, os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_NOFOLLOW, 0o600)
-    with os.fdopen(descriptor, "wb") as stream, rights_of(new):
+    with _created(archive) as stream, rights_of(new):
         found = list(files(new))
         shared = links(found, list(files(old)))
         own = [file.path for file in found if file.path not in shared]
@@ -70,6 +69,12 @@ def pack(old: str, new: str, wal: str, archive: str) -> int:
             for path in [*own, f"pg_wal/{wal}"]:
                 tar.add(os.path.join(new, path), path, recursive=False)
     return len(shared)
+
+
+def keep(archive: str, content: bytes) -> None:
+    """Write the archive that the primary has packed on a replica. Raises OSError."""
+    with _created(archive) as stream:
+        stream.write(content)
 
 
 def build(archive: str, old: str, new: str) -> int:
@@ -100,6 +105,10 @@ def build(archive: str, old: str, new: str) -> int:
             os.link(_below(old, name), _below(half, path))
         os.rename(half, new)
     return len(names)
+
+
+def _created(archive: str) -> IO[bytes]:
+    return os.fdopen(os.open(archive, os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_NOFOLLOW, 0o600), "wb")
 
 
 def _private(path: str, flags: int) -> int:

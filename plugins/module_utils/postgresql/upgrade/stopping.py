@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Mapping
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 from ansible_collections.holdfast.persistence.plugins.module_utils.files.rights import rights_of
@@ -48,14 +49,19 @@ def _make_new(host: Host) -> None:
     make_cluster(host.old.control(), host.new, host.state["base"])
 
 
-def stop(host: Host, position: str, patience: float) -> None:
+def stop(host: Host, position: str, patience: float, *, disable: bool = False) -> None:
     """Stop the old server, beside which no Patroni runs. Raises Refusal, OSError.
 
     position: of the primary's last checkpoint, up to which a replica receives WAL first, for patience seconds.
+    disable: whether Patroni is meanwhile kept from starting at boot, when it would bring the old cluster up.
     """
-    if position and host.old.runs():
-        host.old.wait_replayed(position, patience)
-    host.old.stop()
+    with ThreadPoolExecutor() as workers:
+        disabled = workers.submit(host.systemctl, "disable") if disable else None
+        if position and host.old.runs():
+            host.old.wait_replayed(position, patience)
+        host.old.stop()
+        if disabled:
+            disabled.result()
     control = host.old.control()
     if control["Database cluster state"] not in SHUT_DOWN:
         raise Refusal(

@@ -18,7 +18,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.rest 
 from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest import wal_place
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade import handover, steps
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.host import Host
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.server import Server
+from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.server import POLL_SECONDS, Server
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 
 ETCD_SECONDS = 5.0
@@ -45,6 +45,20 @@ def start(host: Host, config_file: str, *, lead: bool) -> None:
             keys_of(config, ETCD_SECONDS), host.state["system"], config, copied=steps.is_copy(host.state)
         )
     host.save(reached=steps.STARTED)
+
+
+def wait_until_leading(server: Server, seconds: float) -> None:
+    """Wait until a server answers, and takes writes. Raises Refusal."""
+    deadline = time.monotonic() + seconds
+    while True:
+        with contextlib.suppress(Refusal):
+            if server.ask("SELECT pg_is_in_recovery()") == "f":
+                return
+        if time.monotonic() >= deadline:
+            raise Refusal(
+                f"PostgreSQL {server.version} does not lead after {seconds:.0f} s", "Look at the journal of Patroni"
+            )
+        time.sleep(POLL_SECONDS)
 
 
 def wait_for_replica(host: Host, config_file: str, *, synchronous: bool, seconds: float) -> None:

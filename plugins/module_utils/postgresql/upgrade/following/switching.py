@@ -33,7 +33,6 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.up
     UNSUBSCRIBE,
     Traces,
 )
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.server import Server
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 
 # How long the copy may take to have what the old server has, and members to come and go.
@@ -182,14 +181,7 @@ class Switch:
 
     def _open(self) -> bool:
         """Let clients in as soon as a replica follows; return whether one did."""
-        deadline = time.monotonic() + MEMBER_SECONDS
-        while not _leads(self._host.new):
-            if time.monotonic() >= deadline:
-                raise Refusal(
-                    f"PostgreSQL {self._new.version} does not lead after {MEMBER_SECONDS:.0f} s",
-                    "Look at the journal of Patroni",
-                )
-            time.sleep(POLL_SECONDS)
+        turning.wait_until_leading(self._host.new, MEMBER_SECONDS)
         if self._replica != "none":
             synchronous = self._replica == "synchronous"
             try:
@@ -201,14 +193,6 @@ class Switch:
             self._pools.resume(renew=True)
         self._host.systemctl("reload")
         return True
-
-
-def _leads(server: Server) -> bool:
-    """Return whether a server answers, and takes writes."""
-    try:
-        return server.ask("SELECT pg_is_in_recovery()") == "f"
-    except Refusal:
-        return False
 
 
 def _answers(url: str) -> bool:
