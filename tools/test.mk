@@ -217,6 +217,16 @@ upgrade-copy: bootstrap ## Bring PostgreSQL to its next major version by logical
 	$(AGED_LAB) $(PYTEST) -s molecule/default/journeys/test_release_upgrade.py -k hosts_go_to_the_next_release
 	$(AGED_LAB) $(PYTEST) -s molecule/default/journeys/test_upgrade_copy.py
 
+.PHONY: upgrade-kills
+upgrade-kills: ## Do what release-upgrade does, with ten kills of each playbook and a host that loses its power
+	HOLDFAST_UPGRADE_KILLS=10 $(MAKE) --no-print-directory release-upgrade
+
+.PHONY: upgrade-by-hand
+upgrade-by-hand: bootstrap ## Measure what clients see of pg_upgrade by hand, on a lab as release-upgrade makes it (HOLDFAST_UPGRADE_GIB)
+	$(AGED_LAB) $(MAKE) --no-print-directory lab
+	$(AGED_LAB) $(PYTEST) -s molecule/default/journeys/test_release_upgrade.py -k hosts_go_to_the_next_release
+	$(AGED_LAB) $(PYTEST) -s molecule/default/journeys/test_upgrade_by_hand.py
+
 .PHONY: release-upgrade-down
 release-upgrade-down: bootstrap ## Remove the lab whose hosts went to the next release
 	@$(AGED_LAB) $(MAKE) --no-print-directory lab-down

@@ -14,18 +14,20 @@
         path: /etc/holdfast/upgrading
         get_checksum: false
       register: __upgrade_begun
+      # Preflight says what to do about a host that does not answer.
+      ignore_unreachable: true
 
     - name: Wait until no apt works, and ask whether the packages are whole
       ansible.builtin.command:
         argv: [apt-get, --option, DPkg::Lock::Timeout=3600, check]
       register: __upgrade_whole
       changed_when: false
-      when: __upgrade_begun.stat.exists
+      when: __upgrade_begun.stat.exists | default(false)
       # 100: dpkg was interrupted, or a package lacks another one.
       failed_when: __upgrade_whole.rc not in [0, 100]
 
     - name: Finish the packages that are half installed
-      when: __upgrade_whole.rc | default(0) != 0 and not ansible_check_mode
+      when: __upgrade_whole.rc | default(0) != 0
       environment:
         DEBIAN_FRONTEND: noninteractive
         NEEDRESTART_MODE: l
