@@ -84,8 +84,9 @@ class Switch:
         if not steps.reached(self._host.state, steps.RUNNING):
             self._lead()
         is_open = self._open()
+        waited = time.monotonic() - self._begun
         self._host.systemctl("enable")
-        return {"seconds": round(time.monotonic() - self._begun, 1), "opened": is_open}
+        return {"seconds": round(waited, 1), "opened": is_open}
 
     def _leave(self) -> None:
         """Let clients wait until the copy has everything, and write down what it lacks. If that fails, the old server serves on."""
