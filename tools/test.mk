@@ -211,10 +211,13 @@ release-upgrade: bootstrap ## Bring a lab's hosts to the next Debian release whi
 	$(AGED_LAB) $(MAKE) --no-print-directory lab
 	$(AGED_LAB) $(PYTEST) -s molecule/default/journeys/test_release_upgrade.py
 
-.PHONY: upgrade-copy
-upgrade-copy: bootstrap ## Bring PostgreSQL to its next major version by logical replication, on a lab as release-upgrade makes it (HOLDFAST_UPGRADE_GIB)
+.PHONY: upgraded-hosts
+upgraded-hosts: bootstrap # Hosts of the next release, with the PostgreSQL of the former one.
 	$(AGED_LAB) $(MAKE) --no-print-directory lab
 	$(AGED_LAB) $(PYTEST) -s molecule/default/journeys/test_release_upgrade.py -k hosts_go_to_the_next_release
+
+.PHONY: upgrade-copy
+upgrade-copy: upgraded-hosts ## Bring PostgreSQL to its next major version by logical replication, on a lab as release-upgrade makes it (HOLDFAST_UPGRADE_GIB)
 	$(AGED_LAB) $(PYTEST) -s molecule/default/journeys/test_upgrade_copy.py
 
 .PHONY: upgrade-kills
@@ -222,9 +225,7 @@ upgrade-kills: ## Do what release-upgrade does, with ten kills of each playbook 
 	HOLDFAST_UPGRADE_KILLS=10 $(MAKE) --no-print-directory release-upgrade
 
 .PHONY: upgrade-by-hand
-upgrade-by-hand: bootstrap ## Measure what clients see of pg_upgrade by hand, on a lab as release-upgrade makes it (HOLDFAST_UPGRADE_GIB)
-	$(AGED_LAB) $(MAKE) --no-print-directory lab
-	$(AGED_LAB) $(PYTEST) -s molecule/default/journeys/test_release_upgrade.py -k hosts_go_to_the_next_release
+upgrade-by-hand: upgraded-hosts ## Measure what clients see of pg_upgrade by hand, on a lab as release-upgrade makes it (HOLDFAST_UPGRADE_GIB)
 	$(AGED_LAB) $(PYTEST) -s molecule/default/journeys/test_upgrade_by_hand.py
 
 .PHONY: release-upgrade-down

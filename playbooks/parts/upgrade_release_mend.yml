@@ -21,6 +21,7 @@
       ansible.builtin.command:
         argv: [apt-get, --option, DPkg::Lock::Timeout=3600, check]
       register: __upgrade_whole
+      # `check` only reads.
       changed_when: false
       when: __upgrade_begun.stat.exists | default(false)
       # 100: dpkg was interrupted, or a package lacks another one.

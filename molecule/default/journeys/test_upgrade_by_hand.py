@@ -34,6 +34,7 @@ def test_clients_during_an_upgrade_by_hand(lab: Lab) -> None:
     following = "SELECT count(*) FROM pg_stat_replication WHERE state = 'streaming' AND application_name LIKE 'node%'"
 
     with Load(lab, prepared=True, pause=0.1) as load:
+        # The silence is measured between writes: some have to come before the stop, and some after it.
         time.sleep(5)
         for host in replicas:
             host.check_output("systemctl stop patroni")

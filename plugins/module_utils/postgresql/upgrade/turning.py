@@ -51,6 +51,7 @@ def wait_until_leading(server: Server, seconds: float) -> None:
     """Wait until a server answers, and takes writes. Raises Refusal."""
     deadline = time.monotonic() + seconds
     while True:
+        # A server that starts refuses connections.
         with contextlib.suppress(Refusal):
             if server.ask("SELECT pg_is_in_recovery()") == "f":
                 return
@@ -58,6 +59,7 @@ def wait_until_leading(server: Server, seconds: float) -> None:
             raise Refusal(
                 f"PostgreSQL {server.version} does not lead after {seconds:.0f} s", "Look at the journal of Patroni"
             )
+        # Nothing tells of a promotion: the server has to be asked again.
         time.sleep(POLL_SECONDS)
 
 
