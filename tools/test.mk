@@ -346,7 +346,7 @@ faults-long: bootstrap ## Break the lab by chance, a schedule for each of SEEDS,
 	@PYTHONPATH=tests python -m faults.campaign --seeds $(SEEDS) --output .cache/faults/long $(FAULTS)
 
 .PHONY: bench
-bench: bench-valkey bench-backup bench-events bench-pools bench-failover bench-install bench-rerun ## Run every benchmark and print its tables
+bench: bench-valkey bench-backup bench-events bench-pools bench-failover bench-install bench-rerun bench-growth ## Run every benchmark and print its tables
 
 .PHONY: bench-valkey
 bench-valkey: bootstrap ## Measure forming and rebalancing of Valkey clusters against valkey-cli, and how long clients wait while a primary is away
@@ -384,15 +384,23 @@ bench-failover: bootstrap ## Measure how long clients of the lab wait when what 
 		"primary's host killed" 'primary half cut' 'primary cut off' 'balancer killed' 'planned switchover' 'replica killed' 'etcd follower killed' \
 		'Valkey primary gone' 'Valkey replica killed' 'power loss'
 
-.PHONY: bench-install
-bench-install: bootstrap ## Measure an installation from bare hosts and a second run
-	@python tests/bench/install.py
-
-# Two labs side by side: eight hosts. BASE is the commit to compare with.
+# The commit to compare with, and how often each run is timed.
 BASE ?= 7ee4f9a
+SPEED_RUNS ?= 3
+.PHONY: bench-install
+bench-install: bootstrap ## Measure an installation from bare hosts beside that of an earlier commit (BASE)
+	@python tests/bench/install.py --commit $(BASE) --runs $(SPEED_RUNS)
+
+.PHONY: bench-growth
+bench-growth: bootstrap ## Measure runs on 4 to 24 hosts, and planning and judging for up to 200
+	@tools/engine
+	@python tests/bench/growth.py --runs $(SPEED_RUNS)
+	@python tests/bench/large.py --runs $(SPEED_RUNS)
+
+# Two labs side by side: eight hosts.
 .PHONY: bench-rerun
 bench-rerun: bootstrap ## Measure runs that find nothing to do beside those of an earlier commit (BASE)
-	@python tests/bench/rerun.py --commit $(BASE)
+	@python tests/bench/rerun.py --commit $(BASE) --runs $(SPEED_RUNS)
 
 .PHONY: settled
 settled: bootstrap ## Change the running lab by hand in every way, and let site.yml name and mend each

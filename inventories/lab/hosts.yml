@@ -3,8 +3,6 @@
 # The lab: three converged machines and a backup host, in truth containers with systemd on this machine.
 # `make lab` makes them; HOLDFAST_LAB (default: holdfast) is the prefix of their names on the engine.
 all:
-  vars:
-    ansible_connection: "{{ 'ansible.builtin.ssh' if lab_connection == 'ssh' else 'community.docker.docker' }}"
   children:
     etcd:
       hosts: &hosts

@@ -13,7 +13,7 @@ provisioner:
   name: ansible
   inventory:
     links:
-      hosts: ../../inventories/lab/hosts.yml
+      hosts: ../../inventories/lab
       group_vars: ../../inventories/lab/group_vars
   env:
     ANSIBLE_CONFIG: ${MOLECULE_PROJECT_DIRECTORY}/ansible.cfg

@@ -6,6 +6,7 @@
 
 from __future__ import annotations
 
+import gc
 import json
 
 from ansible.errors import AnsibleConnectionFailure
@@ -20,6 +21,8 @@ class ActionModule(ActionBase):
 
     def run(self, tmp=None, task_vars=None):
         result = {**super().run(tmp, task_vars), "changed": False, "answers": {}, "errors": []}
+        # This process is a fork of the controller's. Packing the large module would make the collector go through all that it inherited.
+        gc.freeze()
         _spec, options = self.validate_argument_spec(
             {"rules": {"type": "bool", "default": False}, "silent": {"type": "list", "elements": "str"}}
         )
@@ -27,6 +30,7 @@ class ActionModule(ActionBase):
         groups = {name: [each for each in hosts if each in present] for name, hosts in task_vars["groups"].items()}
         names = questions(host, groups, options["rules"], options["silent"])
         scope = HostScope(self._loader, task_vars["hostvars"], host, RoleFiles(self._loader), "", task_vars=task_vars)
+        scope.keep("cluster_groups", "cluster_archiving", "cluster_address")
         # A host that has no part in something is not asked for it.
         written = scope.scope["cluster_questions"]
         wanted = {name: value for name in names if (value := scope.evaluated(written[name])) is not None}

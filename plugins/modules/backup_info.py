@@ -108,7 +108,7 @@ metrics:
 """
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import collect, context, runner
+from ansible_collections.holdfast.persistence.plugins.module_utils.backup import collect, context, overview
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 
 
@@ -124,7 +124,7 @@ def main() -> None:
     )
     try:
         host = context.load(module.params["config"])
-        report = runner.report(host, deep=module.params["deep"])
+        report = overview.report(host, deep=module.params["deep"])
         if module.params["metrics"]:
             report["metrics"] = collect.metrics(host, collect.collect(host), report["jobs"])
     except Refusal as error:

@@ -6,6 +6,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import functools
 import glob
 import os
@@ -97,6 +98,16 @@ class HostScope:
             "ansible_facts": {**self.given.get("ansible_facts", {}), **facts_of(self.seen)},
         }
         self._templar = template.Templar(loader=loader, variables=self.scope)
+
+    def keep(self, *names):
+        """Evaluate variables now which many others are made of: Ansible does that anew at every use. They must hold no secret.
+
+        One that can't be evaluated stays as it is written, and fails where it is used.
+        """
+        for name in names:
+            with contextlib.suppress(AnsibleError, TypeError, ValueError):
+                self.scope[name] = self.value(name)
+                self._templar.available_variables = self.scope
 
     def value(self, variable):
         """Return what a variable is there, as plain data. Raises AnsibleError, TypeError or ValueError where it can't be evaluated."""

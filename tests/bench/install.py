@@ -1,81 +1,55 @@
 # SPDX-License-Identifier: Apache-2.0
-"""How long an installation from bare hosts takes, and a second run that changes nothing.
+"""How long site.yml takes on bare hosts, by this tree and by an earlier commit.
 
-    tests/bench/install.py [--runs 1]
+    tests/bench/install.py [--runs 3] [--commit 7ee4f9a]
 
-Makes hosts of its own (lab `bench`), runs site.yml twice, takes them down again. Prints a table as Markdown.
+Each run has hosts of its own, and the machine for itself. Packages come from the lab's cache. Prints a table as Markdown.
 """
 
 from __future__ import annotations
 
 import argparse
-import os
-import re
 import statistics
-import subprocess
-import sys
-import time
-from importlib.metadata import version
-from pathlib import Path
+from datetime import datetime
 
-from machine import here
+from labs import BASE, Cost, Tree, both_trees, machine, measure, spread
 
-ROOT = Path(__file__).resolve().parents[2]
-LIMIT = 1800.0
-# Of autobase on hosts of the same kind: its first deployment, and its playbook for settings without a change (a second
-# deployment fails there).
-AUTOBASE = {"site.yml, first run": 780, "site.yml, second run": 235}
+HOST = "node1"
 
 
-def make(*words: str) -> str:
-    """Run make for the benchmark's own lab and return what it wrote."""
-    environment = {**os.environ, "HOLDFAST_LAB": "bench", "HOLDFAST_LAB_DIR": str(ROOT / ".lab-bench")}
-    done = subprocess.run(
-        ["make", "--no-print-directory", *words],
-        cwd=ROOT,
-        env=environment,
-        stdout=subprocess.PIPE,
-        stderr=subprocess.STDOUT,
-        text=True,
-        timeout=LIMIT,
-        check=False,
-    )
-    if done.returncode:
-        sys.exit(f"make {' '.join(words)} failed:\n{done.stdout[-3000:]}")
-    return done.stdout
-
-
-def seconds_of(*words: str) -> tuple[float, str]:
-    """Return how long a make target took, and what it wrote."""
-    begin = time.monotonic()
-    text = make(*words)
-    return time.monotonic() - begin, text
+def packages(tree: Tree) -> float:
+    """Return the seconds of apt's last transaction on a host, by its own history."""
+    lines = tree.call("docker", "exec", f"{tree.lab}-{HOST}", "cat", "/var/log/apt/history.log").splitlines()
+    told = dict(line.split(": ", 1) for line in lines if "-Date: " in line)
+    start, end = (datetime.fromisoformat("T".join(told[name].split())) for name in ("Start-Date", "End-Date"))
+    return (end - start).total_seconds()
 
 
 def main() -> None:
     """Measure and print the table."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--runs", type=int, default=1)
+    parser.add_argument("--runs", type=int, default=3)
+    parser.add_argument("--commit", default=BASE)
     options = parser.parse_args()
-    found: dict[str, list[float]] = {"bare hosts": [], "site.yml, first run": [], "site.yml, second run": []}
-    for _run in range(options.runs):
-        make("lab-down")
-        try:
-            found["bare hosts"].append(seconds_of("lab-hosts")[0])
-            found["site.yml, first run"].append(seconds_of("site")[0])
-            again, text = seconds_of("site")
-            found["site.yml, second run"].append(again)
-            changed = sum(int(number) for number in re.findall(r"changed=(\d+)", text))
-            if changed:
-                sys.exit(f"the second run changed {changed} things")
-        finally:
-            make("lab-down")
-    print(f"Three converged hosts, medians of {options.runs}. {here('ansible-core ' + version('ansible-core'))}.\n")
-    print("| step | seconds | autobase | ratio |\n|---|---|---|---|")
-    for name, times in found.items():
-        median, peer = statistics.median(times), AUTOBASE.get(name)
-        beside = f"{peer} | {peer / median:.1f}" if peer else "| "
-        print(f"| {name} | {median:.0f} | {beside} |")
+    found: dict[Tree, list[tuple[Cost, float]]] = {}
+    with both_trees(options.commit, "install") as trees:
+        for _run in range(options.runs):
+            for tree in trees:
+                tree.make("lab-hosts")
+                found.setdefault(tree, []).append((measure(tree, "site", changes=True), packages(tree)))
+                tree.make("lab-down")
+    base = statistics.median(cost.seconds for cost, _apt in found[trees[0]])
+    print(f"Medians of {options.runs} runs in turn. {machine()}.\n")
+    print(
+        "| tree | seconds | of the earlier | of these dpkg | tasks a host | controller's CPU seconds |\n|---|---|---|---|---|---|"
+    )
+    for tree, runs in found.items():
+        costs = [cost for cost, _apt in runs]
+        seconds = [cost.seconds for cost in costs]
+        print(
+            f"| {tree.name} | {spread(seconds, 0)} | {statistics.median(seconds) / base:.2f} | {spread((apt for _cost, apt in runs), 0)} | "
+            f"{costs[0].tasks / costs[0].hosts:.0f} | {statistics.median(cost.processor for cost in costs):.0f} |"
+        )
 
 
 if __name__ == "__main__":

@@ -64,6 +64,25 @@ Its defaults on hosts of the same kind (Debian 13, three converged hosts, a writ
 | | autobase, each run | median | holdfast, median | ratio |
 |---|---|---|---|---|
 """
+VALKEY = """## Where Valkey's clients wait
+
+Faults in which a shard was away for more than 5 s in some run; seconds, median and worst.
+The client is ours: valkey-py with a timeout of 2 s, which asks who leads after each error.
+
+| fault | the fault lasts | without `WAIT` | with `WAIT 1` |
+|---|---|---|---|
+"""
+PARTS = """
+- **The servers' part** is 8 to 9 s at a node timeout of 5 s: a majority notices, and a replica is elected ([guarantees](../guarantees.md#valkey)).
+  There is no route in between, as clients go to the servers themselves.
+- **`WAIT 1`** needs a replica. The lab has one for each shard, which leads after the failover, so confirmed writes wait until the fault is over and
+  the old primary follows. `valkey_replicas: 2` leaves one to wait for. No confirmed write was lost.
+- **Deaf, mute, half cut** strike the host of PostgreSQL's primary, which need not lead a shard; their medians say little, and their worst runs are
+  above 15 s. Two causes were seen on loopback: no replica takes over from a server that the others still hear, and valkey-py asks a server that is
+  cut from the others who leads, again and again.
+- **A library's part** is what it waits beyond that: [by library and options](valkey.md#clients-while-a-primary-is-away).
+"""
+AWAY = 5.0
 LOSSES = """
 autobase's switchovers came with errors. Patroni's own asynchronous defaults lost 1,507 acknowledged rows where the primary was cut from the
 others and clients still reached it; with quorum commit none is lost.
@@ -90,6 +109,18 @@ def beside(found: Sequence[Mapping[str, Any]]) -> str:
     return BESIDE + "\n".join(lines) + "\n" + LOSSES
 
 
+def valkey(found: Sequence[Mapping[str, Any]]) -> str:
+    """Return how long writes to Valkey waited, with and without WAIT, beside how long each fault lasted."""
+    lines = []
+    for fault in sorted({one["fault"] for one in found if one["gaps"].get("valkey plain", 0.0) > AWAY}):
+        mine = [one for one in found if one["fault"] == fault]
+        gaps = [[one["gaps"].get(route, 0.0) for one in mine] for route in ("valkey plain", "valkey waited")]
+        lasts = statistics.median(one["healed"] - one["start"] for one in mine)
+        cells = [f"{statistics.median(each):.1f}, {max(each):.1f}" for each in gaps]
+        lines.append(f"| {fault} | {lasts:.0f} | {' | '.join(cells)} |")
+    return VALKEY + "\n".join(lines) + "\n" + PARTS
+
+
 def together(kept: Sequence[Mapping[str, Any]], fresh: Sequence[Mapping[str, Any]]) -> list[dict[str, Any]]:
     """Return what is kept of trials, and what is fresh and not among them, by fault; runs of one in their order."""
     found = {
@@ -105,7 +136,7 @@ def page(figures: Sequence[Mapping[str, Any]], chance: str) -> str:
     """Return the whole page; parts without results are left out. chance: the chapter about schedules."""
     parts = [HEAD]
     if figures:
-        parts += [report.figures(figures), WAYS]
+        parts += [report.figures(figures), WAYS, valkey(figures)]
     parts.append(beside(figures))
     if chance:
         parts.append(chance)

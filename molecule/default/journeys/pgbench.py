@@ -64,9 +64,9 @@ class Pgbench:
     def longest(self, since: float) -> float:
         """Return the longest transaction that ended after that, in seconds."""
         text = self._host.check_output(
-            "cat %s/pgbench_log.* | awk -v s=%s '$5 + $6 / 1000000 > s && $3 != \"failed\" && $3 + 0 > m {m = $3 + 0} END {print m + 0}'",
-            FOLDER,
+            "awk -v s=%s '$5 + $6 / 1000000 > s && $3 != \"failed\" && $3 + 0 > m {m = $3 + 0} END {print m + 0}' %s/pgbench_log.*",
             str(since),
+            FOLDER,
         )
         return float(text) / 1_000_000
 
@@ -74,7 +74,8 @@ class Pgbench:
         alive = self._process.poll() is None
         self._host.run("kill -INT $(cat %s/pid)", FOLDER)
         self._process.wait(30)
-        lines = self._host.check_output("cat %s/pgbench_log.*", FOLDER).splitlines()
+        # The signal may end each thread's log in the middle of a line.
+        lines = self._host.check_output("awk 'NF >= 6' %s/pgbench_log.*", FOLDER).splitlines()
         good = [line.split() for line in lines if " failed " not in line]
         errors = self._host.check_output("cat %s/err", FOLDER)
         recorded = sum(

@@ -105,7 +105,7 @@ DRIFTS = {
         "node2", f"{ETCD} role grant-permission patroni read /by-hand", f"{ETCD} role get patroni", "from role patroni"
     ),
     "Valkey's setting": Drift(
-        "node2", f"{LOCAL} CONFIG SET maxclients 77", f"{LOCAL} CONFIG GET maxclients", "valkey 7001 has other maxclients"
+        "node2", f"{LOCAL} CONFIG SET appendfsync no", f"{LOCAL} CONFIG GET appendfsync", "valkey 7001 has other appendfsync"
     ),
     "Valkey's user": Drift("node2", f"{LOCAL} ACL SETUSER guest on nopass", f"{LOCAL} ACL LIST", "valkey 7001 has other users"),
     "slots": Drift(

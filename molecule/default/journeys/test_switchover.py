@@ -6,10 +6,21 @@ from __future__ import annotations
 import os
 import statistics
 import time
+from collections.abc import Iterator
+from contextlib import contextmanager, nullcontext
 
 import killed_playbook
 import pytest
-from lab_access import Lab, ansible_playbook, eventually, failures, last_message, outcome, patroni_leader
+from lab_access import (
+    Lab,
+    ansible_playbook,
+    eventually,
+    failures,
+    last_message,
+    outcome,
+    patroni_leader,
+    patroni_members,
+)
 from pgbench import Pgbench
 from sql_load import Load
 
@@ -17,6 +28,7 @@ RUNS = int(os.environ.get("HOLDFAST_SWITCHOVERS", "20"))
 KILLS = int(os.environ.get("HOLDFAST_SWITCHOVER_KILLS", "10"))
 HOLD_SECONDS = 15
 SPARE_SECONDS = 10
+CONFIG = "/etc/patroni/config.yml"
 PLAYBOOK = "playbooks/switchover.yml"
 
 
@@ -63,6 +75,46 @@ def test_switchovers_cost_clients_a_wait_and_nothing_else(lab: Lab, prepared: bo
     assert bench.report is not None
     assert (bench.report.failed, bench.report.errors) == (0, "")
     assert bench.report.recorded >= bench.report.transactions > 0
+
+
+@contextmanager
+def without_a_say(lab: Lab, name: str) -> Iterator[None]:
+    """A replica confirms no commits, as if the cluster had one member less. Of two equal keys Patroni reads the last."""
+    host, kept = lab.hosts[name], f"{CONFIG}.kept"
+    host.check_output(f"cp -p {CONFIG} {kept} && echo 'tags: {{nosync: true}}' >> {CONFIG} && systemctl reload patroni")
+
+    def is_out() -> bool:
+        member = next(each for each in patroni_members(lab) if each["Member"] == name)
+        return member["Role"] == "Replica" and bool(member.get("Tags"))
+
+    try:
+        assert eventually(is_out, bool)
+        yield
+    finally:
+        host.check_output(f"mv {kept} {CONFIG} && systemctl reload patroni")
+
+
+@pytest.mark.parametrize("members", [3, 2])
+def test_a_light_load_waits_for_patroni_and_for_a_replica(lab: Lab, members: int) -> None:
+    """Processors are free here. Of two members only the old primary can confirm a commit of the new one."""
+    replica = next(name for name in lab.hosts if name != patroni_leader(lab))
+    found: dict[str, list[float]] = {"stall": [], "pause": [], "Patroni": []}
+    with without_a_say(lab, replica) if members == 2 else nullcontext(), Load(lab, prepared=True, pause=0.1) as load:
+        for _run in range(RUNS):
+            begun = time.time()
+            done = ansible_playbook(PLAYBOOK)
+            assert done.returncode == 0, failures(done)
+            told = last_message(done)
+            found["stall"].append(load.longest(begun, time.time()))
+            found["pause"].append(max(told["pause_seconds"].values()))
+            found["Patroni"].append(told["switchover_seconds"])
+    for what, seconds in found.items():
+        print(
+            f"{members} members, {what}: {statistics.median(seconds):.2f} s ({min(seconds):.2f} to {max(seconds):.2f})"
+        )
+    assert load.errors == []
+    assert load.lost() == 0
+    assert max(found["stall"]) < HOLD_SECONDS
 
 
 def test_a_killed_playbook_leaves_pools_that_serve(lab: Lab) -> None:

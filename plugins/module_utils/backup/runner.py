@@ -13,7 +13,6 @@ from typing import Any
 
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup import (
     account,
-    catalogue,
     clock,
     collect,
     offsite,
@@ -240,37 +239,4 @@ def preview(context: Context, job: Job) -> dict[str, list[dict[str, str]]]:
                 for label, reason in doomed_off_site(context, target, engine)
             ]
         result[engine] = found
-    return result
-
-
-def report(context: Context, deep: bool = False) -> dict[str, Any]:
-    """Return everything there is to know of this host's backups, as plain data."""
-    collected = collect.collect(context, deep)
-    found_jobs = collect.jobs(context)
-    return {
-        "cluster": context.cluster,
-        "time": clock.stamp(),
-        "backups": [catalogue.to_dict(entry) for entry in collected.entries],
-        "repositories": dict(collected.repositories),
-        "jobs": found_jobs,
-        "findings": [finding.__dict__ for finding in collect.findings(context, collected, found_jobs)],
-        "summary": summary(context, collected),
-    }
-
-
-def summary(context: Context, collected: collect.Collected) -> list[dict[str, Any]]:
-    """Return for each engine its last good and its last proved backup."""
-    engines = sorted({*collect.limits(context), *(entry.engine for entry in collected.entries)})
-    result: list[dict[str, Any]] = []
-    for engine in engines:
-        good = catalogue.last_good(collected.entries, engine)
-        proved = catalogue.last_proved(collected.entries, engine)
-        result.append(
-            {
-                "engine": engine,
-                "good": catalogue.to_dict(good) if good else None,
-                "proved": catalogue.to_dict(proved) if proved else None,
-                "count": sum(entry.good for entry in collected.entries if entry.engine == engine),
-            }
-        )
     return result

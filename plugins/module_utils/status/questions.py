@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import context, runner
+from ansible_collections.holdfast.persistence.plugins.module_utils.backup import context, overview
 from ansible_collections.holdfast.persistence.plugins.module_utils.etcd import observe as etcd
 from ansible_collections.holdfast.persistence.plugins.module_utils.findings import Finding, to_dict
 from ansible_collections.holdfast.persistence.plugins.module_utils.haproxy import asking, runtime
@@ -73,7 +73,7 @@ def _pgbouncer(_run: Run, options: Options) -> Answer:
 
 
 def _backup(_run: Run, options: Options) -> Answer:
-    return runner.report(context.load(options["config"]), deep=False)
+    return overview.report(context.load(options["config"]), deep=False)
 
 
 def _etcd(_run: Run, options: Options) -> Answer:

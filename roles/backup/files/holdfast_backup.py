@@ -21,6 +21,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.backup import
     jobs,
     logical,
     offsite,
+    overview,
     physical,
     physical_drill,
     restore,
@@ -98,7 +99,7 @@ def status(host: Context, _options: argparse.Namespace) -> object:
 
 def catalogue(host: Context, options: argparse.Namespace) -> object:
     """Tell of every backup of every engine in every place."""
-    return runner.report(host, deep=options.deep)
+    return overview.report(host, deep=options.deep)
 
 
 def prune(host: Context, options: argparse.Namespace) -> object:
@@ -112,7 +113,7 @@ def prune(host: Context, options: argparse.Namespace) -> object:
 
 def verify(host: Context, options: argparse.Namespace) -> object:
     """Read every local backup whole and compare it with its digests."""
-    report = runner.report(host, deep=True)
+    report = overview.report(host, deep=True)
     wrong = [entry for entry in report["backups"] if not entry["good"]]
     if wrong:
         raise Refusal("; ".join(f"{entry['location']}: {entry['problem']}" for entry in wrong))

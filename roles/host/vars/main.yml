@@ -14,13 +14,12 @@ __host_files: >-
 # The firewall's rules come first, so that a killed first run leaves them behind: a tier with marks of this role and without rules that close
 # the internal ports stood before.
 __host_marks: [/etc/holdfast/firewall.nft, /etc/sysctl.d/60-holdfast.conf]
-__host_marked: "{{ ansible_play_hosts_all | map('extract', hostvars) | selectattr('__host_found', 'defined') | map(attribute='__host_found.results', default=[])
-  | flatten | selectattr('stat', 'defined') | selectattr('stat.exists') | map(attribute='item') | unique }}"
+__host_closing: policy accept|stay closed without host_firewall
+__host_marked: "{{ ansible_play_hosts_all | map('extract', hostvars) | map(attribute='__host_found.stdout_lines', default=[]) | flatten }}"
 # With --limit a new host of a standing cluster would look like a new cluster.
 __host_outside: "{{ cluster_groups.all | difference(groups.standalone | default([]) + groups.application | default([]) + ansible_play_hosts_all) }}"
 # Rules that were written for host_firewall alone do not close anything by themselves when it is taken back.
-__host_closed_before: "{{ ansible_play_hosts_all | map('extract', hostvars) | selectattr('__host_closing', 'defined')
-  | map(attribute='__host_closing.matched', default=0) | sum > 0 }}"
+__host_closed_before: "{{ __host_marked | reject('search', ':0$') | length > 0 }}"
 __host_closes: "{{ host_internal_ports == 'closed'
   or (host_internal_ports == 'auto' and (__host_closed_before or (__host_marked + __host_outside) | length == 0)) }}"
 __host_has_rules: "{{ host_firewall or __host_closes }}"

@@ -1,8 +1,5 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-- name: service | Run Patroni
-  ansible.builtin.import_tasks: run.yml
-
 - name: service | Show what check mode can't look at
   ansible.builtin.debug:
     msg: >-

@@ -27,6 +27,14 @@ def test_a_page_has_our_median_beside_the_peers() -> None:
     assert "By chance" not in text
 
 
+def test_valkey_is_told_with_and_without_wait_where_a_shard_was_away() -> None:
+    gaps = {"valkey plain": 9.1, "valkey waited": 44.9}
+    paused = RUN | {"fault": "host paused", "start": 10.0, "healed": 50.0, "gaps": gaps}
+    text = page.valkey([RUN | {"gaps": {"valkey plain": 0.4}}, paused])
+    assert "| host paused | 40 | 9.1, 9.1 | 44.9, 44.9 |" in text
+    assert "postmaster" not in text
+
+
 def test_a_page_without_results_has_only_the_peers() -> None:
     text = page.page([], "")
     assert "whole again" not in text and "Beside autobase" in text

@@ -74,6 +74,14 @@ def test_histories_are_looked_for_at_once(replica: Replica) -> None:
     assert not replica.ask("00000003.history")
 
 
+def test_a_history_that_the_server_has_is_not_fetched(replica: Replica) -> None:
+    (replica.repository / HISTORY).write_text("1")
+    (replica.data / "pg_wal").mkdir()
+    (replica.data / "pg_wal" / HISTORY).write_text("1")
+    assert not replica.ask(HISTORY)
+    assert replica.calls == []
+
+
 def test_outside_of_standby_mode_nothing_is_held_back(replica: Replica) -> None:
     (replica.data / "standby.signal").unlink()
     (replica.repository / SEGMENT).write_text("wal")

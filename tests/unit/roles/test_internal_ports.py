@@ -31,17 +31,9 @@ def has_rules(found: dict[str, list[str]], **variables: object) -> bool:
 
     Parameters: found, files of the role that each host of the run has; FIREWALL stands for rules that close nothing without host_firewall.
     """
+    counted = {RULES: f"{RULES}:1", FIREWALL: f"{RULES}:0", KERNEL: f"{KERNEL}:0"}
     hostvars = {
-        host: {
-            "__host_found": {
-                "results": [
-                    {"item": RULES, "stat": {"exists": RULES in paths or FIREWALL in paths}},
-                    {"item": KERNEL, "stat": {"exists": KERNEL in paths}},
-                ]
-            },
-            "__host_closing": {"matched": int(RULES in paths)},
-        }
-        for host, paths in found.items()
+        host: {"__host_found": {"stdout_lines": [counted[path] for path in paths]}} for host, paths in found.items()
     }
     known = {
         **VARIABLES,
@@ -90,10 +82,4 @@ def test_rules_tell_a_later_run_whether_they_close_the_ports_by_themselves(
     start = template.index("{% if host_firewall and __host_closes %}")
     lines.append(template[start : template.index("{% endif %}", start) + len("{% endif %}")])
     text = jinja2.Template("\n".join(lines)).render(host_firewall=firewall, __host_closes=closes)
-    (task,) = [
-        task
-        for task in yaml.safe_load((ROOT / "roles/host/tasks/marks.yml").read_text(encoding="utf-8"))
-        if task.get("register") == "__host_closing"
-    ]
-    contains = re.compile(task["ansible.builtin.find"]["contains"])
-    assert any(contains.match(line) for line in text.splitlines()) is seen
+    assert bool(re.search(VARIABLES["__host_closing"], text)) is seen

@@ -2,8 +2,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # The other site, which follows the first.
 all:
-  vars:
-    ansible_connection: community.docker.docker
   children:
     etcd:
       hosts: &hosts

@@ -1,0 +1,130 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Labs of this tree and of an earlier commit, and what a playbook costs on them."""
+
+from __future__ import annotations
+
+import os
+import re
+import resource
+import statistics
+import subprocess
+import sys
+import threading
+import time
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass
+from importlib.metadata import version
+from pathlib import Path
+
+from machine import here
+
+ROOT = Path(__file__).resolve().parents[2]
+LIMIT = 3600.0
+# The last commit before runs were made fast.
+BASE = "7ee4f9a"
+# Seconds between two looks at the controller's memory.
+SAMPLE = 1.0
+
+
+@dataclass(frozen=True)
+class Tree:
+    """A checkout with a lab of its own. more: further sources of the inventory."""
+
+    name: str
+    folder: Path
+    lab: str
+    more: tuple[Path, ...] = ()
+
+    def call(self, *command: str, **variables: str) -> str:
+        """Run a command in the checkout and return what it wrote; its failure ends the benchmark."""
+        lab = {"HOLDFAST_LAB": self.lab, "HOLDFAST_LAB_DIR": str(self.folder / f".lab-{self.lab}")}
+        own = {name: value for name, value in os.environ.items() if not name.startswith("MAKE")}
+        print(f"{time.strftime('%T')} {self.name}: {command[-1]}", file=sys.stderr, flush=True)
+        done = subprocess.run(
+            command, cwd=self.folder, env={**own, **lab, **variables}, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT, text=True, timeout=LIMIT, check=False,
+        )  # fmt: skip
+        if done.returncode:
+            sys.exit(f"{' '.join(command)} in {self.folder} failed:\n{done.stdout[-3000:]}")
+        return done.stdout
+
+    def make(self, *words: str) -> str:
+        """Run make."""
+        return self.call("make", "--no-print-directory", *words)
+
+    def play(self, playbook: str, **variables: str) -> str:
+        """Run a playbook on the lab, as `make site` does. Parameters: playbook, its path in the checkout."""
+        sources = [f"--inventory={source}" for source in ("inventories/lab", *self.more)]
+        program = str(self.folder / ".venv/bin/ansible-playbook")
+        return self.call(program, *sources, playbook, ANSIBLE_CONFIG=str(self.folder / "ansible.cfg"), **variables)
+
+
+@contextmanager
+def both_trees(commit: str, lab: str) -> Iterator[tuple[Tree, Tree]]:
+    """Yield an earlier commit, checked out, and this tree. Afterwards their labs and the checkout are gone."""
+    earlier, present = Tree(commit, ROOT / ".cache/earlier", f"{lab}-earlier"), Tree("present", ROOT, f"{lab}-present")
+    if not earlier.folder.exists():
+        subprocess.run(["git", "worktree", "add", "--quiet", "--detach", earlier.folder, commit], cwd=ROOT, check=True)
+    try:
+        yield earlier, present
+    finally:
+        earlier.make("lab-down")
+        present.make("lab-down")
+        subprocess.run(["git", "worktree", "remove", "--force", earlier.folder], cwd=ROOT, check=True)
+
+
+@dataclass(frozen=True)
+class Cost:
+    """What a run took: seconds, seconds of the controller's processors, the most MiB of all its processes, tasks of all hosts, hosts."""
+
+    seconds: float
+    processor: float
+    memory: float
+    tasks: int
+    hosts: int
+
+
+def memory_below(process: int) -> float:
+    """Return the MiB of all descendants of a process, shared pages counted once (Pss, man 5 proc_pid_smaps)."""
+    total = 0.0
+    for children in Path(f"/proc/{process}/task").glob("*/children"):
+        # A process may end at any moment.
+        with suppress(OSError):
+            for child in children.read_text(encoding="ascii").split():
+                with suppress(OSError):
+                    own = re.findall(r"^Pss: +(\d+)", Path(f"/proc/{child}/smaps_rollup").read_text("ascii"), re.M)
+                    total += sum(map(int, own)) / 1024 + memory_below(int(child))
+    return total
+
+
+def measure(tree: Tree, playbook: str, *, changes: bool = False) -> Cost:
+    """Run one of the collection's playbooks, by name. changes: whether it may change something."""
+    over, samples = threading.Event(), [0.0]
+
+    def watch() -> None:
+        while not over.wait(SAMPLE):
+            samples.append(memory_below(os.getpid()))
+
+    threading.Thread(target=watch, daemon=True).start()
+    before, begun = resource.getrusage(resource.RUSAGE_CHILDREN), time.monotonic()
+    text = tree.play(f"playbooks/{playbook}.yml")
+    took, after = time.monotonic() - begun, resource.getrusage(resource.RUSAGE_CHILDREN)
+    over.set()
+    if not changes and re.search(r"changed=[1-9]", text):
+        sys.exit(f"{playbook}.yml of {tree.name} changed something:\n{text[-3000:]}")
+    recap = re.findall(r"ok=(\d+) .* skipped=(\d+)", text)
+    processor = after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime
+    return Cost(took, processor, max(samples), sum(int(ok) + int(skipped) for ok, skipped in recap), len(recap))
+
+
+def spread(figures: Iterable[float], digits: int = 1) -> str:
+    """Return the median, and the least and the most of several."""
+    least, *_others = found = sorted(figures)
+    median = f"{statistics.median(found):.{digits}f}"
+    return f"{median} ({least:.{digits}f} to {found[-1]:.{digits}f})" if len(found) > 1 else median
+
+
+def machine() -> str:
+    """Return a line about today, this machine and its ansible-core."""
+    return here("ansible-core " + version("ansible-core"))
