@@ -13,7 +13,7 @@ unexport PYTHONDONTWRITEBYTECODE
 
 PYTEST = python -m pytest
 SHELL_FILES = $(shell grep --files-with-matches --extended-regexp '^\#!/bin/(ba)?sh|^\#!/usr/bin/env bash|^\# shellcheck shell' \
-	$$(git ls-files --cached --others --exclude-standard tools .ci))
+	$$(git ls-files --cached --others --exclude-standard tools .ci inventories))
 
 .PHONY: test
 test: bootstrap ## Run every test, the lab included

@@ -44,7 +44,7 @@
         command: [/sbin/lab-init]
         networks:
           - name: "{{ lab_name }}"
-            ipv4_address: "{{ lab_network }}.{{ lab_last_octet[item.item] }}"
+            ipv4_address: "{{ lab_network }}.{{ hostvars[item.item].lab_last_octet[item.item] }}"
         networks_cli_compatible: true
         capabilities: [SYS_ADMIN, NET_ADMIN, SYS_PTRACE, SYS_NICE]
         security_opts: [seccomp=unconfined, apparmor=unconfined]

@@ -73,13 +73,13 @@ The client is ours: valkey-py with a timeout of 2 s, which asks who leads after 
 |---|---|---|---|
 """
 PARTS = """
-- **The servers' part** is 8 to 9 s at a node timeout of 5 s: a majority notices, and a replica is elected ([guarantees](../guarantees.md#valkey)).
+- **The servers' part** is 8 to 9 s at a node timeout of 5 s, until a replica is elected ([guarantees](../guarantees.md#valkey)).
   There is no route in between, as clients go to the servers themselves.
-- **`WAIT 1`** needs a replica. The lab has one for each shard, which leads after the failover, so confirmed writes wait until the fault is over and
-  the old primary follows. `valkey_replicas: 2` leaves one to wait for. No confirmed write was lost.
-- **Deaf, mute, half cut** strike the host of PostgreSQL's primary, which need not lead a shard; their medians say little, and their worst runs are
-  above 15 s. Two causes were seen on loopback: no replica takes over from a server that the others still hear, and valkey-py asks a server that is
-  cut from the others who leads, again and again.
+- **`WAIT 1`** needs a replica, and the lab has one for each shard, which leads after the failover.
+  So confirmed writes wait until the fault is over and the old primary follows; `valkey_replicas: 2` leaves one to wait for.
+- **Deaf, mute, half cut** strike the host of PostgreSQL's primary, which need not lead a shard, so their medians say little.
+  Their worst runs are above 15 s, and two causes were seen on loopback.
+  No replica takes over from a server that the others still hear, and valkey-py keeps asking a server that is cut off who leads.
 - **A library's part** is what it waits beyond that: [by library and options](valkey.md#clients-while-a-primary-is-away).
 """
 AWAY = 5.0

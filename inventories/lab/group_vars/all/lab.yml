@@ -1,6 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# What makes these hosts a lab; a real inventory has nothing of this. ../../environment.py gives what depends on the environment.
+# What makes these hosts a lab; a real inventory has nothing of this. ../../environment gives what depends on the environment.
 # node4 and old1 are there for the journeys only.
 lab_last_octet: {node1: 11, node2: 12, node3: 13, backup1: 14, node4: 15, old1: 16}
 
