@@ -5,6 +5,7 @@
   ansible.builtin.command:
     argv: "{{ ['grep', '--no-messages', '--count', '--extended-regexp', __host_closing] + __host_marks }}"
   register: __host_found
+  # grep only reads, and check mode needs its answer too.
   check_mode: false
   changed_when: false
   # 1: no line matches. 2: a file is missing.
