@@ -15,7 +15,7 @@ author:
   - The holdfast.persistence authors (@holdfast)
 description:
   - Where a package is missing it fetches the host's package lists into a temporary folder, looks for a version of each, and lets apt
-    simulate the installation. The host's own lists, sources and packages stay as they are, so check mode tells the same.
+    resolve the installation. The host's own lists, sources and packages stay as they are, so check mode tells the same.
   - Where all packages are installed no list is fetched.
   - An action plugin finds out which packages these are, out of the inventory and the roles, unless O(packages) says so. On a host of a
     release that the collection has no platform for it asks nothing.
@@ -127,8 +127,9 @@ class Apt:
         return availability.without_candidate(wanted, out)
 
     def refusal(self, wanted: list[str]) -> str:
-        """Let apt simulate the installation; return why it refused, nothing where it would do it."""
-        code, out, err = self._run("apt-get", "install", "--simulate", "--no-install-recommends", *wanted)
+        """Let apt resolve the installation; return why it refused, nothing where it would do it."""
+        # --print-uris fetches and installs nothing. --simulate says the same in three times as long.
+        code, out, err = self._run("apt-get", "install", "--print-uris", "--yes", "--no-install-recommends", *wanted)
         return availability.conflicts(f"{out}\n{err}") if code != 0 else ""
 
     def _run(self, program: str, *arguments: str) -> tuple[int, str, str]:
@@ -137,6 +138,8 @@ class Apt:
             "Dir::Cache": f"{self._folder}/cache",
             "Dir::Etc::SourceParts": f"{self._folder}/sources",
             "Dir::Etc::PreferencesParts": f"{self._folder}/preferences",
+            # Nobody reads descriptions here, which are a third of the lists.
+            "Acquire::Languages": "none",
             # Its own user can't write into the temporary folder of this one.
             "APT::Sandbox::User": "root",
             # What hosts hang on an update (APT::Update::Post-Invoke) is for their own lists.

@@ -45,7 +45,7 @@ def without_candidate(wanted: Iterable[str], policy: str) -> list[str]:
 
 
 def conflicts(output: str) -> str:
-    """Return in one line why `apt-get --simulate install` refused."""
+    """Return in one line why `apt-get install` refused."""
     lines = output.splitlines()
     if _UNMET in lines:
         after = lines[lines.index(_UNMET) + 1 :]
@@ -67,7 +67,7 @@ def complaint(output: str) -> str:
 def judge(lacking: Sequence[str], updated: str, refused: str) -> list[Unavailable]:
     """Return what can't be installed.
 
-    Parameters: lacking, packages without a candidate; updated, what `apt-get update` complained of; refused, why the simulated
+    Parameters: lacking, packages without a candidate; updated, what `apt-get update` complained of; refused, why the
     installation of all that have one was refused. Both are empty where nothing was wrong.
     """
     if lacking:
