@@ -11,7 +11,4 @@
       holdfast.persistence.settled:
         wish: "{{ __preflight_verdict.wish }}"
         begun: "{{ __site_look.seen }}"
-      when:
-        - __site_look.seen | default('') != ''
-        # A host that this run has installed is not as it was.
-        - __preflight_probe.address != ''
+      when: __site_look.seen | default('') != ''

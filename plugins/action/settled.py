@@ -13,6 +13,7 @@ from ansible import context
 from ansible.plugins.action import ActionBase
 from ansible_collections.holdfast.persistence.plugins.action.run_lock import identity_of
 from ansible_collections.holdfast.persistence.plugins.module_utils.settled.files import Digester
+from ansible_collections.holdfast.persistence.plugins.module_utils.settled.seal import UNSEALED
 from ansible_collections.holdfast.persistence.plugins.plugin_utils import wish
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.roles import HostScope, RoleFiles, facts_of
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls import store
@@ -28,8 +29,12 @@ class ActionModule(ActionBase):
 
     def run(self, tmp=None, task_vars=None):
         result = super().run(tmp, task_vars)
+        unseen = {**result, "changed": False, "run": "", "made": "", "reasons": [], "seen": "", "sealed": False}
         if not is_complete():
-            return {**result, "changed": False, "run": "", "made": "", "reasons": [], "seen": "", "sealed": False}
+            return unseen
+        # No run has ended on a host that does not know its address, and none seals a host which it has just installed.
+        if task_vars.get(PROBE, {}).get("address") == "":
+            return {**unseen, "reasons": [UNSEALED]}
         host = task_vars["inventory_hostname"]
         scope = HostScope(self._loader, task_vars["hostvars"], host, RoleFiles(self._loader), PROBE)
         options = {**scope.value("cluster_settled"), **self._task.args}

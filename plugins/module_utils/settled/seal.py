@@ -18,6 +18,7 @@ Fields = Mapping[str, str]
 Seen = Mapping[str, Fields]
 MARK = "#"
 DAY = 86400
+UNSEALED = "no complete run has found everything in order yet"
 
 
 @dataclass(frozen=True)
@@ -71,7 +72,7 @@ def reasons(seal: Seal | None, look: Look, now: float, days: float, started: flo
     Parameters: days, for how many a seal is good; now, and when the host has started, in seconds since the epoch.
     """
     if seal is None:
-        yield "no complete run has found everything in order yet"
+        yield UNSEALED
         return
     if seal.key != look.key:
         yield "the cluster has other secrets"
