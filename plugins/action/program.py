@@ -32,16 +32,15 @@ class ActionModule(ActionBase):
     def run(self, tmp=None, task_vars=None):
         super().run(tmp, task_vars)
         _spec, options = self.validate_argument_spec(ARGUMENTS)
-        self._vars, self._done, self._units = task_vars, [], {}
+        self._vars, self._done = task_vars, []
         try:
             wishes = [wish_of(program) for program in options["programs"]]
         except Refusal as error:
             raise AnsibleActionFail(str(error)) from None
-        wished = [wish for wish in wishes if wish["present"]]
+        files = [file for wish in wishes if wish["present"] for file in wish["files"]]
         try:
             self._stop([wish for wish in wishes if not wish["present"]])
-            found = self._call("program_folders", {"programs": [folder_wish(wish) for wish in wishes]})
-            self._provide(wished, found)
+            found = self._call("program_folders", {"programs": [folder_wish(wish) for wish in wishes], "files": files})
             if found["remains"]:
                 self._call("teardown", {"units": [], "paths": found["remains"]})
         except FailedError as error:
@@ -49,7 +48,7 @@ class ActionModule(ActionBase):
         return {
             "changed": any(result.get("changed") for result in self._done),
             "called": found["called"],
-            "restarted": [name for name, result in self._units.items() if "restart" in result["actions"]],
+            "restarted": found["restarted"],
             "diff": [entry for result in self._done for entry in listed(result.get("diff"))],
         }
 
@@ -62,18 +61,6 @@ class ActionModule(ActionBase):
             raise FailedError(result)
         self._done.append(result)
         return result
-
-    def _provide(self, wishes, found):
-        """Write what belongs to the programs, and run their units with it."""
-        files = [file for wish in wishes for file in wish["files"]]
-        changed = {*self._call("files", {"files": files})["changed_paths"]} if files else set()
-        for wish in wishes:
-            if not wish["units"]:
-                continue
-            arguments = unit_wish(wish)
-            loaded = arguments["restart_on"]
-            pending = loaded if wish["name"] in found["replaced"] else sorted(changed & {*loaded})
-            self._units[arguments["name"]] = self._call("unit", {**arguments, "pending": pending})
 
     def _stop(self, wishes):
         """Stop what is not wished here, and delete its files."""
@@ -109,17 +96,24 @@ def wish_of(program):
 
 def folder_wish(wish):
     """Return what program_folders takes of a program."""
-    commands = [wish["command"]] if wish["command"] and wish["present"] else []
-    return {"name": wish["name"], "files": wish["code"], "commands": commands}
+    if not wish["present"]:
+        return {"name": wish["name"]}
+    commands = [wish["command"]] if wish["command"] else []
+    return {
+        "name": wish["name"],
+        "files": wish["code"],
+        "commands": commands,
+        "units": wish["units"],
+        "restart_on": loaded_by(wish),
+    }
 
 
-def unit_wish(wish):
-    """Return what the module unit takes: of the unit that starts the others, and what it has to have loaded."""
-    first, *others = wish["units"]
-    loaded = [path for path in wish["paths"] if path.startswith((UNITS, "/etc/holdfast/"))]
-    code = [f"{path_of(wish['name'])}/{VERSION}"]
-    restart_on = loaded + code if first.endswith(".service") else [path for path in loaded if path.startswith(UNITS)]
-    return {"name": first, "enabled": True, "state": "started", "restart_on": restart_on, "starts": others}
+def loaded_by(wish):
+    """Return the paths that the program's first unit has to have loaded: a service all, a timer or a path only unit files."""
+    if wish["units"] and wish["units"][0].endswith(".service"):
+        own = [path for path in wish["paths"] if path.startswith((UNITS, "/etc/holdfast/"))]
+        return [*own, f"{path_of(wish['name'])}/{VERSION}"]
+    return [path for path in wish["paths"] if path.startswith(UNITS)]
 
 
 def listed(diff):

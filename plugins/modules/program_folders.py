@@ -3,7 +3,7 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Module that replaces the folders of the collection's programs, each as a whole."""
+"""Module that replaces the folders of the collection's programs, each as a whole, then writes their files and runs their units."""
 
 from __future__ import annotations
 
@@ -18,6 +18,8 @@ description:
   - C(/usr/local/lib/holdfast/programs/NAME) is a symbolic link to a build beside it. A new build is written whole, then the link is
     moved to it, so that a start, or a killed run, finds the old program or the new one. What belongs to no build in use is deleted.
   - Python's compiled code is made with a build, so that programs of other users than root start as fast.
+  - The programs' other files are written next, as by M(holdfast.persistence.files), and then their units are run, as by
+    M(holdfast.persistence.unit). One module does all three, because its start costs a host more than its work.
 options:
   programs:
     description: The programs.
@@ -38,6 +40,32 @@ options:
         type: list
         elements: path
         default: []
+      units:
+        description: Full names of the program's units. The first is enabled and started, and starts the others.
+        type: list
+        elements: str
+        default: []
+        version_added: 0.3.0
+      restart_on:
+        description: Paths of files; the first unit is restarted if one of them is not as the running process loaded it.
+        type: list
+        elements: path
+        default: []
+        version_added: 0.3.0
+  files:
+    description: Settings, units and other files of the programs, outside their folders.
+    type: list
+    elements: dict
+    default: []
+    version_added: 0.3.0
+    suboptions:
+      path: {description: Absolute path., type: path, required: true}
+      content: {description: Content of the file. A path without content is a folder., type: str}
+      owner: {description: Name of the owning user., type: str, default: root}
+      group: {description: Name of the owning group. The name of the user if not given., type: str}
+      mode: {description: Permissions in octal., type: str}
+      sensitive: {description: Never show the content in a diff., type: bool, default: false}
+      validate: {description: Command that judges the new file., type: list, elements: str}
 attributes:
   check_mode:
     description: Says what would be replaced.
@@ -74,6 +102,13 @@ replaced:
   elements: str
   returned: always
   sample: [patroni-guard]
+restarted:
+  description: Units that were restarted; in check mode those that would be.
+  type: list
+  elements: str
+  returned: always
+  sample: [patroni-guard.service]
+  version_added: 0.3.0
 remains:
   description: Files and folders of an earlier release that nothing uses once these programs run from their folders.
   type: list
@@ -99,6 +134,7 @@ from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
 from ansible_collections.holdfast.persistence.plugins.module_utils.files.content import make_folders, read_text, sync
+from ansible_collections.holdfast.persistence.plugins.module_utils.files.keep import FILE, keep_files
 from ansible_collections.holdfast.persistence.plugins.module_utils.programs.disk import read_build
 from ansible_collections.holdfast.persistence.plugins.module_utils.programs.folder import (
     FILE_MODE,
@@ -115,6 +151,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.programs.rema
     remains_of,
 )
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ansible_collections.holdfast.persistence.plugins.module_utils.systemd.keep import keep_unit
 
 FOLDER_MODE = 0o755
 UNITS = "/etc/systemd/system"
@@ -191,8 +228,8 @@ def needs_change(name: str, files: Mapping[str, str], build: Build) -> bool:
     return build.exists or bool(build.others) or os.path.islink(path_of(name))
 
 
-def run(module: AnsibleModule) -> dict[str, Any]:
-    """Read, replace where not in check mode, return the result of the module. Raises Refusal and OSError."""
+def keep_folders(module: AnsibleModule) -> dict[str, Any]:
+    """Read, replace where not in check mode, return the folders' part of the result. Raises Refusal and OSError."""
     wishes = {element["name"]: element["files"] for element in module.params["programs"]}
     builds = {name: read_build(name) for name in wishes}
     if blockers := [build.blocker for build in builds.values() if build.blocker]:
@@ -219,8 +256,33 @@ def run(module: AnsibleModule) -> dict[str, Any]:
     }
 
 
+def unit_options(program: Mapping[str, Any], replaced: Collection[str], written: Collection[str]) -> dict[str, Any]:
+    """Return what keep_unit takes for a program. replaced: names of programs with new code; written: paths of new files."""
+    first, *others = program["units"]
+    loaded = program["restart_on"]
+    pending = [path for path in loaded if program["name"] in replaced or path in written]
+    return {"name": first, "enabled": True, "restart_on": loaded, "starts": others, "pending": pending}
+
+
+def run(module: AnsibleModule) -> dict[str, Any]:
+    """Keep folders, files and units, in this order; return the result of the module. Raises Refusal and OSError."""
+    folders = keep_folders(module)
+    files = keep_files(module, module.params["files"])
+    units = {
+        program["units"][0]: keep_unit(module, unit_options(program, folders["replaced"], files["changed_paths"]))
+        for program in module.params["programs"]
+        if program["units"]
+    }
+    return {
+        **folders,
+        "changed": any(part["changed"] for part in (folders, files, *units.values())),
+        "restarted": [name for name, unit in units.items() if "restart" in unit["actions"]],
+        "diff": [*folders["diff"], *files["diff"], *(unit["diff"] for unit in units.values() if unit["changed"])],
+    }
+
+
 class FoldersModule(AnsibleModule):
-    """A module whose journal entry names the programs alone, not their code."""
+    """A module whose journal entry names the programs alone, neither their code nor their settings."""
 
     def _log_invocation(self) -> None:
         self.log("Invoked for " + ", ".join(element["name"] for element in self.params["programs"]))
@@ -238,8 +300,11 @@ def main() -> None:
                     "name": {"type": "str", "required": True},
                     "files": {"type": "dict", "default": {}},
                     "commands": {"type": "list", "elements": "path", "default": []},
+                    "units": {"type": "list", "elements": "str", "default": []},
+                    "restart_on": {"type": "list", "elements": "path", "default": []},
                 },
             },
+            "files": {"type": "list", "elements": "dict", "default": [], "options": FILE},
         },
         supports_check_mode=True,
     )

@@ -11,7 +11,7 @@ from ansible_collections.holdfast.persistence.plugins.action import program
 from ansible_collections.holdfast.persistence.plugins.action.program import ActionModule
 
 FOLLOW = {"name": "patroni-follow", "user": "postgres", "settings": {"port": 5432}}
-NOTHING = {"changed": False, "replaced": [], "remains": [], "called": []}
+NOTHING = {"changed": False, "replaced": [], "restarted": [], "remains": [], "called": []}
 DEFAULTS = {
     "state": "present",
     "settings": None,
@@ -33,12 +33,7 @@ def _run(monkeypatch):
         def execute(_self, module_name, module_args, task_vars):
             name = module_name.removeprefix("holdfast.persistence.")
             calls.append((name, module_args))
-            usual = {
-                "program_folders": NOTHING,
-                "files": {"changed_paths": []},
-                "unit": {"actions": []},
-                "teardown": {},
-            }
+            usual = {"program_folders": NOTHING, "teardown": {}}
             return {"changed": False, **usual[name], **answers.get(name, {})}
 
         options = {"programs": [{**DEFAULTS, **wish} for wish in programs]}
@@ -51,14 +46,14 @@ def _run(monkeypatch):
     return run
 
 
-def test_a_service_gets_its_folder_then_its_files_then_runs(run):
+def test_one_module_gets_folder_files_and_unit_of_a_service(run):
     result, calls = run(FOLLOW)
-    assert [name for name, _arguments in calls] == ["program_folders", "files", "unit"]
+    assert [name for name, _arguments in calls] == ["program_folders"]
     (folder,) = calls[0][1]["programs"]
     assert folder["name"] == "patroni-follow" and {"__main__.py", "patroni_follow.py", "VERSION"} <= set(
         folder["files"]
     )
-    settings, unit = calls[1][1]["files"]
+    settings, unit = calls[0][1]["files"]
     assert (settings["path"], settings["owner"], settings["mode"]) == (
         "/etc/holdfast/patroni-follow.json",
         "postgres",
@@ -66,29 +61,20 @@ def test_a_service_gets_its_folder_then_its_files_then_runs(run):
     )
     assert json.loads(settings["content"]) == {"port": 5432}
     assert unit["path"] == "/etc/systemd/system/patroni-follow.service"
-    assert calls[2][1] == {
-        "name": "patroni-follow.service",
-        "enabled": True,
-        "state": "started",
-        "restart_on": [settings["path"], unit["path"], "/usr/local/lib/holdfast/programs/patroni-follow/VERSION"],
-        "starts": [],
-        "pending": [],
-    }
+    assert folder["units"] == ["patroni-follow.service"]
+    assert folder["restart_on"] == [
+        settings["path"],
+        unit["path"],
+        "/usr/local/lib/holdfast/programs/patroni-follow/VERSION",
+    ]
     assert result["changed"] is False
 
 
 def test_a_timer_runs_its_service_and_is_not_restarted_by_settings(run):
     _result, calls = run({"name": "valkey-respread", "settings": {}})
-    unit = calls[-1][1]
-    assert (unit["name"], unit["starts"]) == ("valkey-respread.timer", ["valkey-respread.service"])
-    assert unit["restart_on"] == [f"/etc/systemd/system/valkey-respread.{kind}" for kind in ("timer", "service")]
-
-
-def test_check_mode_announces_the_restart_for_new_code_alone(run):
-    _result, calls = run(FOLLOW, {"name": "patroni-guard"}, program_folders={**NOTHING, "replaced": ["patroni-follow"]})
-    units = [arguments for name, arguments in calls if name == "unit"]
-    assert [unit["name"] for unit in units] == ["patroni-follow.service", "patroni-guard.service"]
-    assert units[0]["pending"] == units[0]["restart_on"] and units[1]["pending"] == []
+    (folder,) = calls[0][1]["programs"]
+    assert folder["units"] == ["valkey-respread.timer", "valkey-respread.service"]
+    assert folder["restart_on"] == [f"/etc/systemd/system/valkey-respread.{kind}" for kind in ("timer", "service")]
 
 
 def test_what_is_not_wished_is_stopped_before_its_folder_goes_and_has_no_code_sent(run):
@@ -98,7 +84,7 @@ def test_what_is_not_wished_is_stopped_before_its_folder_goes_and_has_no_code_se
         "units": ["patroni-follow.service"],
         "paths": ["/etc/holdfast/patroni-follow.json", "/etc/systemd/system/patroni-follow.service"],
     }
-    assert calls[1][1] == {"programs": [{"name": "patroni-follow", "files": {}, "commands": []}]}
+    assert calls[1][1] == {"programs": [{"name": "patroni-follow"}], "files": []}
     assert result["changed"] is True
 
 
@@ -110,13 +96,13 @@ def test_remains_go_last(run):
 def test_a_command_is_a_file_that_is_no_remains(run):
     path = "/usr/local/lib/holdfast/pgbackrest-replica"
     _result, calls = run({"name": "pgbackrest-replica", "command": path})
-    assert [name for name, _arguments in calls] == ["program_folders", "files"]
+    assert [name for name, _arguments in calls] == ["program_folders"]
     assert calls[0][1]["programs"][0]["commands"] == [path]
-    assert [(file["path"], file["mode"]) for file in calls[1][1]["files"]] == [(path, "0755")]
+    assert [(file["path"], file["mode"]) for file in calls[0][1]["files"]] == [(path, "0755")]
 
 
 def test_a_failure_is_the_modules_own(run):
-    result, _calls = run(FOLLOW, files={"failed": True, "msg": "disk full"})
+    result, _calls = run(FOLLOW, program_folders={"failed": True, "msg": "disk full"})
     assert (result["failed"], result["msg"]) == (True, "disk full")
 
 

@@ -12,7 +12,7 @@ from types import SimpleNamespace
 from typing import Any
 
 import pytest
-from ansible_collections.holdfast.persistence.plugins.module_utils.files import disk
+from ansible_collections.holdfast.persistence.plugins.module_utils.files import disk, keep
 from ansible_collections.holdfast.persistence.plugins.module_utils.programs import disk as folders
 from ansible_collections.holdfast.persistence.plugins.module_utils.programs import layout, remains
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
@@ -55,7 +55,7 @@ def _run(library: Path) -> Run:
     """Run the module for one program."""
 
     def run(files: dict[str, str], check_mode: bool = False, name: str = "example") -> dict[str, Any]:
-        params = {"programs": [{"name": name, "files": files, "commands": []}]}
+        params = {"programs": [{"name": name, "files": files, "commands": [], "units": []}], "files": []}
         return program_folders.run(SimpleNamespace(params=params, check_mode=check_mode))  # type: ignore[arg-type]
 
     return run
@@ -182,6 +182,46 @@ def test_a_program_that_is_not_wished_is_deleted(run: Run, library: Path) -> Non
     assert run({})["changed"] is True
     assert names(library) == []
     assert run({})["changed"] is False
+
+
+@pytest.mark.parametrize(
+    ("replaced", "written", "pending"),
+    [
+        ([], [], []),
+        (["other"], ["/other"], []),
+        ([], ["/settings"], ["/settings"]),
+        (["example"], [], ["/settings", "/VERSION"]),
+    ],
+)
+def test_check_mode_announces_a_restart_for_own_code_and_files(
+    replaced: list[str], written: list[str], pending: list[str]
+) -> None:
+    wish = {"name": "example", "units": ["example.service"], "restart_on": ["/settings", "/VERSION"]}
+    assert program_folders.unit_options(wish, replaced, written)["pending"] == pending
+
+
+def test_a_unit_is_run_once_code_and_settings_are_there(library: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    settings, seen = library / "example.json", []
+
+    def keep_unit(_module: object, options: dict[str, Any]) -> dict[str, Any]:
+        seen.append((options["name"], options["starts"], said(library), settings.read_text()))
+        return {"changed": True, "actions": ["restart"], "diff": {}}
+
+    monkeypatch.setattr(program_folders, "keep_unit", keep_unit)
+    monkeypatch.setattr(keep, "ids", lambda _wish: (os.geteuid(), os.getegid()))
+    file = {**dict.fromkeys(keep.FILE), "path": str(settings), "content": "{}", "owner": "root"}
+    wish = {
+        "name": "example",
+        "files": program("one"),
+        "commands": [],
+        "units": ["a.timer", "a.service"],
+        "restart_on": [],
+    }
+    module = SimpleNamespace(params={"programs": [wish], "files": [file]}, check_mode=False)
+    for _run in range(2):
+        found = program_folders.run(module)  # type: ignore[arg-type]
+        assert (found["changed"], found["restarted"]) == (True, ["a.timer"])
+    assert seen == 2 * [("a.timer", ["a.service"], "one\n", "{}")]
 
 
 def test_what_is_not_ours_is_not_replaced(run: Run, library: Path) -> None:

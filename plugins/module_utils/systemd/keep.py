@@ -1,0 +1,218 @@
+# SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
+"""Brings a unit on this host to its wish, by systemctl."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Mapping
+from dataclasses import replace
+from typing import Any
+
+from ansible.module_utils.basic import AnsibleModule
+from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ansible_collections.holdfast.persistence.plugins.module_utils.systemd import journal
+from ansible_collections.holdfast.persistence.plugins.module_utils.systemd.disk import (
+    is_unloaded,
+    read_file_state,
+    read_record,
+    resolved,
+    write_record,
+)
+from ansible_collections.holdfast.persistence.plugins.module_utils.systemd.unit import (
+    PROPERTIES,
+    Plan,
+    Status,
+    Wish,
+    make_plan,
+    make_record,
+    parse_status,
+)
+
+# A process of Type=simple counts as started before it has read its configuration.
+SETTLE_SECONDS = 0.5
+GUARD_PAUSE_SECONDS = 1.0
+UNIT: dict[str, dict[str, Any]] = {
+    "name": {"type": "str", "required": True},
+    "state": {"type": "str", "choices": ["started", "stopped"], "default": "started"},
+    "enabled": {"type": "bool"},
+    "restart_on": {"type": "list", "elements": "path", "default": []},
+    "reload_on": {"type": "list", "elements": "path", "default": []},
+    "starts": {"type": "list", "elements": "str", "default": []},
+    "restart_by": {"type": "list", "elements": "str", "default": []},
+    "no_block": {"type": "bool", "default": False},
+    "pending": {"type": "list", "elements": "path", "default": []},
+    "guard": {"type": "list", "elements": "str", "default": []},
+    "guard_timeout": {"type": "int", "default": 60},
+}
+
+
+class Systemd:
+    """systemctl and journalctl for one unit."""
+
+    def __init__(self, module: AnsibleModule, name: str) -> None:
+        self._module = module
+        self._name = name
+        self._systemctl = module.get_bin_path("systemctl", required=True)
+
+    def show(self) -> Status:
+        """Read the unit by one call. Raises Refusal where systemd does not answer."""
+        command = [self._systemctl, "show", self._name, "--property=" + ",".join(PROPERTIES)]
+        code, out, err = self._run(command)
+        if code != 0:
+            raise Refusal(f"{self._name}: systemctl show failed: {err.strip()}", "Is systemd running on this host?")
+        return resolved(parse_status(out, time.time(), time.clock_gettime(time.CLOCK_MONOTONIC)))
+
+    def take_over(self, command: list[str]) -> None:
+        """Let a command put a new process in the running one's place. Raises Refusal where it fails."""
+        code, out, err = self._run(command)
+        if code != 0:
+            raise self.failure(f"`{' '.join(command)}` failed: {(err or out).strip()}")
+
+    def do(self, action: str, no_block: bool) -> None:
+        """Carry out one action of a plan. Raises Refusal with the unit's last log lines where it fails."""
+        verb = {"daemon_reload": "daemon-reload", "reset_failed": "reset-failed", "wait": "start"}.get(action, action)
+        command = [self._systemctl, verb]
+        if action != "daemon_reload":
+            command.append(self._name)
+        if no_block and action in {"start", "restart", "stop"}:
+            command.append("--no-block")
+        code, out, err = self._run(command)
+        if code != 0:
+            raise self.failure(f"systemctl {verb} failed: {(err or out).strip()}")
+
+    def failure(self, found: str) -> Refusal:
+        """Return an error that carries the last lines of the unit's journal."""
+        journalctl = self._module.get_bin_path("journalctl", required=True)
+        code, out, err = self._run([journalctl, *journal.command(self._name)])
+        told = journal.excerpt(out) if code == 0 else f"(journalctl failed: {err.strip()})"
+        return Refusal(f"{self._name}: {found}", f"The last lines of its journal:\n{told or '(empty)'}")
+
+    def _run(self, command: list[str]) -> tuple[int, str, str]:
+        return self._module.run_command(command, environ_update={"LC_ALL": "C", "SYSTEMD_COLORS": "0"})
+
+
+def reload_manager_for_new_unit(systemd: Systemd, status: Status, check_mode: bool) -> Status:
+    """Return the status after a daemon-reload where systemd does not know the unit yet."""
+    if status.load_state != "not-found" or check_mode:
+        return status
+    systemd.do("daemon_reload", no_block=False)
+    return systemd.show()
+
+
+def refuse_missing(wish: Wish, status: Status, check_mode: bool) -> None:
+    """Raise Refusal for a unit that is not there, except in check mode, where its package may be missing only yet."""
+    if status.load_state == "not-found" and not check_mode and (wish.state == "started" or wish.enabled):
+        raise Refusal(f"{wish.name}: systemd does not find the unit", "Install its package, or correct the name")
+
+
+def carry_out(systemd: Systemd, plan: Plan, status: Status, no_block: bool, restart_by: list[str]) -> Status:
+    """Do what the plan says and return the unit's state after it. Raises Refusal where the unit is not up then."""
+    actions = [action for action in plan.actions if not (no_block and action == "wait")]
+    if not actions:
+        return status
+    # Either makes systemd read all unit files anew, which takes long (systemctl(1), --no-reload).
+    if {"enable", "disable"} & set(actions):
+        actions = [action for action in actions if action != "daemon_reload"]
+    for action in actions:
+        if action == "restart" and restart_by and status.is_up:
+            systemd.take_over(restart_by)
+        else:
+            systemd.do(action, no_block)
+    started = bool({"start", "restart", "wait"} & set(actions)) and not no_block
+    after = systemd.show()
+    if started and after.unit_type in {"simple", "exec", "idle"}:
+        time.sleep(SETTLE_SECONDS)
+        after = systemd.show()
+    if started and not after.is_up and not (after.active_state == "inactive" and _may_be_inactive(after)):
+        raise systemd.failure(f"the unit is {after.active_state} ({after.sub_state}) after its start")
+    return after
+
+
+def wait_for_guard(module: AnsibleModule, name: str, guard: list[str], timeout: int) -> None:
+    """Return once the command succeeds. Raises Refusal with its output if it does not within timeout seconds."""
+    deadline = time.monotonic() + timeout
+    while True:
+        code, out, err = module.run_command(guard, environ_update={"LC_ALL": "C"})
+        if code == 0:
+            return
+        if time.monotonic() >= deadline:
+            said = (err or out).strip()
+            raise Refusal(
+                f"{name}: not restarted, because its guard `{' '.join(guard)}` still fails after {timeout} s: {said}",
+                "Bring what the guard names back to health, then run again",
+            )
+        time.sleep(GUARD_PAUSE_SECONDS)
+
+
+def is_queued(plan: Plan, before: Status, after: Status) -> bool:
+    """Return whether a start that was not waited for has not begun yet, so that nothing is known about it."""
+    return bool({"start", "restart"} & set(plan.actions)) and after.invocation_id == before.invocation_id
+
+
+def _may_be_inactive(status: Status) -> bool:
+    return status.condition_failed or status.unit_type == "oneshot"
+
+
+def describe(status: Status) -> dict[str, str]:
+    """Return what a diff shows of a unit."""
+    return {"state": status.active_state, "enabled": status.unit_file_state}
+
+
+def expected(status: Status, plan: Plan, takes_over: bool = False) -> dict[str, str]:
+    """Return what a diff shows of the unit when the plan has been carried out; takes_over, whether a new process does without a stop."""
+    state, enabled = status.active_state, status.unit_file_state
+    restarted = "active (a new process has taken over)" if takes_over and status.is_up else "active (restarted)"
+    for action in plan.actions:
+        state = {"start": "active", "stop": "inactive", "restart": restarted}.get(action, state)
+        state = "active (reloaded)" if action == "reload" else state
+        enabled = {"enable": "enabled", "disable": "disabled"}.get(action, enabled)
+    return {"state": state, "enabled": enabled}
+
+
+def keep_unit(module: AnsibleModule, options: Mapping[str, Any]) -> dict[str, Any]:
+    """Read, plan, act, remember. Raises Refusal and OSError.
+
+    Parameters: options, those of UNIT; what is left out has its default. Returns what the module `unit` does.
+    """
+    params = {**{name: option.get("default") for name, option in UNIT.items()}, **options}
+    wish = Wish(
+        name=params["name"],
+        state=params["state"],
+        enabled=params["enabled"],
+        restart_on=tuple(params["restart_on"]),
+        reload_on=tuple(params["reload_on"]),
+        pending=tuple(params["pending"]) if module.check_mode else (),
+    )
+    systemd = Systemd(module, wish.name)
+    before = reload_manager_for_new_unit(systemd, systemd.show(), module.check_mode)
+    refuse_missing(wish, before, module.check_mode)
+    if is_unloaded(before, wish.name) or any(
+        is_unloaded(Systemd(module, name).show(), name) for name in params["starts"]
+    ):
+        before = replace(before, need_daemon_reload=True)
+    files = {path: read_file_state(path) for path in (*wish.restart_on, *wish.reload_on)}
+    record = read_record(wish.name)
+    plan = make_plan(wish, before, files, record)
+    after = before
+    if not module.check_mode:
+        if "restart" in plan.actions and params["guard"]:
+            wait_for_guard(module, wish.name, params["guard"], params["guard_timeout"])
+        after = carry_out(systemd, plan, before, params["no_block"], params["restart_by"])
+        if not (params["no_block"] and is_queued(plan, before, after)):
+            write_record(wish.name, make_record(wish, after, files, record))
+    return result(plan, before, after, takes_over=bool(params["restart_by"]))
+
+
+def result(plan: Plan, before: Status, after: Status, takes_over: bool) -> dict[str, object]:
+    """Return what the module returns; a start that the unit's own conditions forbid is no change."""
+    skipped = after.condition_failed and after.active_state == "inactive"
+    actions = tuple(action for action in plan.actions if not (skipped and action == "start"))
+    done = Plan(actions, plan.reasons)
+    return {
+        "changed": done.is_change,
+        "actions": list(actions),
+        "reasons": list(plan.reasons) if actions else [],
+        "state": after.active_state,
+        "skipped_by_condition": skipped,
+        "diff": {"before": describe(before), "after": expected(before, done, takes_over)},
+    }
