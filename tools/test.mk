@@ -385,11 +385,11 @@ bench-failover: bootstrap ## Measure how long clients of the lab wait when what 
 		'Valkey primary gone' 'Valkey replica killed' 'power loss'
 
 # The commit to compare with, and how often each run is timed.
-BASE ?= 7ee4f9a
+EARLIER = $(if $(BASE),--commit $(BASE))
 SPEED_RUNS ?= 3
 .PHONY: bench-install
-bench-install: bootstrap ## Measure an installation from bare hosts beside that of an earlier commit (BASE)
-	@python tests/bench/install.py --commit $(BASE) --runs $(SPEED_RUNS)
+bench-install: bootstrap ## Measure an installation, and so many SWITCHOVERS on it, beside those of an earlier commit (BASE)
+	@python tests/bench/install.py $(EARLIER) --runs $(SPEED_RUNS) --switchovers $(or $(SWITCHOVERS),0)
 
 .PHONY: bench-growth
 bench-growth: bootstrap ## Measure runs on 4 to 24 hosts, and planning and judging for up to 200
@@ -400,7 +400,7 @@ bench-growth: bootstrap ## Measure runs on 4 to 24 hosts, and planning and judgi
 # Two labs side by side: eight hosts.
 .PHONY: bench-rerun
 bench-rerun: bootstrap ## Measure runs that find nothing to do beside those of an earlier commit (BASE)
-	@python tests/bench/rerun.py --commit $(BASE) --runs $(SPEED_RUNS)
+	@python tests/bench/rerun.py $(EARLIER) --runs $(SPEED_RUNS)
 
 .PHONY: settled
 settled: bootstrap ## Change the running lab by hand in every way, and let site.yml name and mend each

@@ -1,20 +1,25 @@
 # SPDX-License-Identifier: Apache-2.0
 """How long site.yml takes on bare hosts, by this tree and by an earlier commit.
 
-    tests/bench/install.py [--runs 3] [--commit 7ee4f9a]
+    tests/bench/install.py [--runs 3] [--commit COMMIT] [--switchovers 0]
 
-Each run has hosts of its own, and the machine for itself. Packages come from the lab's cache. Prints a table as Markdown.
+Each run has hosts of its own, and the machine for itself. Packages come from the lab's cache. With --switchovers each new lab then
+changes its primary so many times, under the load of `make switchovers`. Prints tables as Markdown.
 """
 
 from __future__ import annotations
 
 import argparse
+import re
+import shutil
 import statistics
+import sys
 from datetime import datetime
 
-from labs import BASE, Cost, Tree, both_trees, machine, measure, spread
+from labs import BASE, ROOT, Cost, Tree, both_trees, machine, measure, spread
 
 HOST = "node1"
+JOURNEYS = "molecule/default/journeys"
 
 
 def packages(tree: Tree) -> float:
@@ -25,18 +30,35 @@ def packages(tree: Tree) -> float:
     return (end - start).total_seconds()
 
 
+def switchovers(tree: Tree, count: int) -> list[tuple[float, float]]:
+    """Switch over by the tree's own playbook; return the seconds of the longest wait of a client, and of Patroni's call, for each."""
+    if tree.folder != ROOT:
+        # Both trees are judged by the same clients.
+        for client in ("pgbench.py", "sql_load.py"):
+            shutil.copy(ROOT / JOURNEYS / client, tree.folder / JOURNEYS)
+    tree.play("molecule/default/connection.yml")
+    told = tree.make(f"HOLDFAST_SWITCHOVERS={count}", "PYTEST_ADDOPTS=-k 'cost_clients and prepared'", "switchovers")
+    return [(float(wait), float(call)) for wait, call in re.findall(r": stall ([\d.]+) s, .* Patroni ([\d.]+) s", told)]
+
+
 def main() -> None:
     """Measure and print the table."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--runs", type=int, default=3)
     parser.add_argument("--commit", default=BASE)
+    parser.add_argument("--switchovers", type=int, default=0)
     options = parser.parse_args()
     found: dict[Tree, list[tuple[Cost, float]]] = {}
+    switched: dict[Tree, list[tuple[float, float]]] = {}
     with both_trees(options.commit, "install") as trees:
         for _run in range(options.runs):
             for tree in trees:
                 tree.make("lab-hosts")
                 found.setdefault(tree, []).append((measure(tree, "site", changes=True), packages(tree)))
+                print(found[tree][-1], file=sys.stderr, flush=True)
+                if options.switchovers:
+                    switched.setdefault(tree, []).extend(switchovers(tree, options.switchovers))
+                    print(switched[tree], file=sys.stderr, flush=True)
                 tree.make("lab-down")
     base = statistics.median(cost.seconds for cost, _apt in found[trees[0]])
     print(f"Medians of {options.runs} runs in turn. {machine()}.\n")
@@ -50,6 +72,11 @@ def main() -> None:
             f"| {tree.name} | {spread(seconds, 0)} | {statistics.median(seconds) / base:.2f} | {spread((apt for _cost, apt in runs), 0)} | "
             f"{costs[0].tasks / costs[0].hosts:.0f} | {statistics.median(cost.processor for cost in costs):.0f} |"
         )
+    if switched:
+        print("\n| tree | switchovers | Patroni's call | longest wait of a client |\n|---|---|---|---|")
+    for tree, pairs in switched.items():
+        waits, calls = zip(*pairs, strict=True)
+        print(f"| {tree.name} | {len(pairs)} | {spread(calls)} | {spread(waits)} |")
 
 
 if __name__ == "__main__":
