@@ -9,3 +9,6 @@ minor_changes:
   - package_probe - apt resolves the installation without simulating it, and fetches no descriptions of packages.
   - unit - systemd reads its files once, not twice, where a changed unit is enabled or disabled.
   - site - a host that no run has installed yet is not looked at for what differs.
+bugfixes:
+  - valkey_cluster - more than 28 servers with TLS gossip more slowly while they meet, and keep their node timeout.
+    On busy hosts they declared each other failed.

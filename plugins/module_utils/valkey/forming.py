@@ -69,9 +69,8 @@ class Gossip:
             values = dict([checked(interval)[:2], checked(delay)[:2]] if checked(interval) else [])
             seconds = int(values.get(pace.DELAY, 0))
             if values.get(pace.SETTING) == str(pace.NORMAL) and seconds <= pace.LONGEST_DELAY:
-                requests[endpoint] = [
-                    ("CONFIG", "SET", pace.SETTING, pace.interval(len(endpoints), seconds), pace.DELAY, 0)
-                ]
+                quick = pace.interval(len(endpoints), seconds, tls=self._fleet.options.tls)
+                requests[endpoint] = [("CONFIG", "SET", pace.SETTING, quick, pace.DELAY, 0)]
         do(self._fleet, requests)
 
     def calm(self, endpoints: Iterable[Endpoint]) -> None:
@@ -96,8 +95,10 @@ class Gossip:
 
         A primary without slots counts as one of a minority; once it has some it waits a node timeout, 5 s at most, before
         it serves (among_minority_time in clusterUpdateState of Valkey 8.1). So that timeout is brief for a moment, when
-        everything else is there. Servers that can't keep up then simply wait. Raises Refusal and ValkeyError.
+        everything else is there. Many servers are left to wait, as they would suspect each other. Raises Refusal and ValkeyError.
         """
+        if not pace.may_hurry(len(endpoints), tls=self._fleet.options.tls):
+            return
         self._agreement.await_known(endpoints)
         late = [missing.endpoint for missing in self._agreement.not_serving(endpoints)]
         hurried = {e: t for e, t in self._timeouts(late).items() if t.brief is not None and not t.hurried}

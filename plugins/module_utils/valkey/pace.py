@@ -32,12 +32,22 @@ TIMEOUTS = range(12, 601)
 # Square of the number of nodes for which one millisecond of the interval is enough. Measured with 60, 120 and 200 nodes on two
 # cores: twice the pings cost more of the servers' time than they save, half of them keep roles waiting.
 NODES_SQUARED = 25
+# The same with TLS. At the quickest pace 46 such nodes on 23 hosts, which shared two cores, declared each other failed.
+NODES_SQUARED_WITH_TLS = 2
 
 
-def interval(nodes: int, delay: int) -> int:
+def _steps(nodes: int, tls: bool) -> int:
+    return max(1, min(STEPS, nodes * nodes // (NODES_SQUARED_WITH_TLS if tls else NODES_SQUARED) // STEP))
+
+
+def interval(nodes: int, delay: int, *, tls: bool = False) -> int:
     """Return the interval while so many nodes meet, in milliseconds, for a server with this delay in seconds."""
-    steps = max(1, min(STEPS, nodes * nodes // NODES_SQUARED // STEP))
-    return steps * STEP + MARK + delay
+    return _steps(nodes, tls) * STEP + MARK + delay
+
+
+def may_hurry(nodes: int, *, tls: bool = False) -> bool:
+    """Return whether so many nodes answer each other within a brief timeout: those which bear the quickest pace do."""
+    return _steps(nodes, tls) == 1
 
 
 def _rest(value: int) -> int | None:

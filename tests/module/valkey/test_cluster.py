@@ -206,6 +206,20 @@ def test_servers_that_wait_for_long_form_at_once() -> None:
     assert any(more() < 4 for _attempt in range(3))
 
 
+def test_many_servers_with_tls_are_not_hurried() -> None:
+    """At the pace of a small cluster, or with a brief timeout, they declare each other failed on a busy machine."""
+    with ValkeyServers("8.1", 30, secure=True) as servers:
+        own = settings(servers)
+        process = start("valkey_cluster", arguments(servers))
+        seen = set()
+        while process.poll() is None:
+            seen.add(servers.cli(servers.ports[0], "CONFIG", "GET", "cluster-ping-interval").split()[-1])
+        finish(process)
+        assert seen - {"0"} == {"412"}
+        servers.witness()
+        assert settings(servers) == own
+
+
 def test_a_run_ends_when_all_servers_serve() -> None:
     """A primary that was cut off from the others agrees with them at once, and serves when the rejoin delay of 5 s is over."""
     with ValkeyServers("8.1", 3) as servers:

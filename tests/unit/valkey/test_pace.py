@@ -11,9 +11,9 @@ NODES = st.integers(2, 1000)
 DELAYS = st.integers(0, pace.LONGEST_DELAY)
 
 
-@given(NODES, DELAYS, st.sampled_from([0, pace.HURRY]))
-def test_the_interval_tells_the_delay(nodes: int, delay: int, hurry: int) -> None:
-    assert pace.read([pace.SETTING, str(pace.interval(nodes, delay) + hurry)]) == delay
+@given(NODES, DELAYS, st.sampled_from([0, pace.HURRY]), st.booleans())
+def test_the_interval_tells_the_delay(nodes: int, delay: int, hurry: int, tls: bool) -> None:
+    assert pace.read([pace.SETTING, str(pace.interval(nodes, delay, tls=tls) + hurry)]) == delay
 
 
 @given(NODES, NODES)
@@ -24,6 +24,12 @@ def test_more_nodes_do_not_ping_more_often(some: int, more: int) -> None:
 
 def test_small_clusters_have_the_shortest_interval() -> None:
     assert [pace.interval(nodes, 0) // 100 for nodes in (6, 60, 90, 120, 200, 1000)] == [2, 2, 2, 4, 16, 20]
+
+
+def test_nodes_with_tls_slow_down_sooner() -> None:
+    assert [pace.interval(nodes, 0, tls=True) // 100 for nodes in (6, 28, 30, 46, 200)] == [2, 2, 4, 10, 20]
+    assert [pace.may_hurry(nodes, tls=True) for nodes in (6, 28, 30)] == [True, True, False]
+    assert [pace.may_hurry(nodes) for nodes in (60, 120)] == [True, False]
 
 
 @given(NODES, DELAYS, st.integers(0, 100_000))
