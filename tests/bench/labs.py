@@ -46,7 +46,9 @@ class Tree:
             stderr=subprocess.STDOUT, text=True, timeout=LIMIT, check=False,
         )  # fmt: skip
         if done.returncode:
-            sys.exit(f"{' '.join(command)} in {self.folder} failed:\n{done.stdout[-3000:]}")
+            # The recap of many hosts would leave no room for the error.
+            before_recap = done.stdout.rsplit("PLAY RECAP", 1)[0]
+            sys.exit(f"{' '.join(command)} in {self.folder} failed:\n{before_recap[-3000:]}")
         return done.stdout
 
     def make(self, *words: str) -> str:
