@@ -7,6 +7,7 @@ import importlib.util
 import pathlib
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor, wait
 
 import psycopg
 import pytest
@@ -203,6 +204,24 @@ def test_a_pause_ends_sessions_when_transactions_have_ended(tier, checked):
         waiting.join(60)
         assert answers == [(4,), (4,)]
         assert not any(row["paused"] for row in checked.console("SHOW DATABASES"))
+
+
+@pytest.mark.parametrize("suite", SUITES)
+def test_logins_at_a_fresh_process_do_not_count_as_failed_in_a_pause(tier, suite):
+    """They would, were its databases paused one by one; then everybody waits for server_login_retry."""
+    fresh = tier.bouncer(suite, {"pgbouncer_server_login_retry": 600})
+    remote = pools(tier, fresh)
+
+    def ask(database: str) -> tuple | None:
+        with psycopg.connect(**{**tier.access(fresh.port, database), "connect_timeout": 30}) as late:
+            return late.execute("SELECT 1").fetchone()
+
+    remote.pause(20)
+    with ThreadPoolExecutor() as clients:
+        answers = [clients.submit(ask, database) for database in (DATABASE, SESSION)]
+        assert not wait(answers, timeout=1).done
+        remote.resume()
+        assert [answer.result() for answer in answers] == [(1,), (1,)]
 
 
 def test_a_pause_that_is_given_up_leaves_sessions_alone(tier, checked):
