@@ -384,6 +384,10 @@ bench-failover: bootstrap ## Measure how long clients of the lab wait when what 
 		"primary's host killed" 'primary half cut' 'primary cut off' 'balancer killed' 'planned switchover' 'replica killed' 'etcd follower killed' \
 		'Valkey primary gone' 'Valkey replica killed' 'power loss'
 
+.PHONY: bench-replicas
+bench-replicas: bootstrap ## Measure how long Valkey's clients wait when a host is lost, with one replica a shard and with two
+	@python tests/bench/valkey_replicas.py
+
 # The commit to compare with, and how often each run is timed.
 EARLIER = $(if $(BASE),--commit $(BASE))
 SPEED_RUNS ?= 3

@@ -76,10 +76,10 @@ PARTS = """
 - **The servers' part** is 8 to 9 s at a node timeout of 5 s, until a replica is elected ([guarantees](../guarantees.md#valkey)).
   There is no route in between, as clients go to the servers themselves.
 - **`WAIT 1`** needs a replica, and the lab has one for each shard, which leads after the failover.
-  So confirmed writes wait until the fault is over and the old primary follows; `valkey_replicas: 2` leaves one to wait for.
-- **Deaf, mute, half cut** strike the host of PostgreSQL's primary, which need not lead a shard, so their medians say little.
-  Their worst runs are above 15 s, and two causes were seen on loopback.
-  No replica takes over from a server that the others still hear, and valkey-py keeps asking a server that is cut off who leads.
+  So confirmed writes wait until the fault is over and the old primary follows.
+  With `valkey_replicas: 2` they [wait 9 s](valkey.md#when-a-host-is-lost-with-one-replica-and-with-two).
+- **Deaf, mute, half cut** have worst runs above 15 s, from a client that could go on asking the server which was cut off who leads.
+  Since 2026-12-27 it starts anew after `CLUSTERDOWN`, and waited 4.1 s at most in 18 such faults.
 - **A library's part** is what it waits beyond that: [by library and options](valkey.md#clients-while-a-primary-is-away).
 """
 AWAY = 5.0

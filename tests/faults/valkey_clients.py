@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import random
 import threading
 import time
 from collections.abc import Callable, Iterator
@@ -10,7 +11,7 @@ from typing import Any
 
 from valkey.cluster import ClusterNode, ValkeyCluster
 from valkey.crc import key_slot
-from valkey.exceptions import ResponseError, ValkeyClusterException, ValkeyError
+from valkey.exceptions import ClusterDownError, ResponseError, ValkeyClusterException, ValkeyError
 
 from faults.history import History, Operation, Outcome
 from faults.lab import Lab
@@ -28,8 +29,9 @@ REFUSALS = ("MOVED", "ASK", "TRYAGAIN", "CLUSTERDOWN", "READONLY", "LOADING", "M
 def connect(lab: Lab, seconds: float = TIMEOUT) -> ValkeyCluster:
     """Return a cluster client that tells every error instead of trying again by itself. seconds: for which it waits for an answer."""
     words = lab.environment
+    seeds = [ClusterNode(machine.address, int(words["VALKEY_PORT"])) for machine in lab.machines.values()]
     return ValkeyCluster(
-        startup_nodes=[ClusterNode(machine.address, int(words["VALKEY_PORT"])) for machine in lab.machines.values()],
+        startup_nodes=random.sample(seeds, len(seeds)),
         username=words["VALKEY_USER"],
         password=words["VALKEY_PASSWORD"],
         ssl=True,
@@ -82,14 +84,20 @@ class Client:
         except (ValkeyError, ValkeyClusterException, OSError, AttributeError) as error:
             problem = f"{type(error).__name__}: {error}".strip()
         if problem:
-            self._again()
+            self._again(problem)
         words = (self.name, self.workload, f"valkey {self.workload}", "write", key, value)
         now = time.monotonic()
         self._history.operations.append(Operation(*words, start, now, outcome, None, problem, shard_of(key)))
 
-    def _again(self) -> None:
-        """Ask for the topology anew; a client that cannot even do that starts from the seeds next time."""
+    def _again(self, problem: str) -> None:
+        """Ask for the topology anew; a client that cannot even do that starts from the seeds next time.
+
+        So does one that was told CLUSTERDOWN, as docs/connecting.md advises: it might go on asking a server that is cut off.
+        """
         try:
+            if self._cluster is not None and problem.startswith(ClusterDownError.__name__):
+                self._cluster.close()
+                self._cluster = None
             if self._cluster is not None:
                 self._cluster.nodes_manager.initialize()
         except (ValkeyError, ValkeyClusterException, OSError):

@@ -1,0 +1,83 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What Valkey's clients wait when a host is lost, with one replica for each primary and with two.
+
+    tests/bench/valkey_replicas.py [--replicas 1 2] [--runs 3]
+
+A lab of its own gets each shape in turn, and then the campaign's faults of a whole host under the campaign's clients.
+A confirmed write that is lost ends the benchmark. The lab is gone afterwards. Prints a table as Markdown.
+"""
+
+from __future__ import annotations
+
+import argparse
+import json
+import shutil
+import sys
+import tempfile
+from pathlib import Path
+from typing import Any
+
+from labs import ROOT, Tree, machine, spread
+
+FAULTS = (
+    "primary's host killed",
+    "primary's host paused",
+    "primary cut off",
+    "primary half cut",
+    "primary deaf",
+    "primary mute",
+)
+ROUTES = ("valkey plain", "valkey waited")
+FIRST_PORT = 7001
+RESULTS = ROOT / ".cache/faults"
+
+
+def shaped(replicas: int) -> str:
+    """Return an inventory that gives the lab three shards with so many replicas each."""
+    instances = [{"port": FIRST_PORT + number} for number in range(replicas + 1)]
+    return json.dumps({"all": {"vars": {"valkey_replicas": replicas, "valkey_instances": instances}}})
+
+
+def trials(tree: Tree, folder: Path, runs: int) -> list[dict[str, Any]]:
+    """Run the faults; return their trials. folder: for the campaign's report, in place of what it holds."""
+    if folder.exists():
+        shutil.rmtree(folder)
+    options = ("--only", *FAULTS, f"--runs={runs}", f"--output={folder}")
+    tree.call(sys.executable, "-m", "faults.campaign", *options, PYTHONPATH="tests")
+    found: list[dict[str, Any]] = json.loads((folder / "report.json").read_text(encoding="utf-8"))["trials"]
+    return found
+
+
+def row(replicas: int, fault: str, found: list[dict[str, Any]]) -> str:
+    """Return a line of the table."""
+    own = [trial for trial in found if trial["fault"] == fault]
+    lasted = spread((trial["healed"] - trial["start"] for trial in own), 0)
+    waits = " | ".join(spread(trial["gaps"][route] for trial in own) for route in ROUTES)
+    return f"| {fault} | {replicas} | {lasted} | {waits} |"
+
+
+def main() -> None:
+    """Measure and print the table."""
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--replicas", type=int, nargs="+", choices=(1, 2), default=[1, 2])
+    parser.add_argument("--runs", type=int, default=3)
+    options = parser.parse_args()
+    print(f"Seconds, medians of {options.runs} runs in turn. {machine()}.\n")
+    print("| fault | replicas | the fault lasts | without `WAIT` | with `WAIT 1` |\n|---|---|---|---|---|")
+    with tempfile.TemporaryDirectory() as folder:
+        source = Path(folder, "shape.json")
+        tree = Tree("present", ROOT, "replicas", (source,))
+        try:
+            tree.make("lab-hosts")
+            for replicas in sorted(options.replicas):
+                source.write_text(shaped(replicas), encoding="utf-8")
+                tree.play("playbooks/site.yml")
+                tree.play("molecule/default/connection.yml")
+                found = trials(tree, RESULTS / f"replicas-{replicas}", options.runs)
+                print(*(row(replicas, fault, found) for fault in FAULTS), sep="\n", flush=True)
+        finally:
+            tree.make("lab-down")
+
+
+if __name__ == "__main__":
+    main()
