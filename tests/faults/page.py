@@ -78,7 +78,7 @@ PARTS = """
 - **`WAIT 1`** needs a replica, and the lab has one for each shard, which leads after the failover.
   So confirmed writes wait until the fault is over and the old primary follows.
   With `valkey_replicas: 2` they [wait 9 s](valkey.md#when-a-host-is-lost-with-one-replica-and-with-two).
-- **Deaf, mute, half cut** have worst runs above 15 s, from a client that could go on asking the server which was cut off who leads.
+- **Deaf, mute, half cut** have worst runs above 15 s, from a client that could keep asking the server which was cut off who leads.
   Since 2026-12-27 it starts anew after `CLUSTERDOWN`, and waited 4.1 s at most in 18 such faults.
 - **A library's part** is what it waits beyond that: [by library and options](valkey.md#clients-while-a-primary-is-away).
 """

@@ -92,7 +92,7 @@ class Client:
     def _again(self, problem: str) -> None:
         """Ask for the topology anew; a client that cannot even do that starts from the seeds next time.
 
-        So does one that was told CLUSTERDOWN, as docs/connecting.md advises: it might go on asking a server that is cut off.
+        So does one that was told CLUSTERDOWN, as docs/connecting.md advises: it might keep asking a server that is cut off.
         """
         try:
             if self._cluster is not None and problem.startswith(ClusterDownError.__name__):
