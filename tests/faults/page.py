@@ -80,6 +80,9 @@ PARTS = """
   With `valkey_replicas: 2` they [wait 9 s](valkey.md#when-a-host-is-lost-with-one-replica-and-with-two).
 - **Deaf, mute, half cut** have worst runs above 15 s, from a client that could keep asking the server which was cut off who leads.
   Since 2026-12-27 it starts anew after `CLUSTERDOWN`, and waited 4.1 s at most in 18 such faults.
+- **A power loss** now costs more than the table says: 27 and 30 s without `WAIT`, in two runs on 2026-12-27.
+  A primary that may lack its last writes waits 13 s for a replica to take over before it starts.
+  None is elected while all primaries wait.
 - **A library's part** is what it waits beyond that: [by library and options](valkey.md#clients-while-a-primary-is-away).
 """
 AWAY = 5.0
