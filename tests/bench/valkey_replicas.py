@@ -62,7 +62,7 @@ def main() -> None:
     parser.add_argument("--replicas", type=int, nargs="+", choices=(1, 2), default=[1, 2])
     parser.add_argument("--runs", type=int, default=3)
     options = parser.parse_args()
-    print(f"Seconds, medians of {options.runs} runs in turn. {machine()}.\n")
+    print(f"Seconds, medians of {options.runs} runs. {machine()}.\n")
     print("| fault | replicas | the fault lasts | without `WAIT` | with `WAIT 1` |\n|---|---|---|---|---|")
     with tempfile.TemporaryDirectory() as folder:
         source = Path(folder, "shape.json")

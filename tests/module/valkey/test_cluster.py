@@ -6,6 +6,7 @@ from __future__ import annotations
 import re
 import signal
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.connection import Client, Endpoint, Options
@@ -208,13 +209,13 @@ def test_servers_that_wait_for_long_form_at_once() -> None:
 
 def test_many_servers_with_tls_are_not_hurried() -> None:
     """At the pace of a small cluster, or with a brief timeout, they declare each other failed on a busy machine."""
-    with ValkeyServers("8.1", 30, secure=True) as servers:
+    with ValkeyServers("8.1", 30, secure=True) as servers, ThreadPoolExecutor() as beside:
         own = settings(servers)
-        process = start("valkey_cluster", arguments(servers))
+        forming = beside.submit(run_module, "valkey_cluster", arguments(servers))
         seen = set()
-        while process.poll() is None:
+        while not forming.done():
             seen.add(servers.cli(servers.ports[0], "CONFIG", "GET", "cluster-ping-interval").split()[-1])
-        finish(process)
+        forming.result()
         assert seen - {"0"} == {"412"}
         servers.witness()
         assert settings(servers) == own
