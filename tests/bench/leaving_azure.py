@@ -5,6 +5,7 @@
 
 Both in turns in one run; the scan reads the rows of the tags' index as well, as nothing tells the library to leave them out. Figures say
 nothing about the Azure service. Prints a table as Markdown. Azurite comes from npm.
+First run `pip install --requirement tests/harness/azurite-requirements.txt`.
 """
 
 from __future__ import annotations
@@ -20,15 +21,15 @@ from pathlib import Path
 from typing import Any
 
 ROOT = Path(__file__).resolve().parents[2]
-for folder in (".link", "tests", "tests/module", "tests/witness", "tests/bench"):
+for folder in (".link", "tests", "tests/module", "tests/bench"):
     sys.path.insert(0, str(ROOT / folder))
 
-import azurite
 from ansible_collections.holdfast.persistence.plugins.module_utils.events import azure_read
 from ansible_collections.holdfast.persistence.plugins.module_utils.events.azure_account import Account, Way
 from ansible_collections.holdfast.persistence.plugins.module_utils.events.azure_read import Known, Order
 from azure.data.tables import TableClient
 from azure_journal import entities
+from harness import azurite
 from machine import here
 
 EACH = 100

@@ -5,10 +5,11 @@ from __future__ import annotations
 
 import os
 import pathlib
-import shutil
 import subprocess
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
+
+from harness import packages
 
 PROGRAMS = pathlib.Path(__file__).with_name("programs")
 ROOT = pathlib.Path(__file__).parents[2]
@@ -16,6 +17,16 @@ CACHE = ROOT / ".cache/drivers"
 PYTHON = CACHE / "venv/bin/python"
 TRANSACTION, SESSION = "transaction", "session"
 PEM = "sslmode=verify-full sslrootcert=ca.crt sslcert=app.crt sslkey=app.key"
+DEBIAN_PACKAGES = (
+    *("go=golang-go", "java=default-jdk-headless", "ruby=ruby", "perl=perl", "php=php-cli"),
+    "/usr/share/gocode/src/github.com/lib/pq=golang-github-lib-pq-dev",
+    "/usr/share/gocode/src/github.com/jackc/pgx=golang-github-jackc-pgx-v4-dev",
+    "/usr/share/java/postgresql.jar=libpostgresql-jdbc-java",
+    *(
+        f"/usr/share/doc/{name}={name}"
+        for name in ("php-pgsql", "libdbd-pg-perl", "odbc-postgresql", "ruby-pg", "ruby-activerecord", "unixodbc")
+    ),
+)
 
 
 @dataclass(frozen=True)
@@ -132,13 +143,13 @@ def install_python() -> None:
 def install_libraries() -> None:
     """Have the drivers from PyPI and npm."""
     install_python()
-    npm = shutil.which("npm")
-    assert npm, "npm is missing: make drivers installs it"
-    subprocess.run([npm, "ci", "--silent", "--no-audit", "--no-fund"], cwd=PROGRAMS, check=True)
+    packages.require("npm=npm", "node=nodejs")
+    subprocess.run(["npm", "ci", "--silent", "--no-audit", "--no-fund"], cwd=PROGRAMS, check=True)
 
 
 def install() -> None:
-    """Have the drivers from PyPI and npm, and build the program in Go. Debian's are installed by make drivers."""
+    """Install the drivers from Debian, PyPI and npm, and build the Go program."""
+    packages.require(*DEBIAN_PACKAGES)
     install_libraries()
     # Debian keeps the sources of its Go packages in a GOPATH.
     environment = {**os.environ, "GOPATH": "/usr/share/gocode", "GO111MODULE": "off"}

@@ -1,7 +1,0 @@
----
-# SPDX-License-Identifier: Apache-2.0
-cluster_name: journeys
-valkey_users:
-  - name: orderapp
-tls_clients:
-  - name: orderapp

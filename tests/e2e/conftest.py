@@ -1,0 +1,55 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The lab fixture of the end-to-end tests."""
+
+from __future__ import annotations
+
+import os
+import time
+from collections.abc import Iterator
+from unittest import mock
+
+import pytest
+from faults.watch import Prometheus
+from harness.lab import Lab
+from harness.plugin import HAS_FAILED, LAB_NAME
+from harness.snapshots import INSTALLED, LabManager
+
+
+@pytest.fixture(scope="session")
+def lab_manager(pytestconfig: pytest.Config) -> Iterator[LabManager]:
+    """The owner of the test lab, which removes it when the run ends."""
+    assert "PYTEST_XDIST_WORKER" not in os.environ, "Tests share one lab and cannot run in parallel. Remove -n."
+    capture = pytestconfig.pluginmanager.getplugin("capturemanager")
+    terminal = pytestconfig.pluginmanager.getplugin("terminalreporter")
+
+    def progress(text: str) -> None:
+        with capture.global_and_fixture_disabled():
+            terminal.write(f"({text}) ", flush=True)
+
+    manager = LabManager(progress)
+    yield manager
+    if not pytestconfig.getoption("keep_lab"):
+        manager.remove()
+
+
+@pytest.fixture
+def lab(request: pytest.FixtureRequest, lab_manager: LabManager) -> Iterator[Lab]:
+    """A running lab in the state that the test's `snapshot` marker names; by default, a newly installed cluster.
+
+    The next test gets the same hosts only if this one is marked `nondestructive` and passes.
+    """
+    marker = request.node.get_closest_marker("snapshot")
+    request.node.stash[LAB_NAME] = lab_manager.name
+    with mock.patch.dict(os.environ):
+        yield lab_manager.provide(marker.args[0] if marker else INSTALLED)
+    if request.node.stash.get(HAS_FAILED, False) or not request.node.get_closest_marker("nondestructive"):
+        lab_manager.invalidate()
+
+
+@pytest.fixture
+def no_alerts(lab: Lab) -> Iterator[None]:
+    """For planned work: if the lab is monitored, fail the test if an alert starts to fire during it."""
+    started = time.monotonic()
+    yield
+    if lab.monitored:
+        assert Prometheus(lab.fault_targets()).begun(started) == []

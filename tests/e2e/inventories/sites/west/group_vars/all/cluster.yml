@@ -1,0 +1,11 @@
+---
+# SPDX-License-Identifier: Apache-2.0
+# Both sites use one secrets directory, so they share passwords and the CA.
+cluster_name: west
+preflight_skip_rules: [etcd_single]
+patroni_memory: 512
+patroni_standby_cluster:
+  host: "{{ lab_network }}.{{ lab_last_octet.node1 }}"
+patroni_replication_networks: ["{{ lab_network }}.0/24"]
+tls_clients:
+  - name: orderapp

@@ -1,0 +1,73 @@
+# SPDX-License-Identifier: Apache-2.0
+"""PostgreSQL drivers through PgBouncer, on local servers: the guarantees that docs/drivers.md documents.
+
+These tests write no files in the checkout. To regenerate the page and tests/drivers/results.json, set HOLDFAST_WITNESS and run:
+
+    PYTHONPATH=.link:tests:tests/module python -m drivers.report
+    PYTHONPATH=.link:tests:tests/module python -m drivers.switched
+"""
+
+from __future__ import annotations
+
+import json
+import os
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+from drivers import catalogue, psycopg_suite, report, switched
+from drivers.tier import Tier
+
+# For each kind of statement, on each of eight connections.
+STATEMENTS = int(os.environ.get("HOLDFAST_DRIVER_STATEMENTS", "1300"))
+PSYCOPG_SOURCE = os.environ.get("HOLDFAST_PSYCOPG", "")
+
+
+@pytest.fixture
+def tier() -> Iterator[Tier]:
+    with Tier() as running:
+        yield running
+
+
+@pytest.fixture
+def all_drivers(tier: Tier) -> list[catalogue.Driver]:
+    catalogue.install()
+    return catalogue.drivers(catalogue.key_for(tier.authority.pem))
+
+
+def test_no_wrong_rows_on_any_pool_and_no_errors_on_the_documented_pool(
+    tier: Tier, all_drivers: list[catalogue.Driver]
+) -> None:
+    bouncer = tier.bouncer(report.SUITE, {})
+    results = {driver.name: report.measured(tier, bouncer, driver, STATEMENTS) for driver in all_drivers}
+    assert report.problems({"drivers": results}) == []
+    assert [name for name, entry in results.items() if not entry[entry["pool"]]["checks"]["read"]["right"]] == []
+
+
+def test_drivers_survive_a_switchover_and_a_failover(tier: Tier, all_drivers: list[catalogue.Driver]) -> None:
+    with_defaults = [driver for driver in all_drivers if driver.usual]
+    assert switched.problems(switched.through(tier, tier.bouncer(report.SUITE, {}), with_defaults)) == []
+
+
+@pytest.mark.dotnet
+def test_npgsql_options_behave_as_documented(tier: Tier) -> None:
+    documented = json.loads(report.RESULTS.read_text())["npgsql"]
+    observed = report.npgsql(tier, tier.bouncer(report.SUITE, {}))
+    # A reset returns to the server's time zone, which depends on the machine.
+    ((zone,),) = tier.execute("SHOW timezone")
+    assert observed == json.loads(json.dumps(documented).replace("Etc/UTC", zone))
+
+
+@pytest.mark.skipif(
+    not PSYCOPG_SOURCE, reason=f"not run: set HOLDFAST_PSYCOPG to a checkout of psycopg {psycopg_suite.VERSION}"
+)
+def test_psycopg_test_suite_has_only_known_failures_through_a_pool(tier: Tier) -> None:
+    source = Path(PSYCOPG_SOURCE)
+    assert (source / "tests/fix_db.py").exists(), f"HOLDFAST_PSYCOPG={source} is not a checkout of psycopg"
+    psycopg_suite.install()
+    bouncer = tier.bouncer(report.SUITE, {})
+    _count, direct = psycopg_suite.failures(source, tier, tier.primary.port)
+    count, pooled = psycopg_suite.failures(source, tier, bouncer.port)
+    print(f"{count - len(pooled)} of {count} tests pass through the pool")
+    assert count > len(pooled)
+    assert [name for name in sorted(pooled - direct) if not psycopg_suite.reason_of(name)] == []

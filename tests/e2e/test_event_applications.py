@@ -1,0 +1,111 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Marten and Akka.NET applications during planned maintenance and host failure.
+
+Marten's projection daemons elect a leader with an advisory lock that they hold indefinitely, so maintenance cannot wait for them.
+Two daemons connect as docs/connecting.md recommends, while other clients write through the transaction pool.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import time
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+from faults import breakage
+from faults.lab import Lab as FaultTargets
+from harness import newer_packages
+from harness.dotnet import Application, Writers, connection, is_active, leadership
+from harness.lab import Lab, eventually
+
+pytestmark = pytest.mark.dotnet
+
+# In total, over the four combinations of route and lock.
+SWITCHOVERS = int(os.environ.get("HOLDFAST_SWITCHOVERS", "20"))
+ROUTES = {"port_5000": (5000, "orderdb"), "session_pool": (6432, "orderdb_session")}
+POOL = (6432, "orderdb")
+LOCKS = ("session", "transaction")
+# Longer than any test. The daemons are killed when their block ends.
+DAEMON_SECONDS = "3000"
+LONGEST_GAP_SECONDS = 30
+
+
+@contextlib.contextmanager
+def marten(lab: Lab, directory: Path, route: str, lock: str) -> Iterator[None]:
+    """Run writers and two daemons during the block. Assert that at most one daemon is active and that no event is lost."""
+    schema, pool = f"{route}_{lock}", connection(lab, *POOL)
+    # Create the tables first, or both daemons would try to.
+    with Application(pool, directory / "tables", "marten", "load", "--schema", schema, "--seconds", "1") as setup:
+        setup.result()
+    words = ("marten", "daemon", "--schema", schema, "--lock", lock, "--seconds", DAEMON_SECONDS)
+    with (
+        Application(connection(lab, *ROUTES[route]), directory / "daemon1", *words) as first,
+        Application(connection(lab, *ROUTES[route]), directory / "daemon2", *words) as second,
+    ):
+        with Writers(pool, schema, directory) as writers:
+            active = eventually(lambda: any(map(is_active, first.lines[-1:] + second.lines[-1:])), bool, 120)
+            assert active, "no daemon became active"
+            yield
+        observed = leadership([first.lines, second.lines])
+        print(
+            f"{sum(result['acknowledged'] for result in writers.rounds)} streams acknowledged, "
+            f"longest wait {max(result['longestSeconds'] for result in writers.rounds)} s; "
+            f"two active daemons for {observed.both} s, none for {observed.none:.1f} s"
+        )
+        assert [result["errors"] for result in writers.rounds if result["errors"]] == []
+        assert observed.both == 0
+        assert observed.none < LONGEST_GAP_SECONDS
+        verified = writers.verified()
+        assert (verified["missing"], verified["projectedWrongly"]) == (0, 0), verified
+
+
+def actors(lab: Lab, directory: Path, seconds: int) -> Application:
+    """Start actors that write their events through the transaction pool."""
+    words = ("akka", "load", "--mapping", "default", "--clients", "4", "--seconds", str(seconds))
+    return Application(connection(lab, *POOL), directory / "actors", *words)
+
+
+@pytest.mark.usefixtures("no_alerts")
+@pytest.mark.parametrize("lock", LOCKS)
+@pytest.mark.parametrize("route", ROUTES)
+def test_projections_resume_after_switchovers(lab: Lab, tmp_path: Path, route: str, lock: str) -> None:
+    with marten(lab, tmp_path, route, lock):
+        for _switchover in range(max(1, SWITCHOVERS // 4)):
+            before = lab.leader()
+            lab.play("switchover")
+            assert lab.leader() != before
+            time.sleep(5)
+
+
+@pytest.mark.usefixtures("no_alerts")
+@pytest.mark.parametrize("lock", LOCKS)
+def test_projections_resume_after_a_rolling_update(lab: Lab, tmp_path: Path, lock: str) -> None:
+    containers = [host.backend.name for host in (*lab.hosts.values(), lab.backup)]
+    newer_packages.offer(containers, ["postgresql-17", "haproxy", "pgbouncer"], f"+holdfast{int(time.time())}")
+    with marten(lab, tmp_path, "port_5000", lock):
+        lab.play("update")
+
+
+def test_actors_see_no_error_during_a_switchover(lab: Lab, tmp_path: Path) -> None:
+    with actors(lab, tmp_path, 50) as load:
+        time.sleep(15)
+        lab.play("switchover")
+        result = load.result()
+    print(result)
+    assert result["acknowledged"] > 0
+    assert (result["lost"], result["errors"]) == (0, {})
+
+
+def test_actors_lose_no_event_when_the_primary_fails(lab: Lab, tmp_path: Path) -> None:
+    targets = lab.fault_targets()
+    with actors(lab, tmp_path, 120) as load:
+        time.sleep(20)
+        fault = breakage.host("kill", FaultTargets.primary)(targets)
+        result = load.result()
+    print(result)
+    assert result["acknowledged"] > 0
+    assert result["lost"] == 0
+    fault.heal()
+    targets.await_health(300)

@@ -1,0 +1,128 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Fencing shortens a failover to seconds. If the fencing command fails or is wrong, failover waits for the leader lock."""
+
+from __future__ import annotations
+
+import os
+import statistics
+import time
+
+import pytest
+from faults import breakage
+from faults.breakage import Wound
+from faults.lab import Lab as FaultTargets
+from faults.lab import Machine, await_true
+from harness.lab import Lab, eventually
+from harness.ledger import Ledger
+from harness.power import CALLER, PowerSwitch
+from harness.workload import refused
+
+RUNS = int(os.environ.get("HOLDFAST_FENCINGS", "5"))
+TTL_SECONDS = 20.0
+MARGIN_SECONDS = 8.0
+PLAYBOOK = "tiers/patroni"
+COMMAND = [CALLER, "{host}"]
+
+
+@pytest.fixture
+def targets(lab: Lab) -> FaultTargets:
+    """The lab's hosts, with the fencing command configured. Each test starts its own power switch."""
+    targets = lab.fault_targets()
+    with PowerSwitch(targets):
+        lab.play(PLAYBOOK, patroni_fencing_command=COMMAND)
+    targets.await_health(180)
+    return targets
+
+
+def fencing_log(machines: list[Machine], since: float) -> str:
+    """Return the journal of the fencing service on these hosts since a Unix time."""
+    age = int(time.time() - since) + 1
+    command = f"journalctl --unit patroni-fencing --since -{age}s --output short-precise --no-pager"
+    return "\n".join(machine.answers(command) for machine in machines)
+
+
+def kill_primary(lab: Lab, targets: FaultTargets) -> tuple[float, str]:
+    """Kill the primary's host under load and start it again. Returns the downtime and the other hosts' fencing log."""
+    old = targets.primary()
+    etcd_leader = targets.etcd_leader() == old
+    with Ledger.reconnecting(lab) as ledger:
+        time.sleep(3)
+        killed = time.time()
+        fault = breakage.host("kill", lambda _targets: old)(targets)
+        await_true(fault.happened, 5)
+        downtime = ledger.wait_for_recovery(killed, 90)
+        log = fencing_log(targets.others(old), killed)
+        fault.heal()
+        targets.await_health(240)
+    print(f"{old.name}{', also the etcd leader' if etcd_leader else ''}: {downtime:.1f} s of downtime\n{log}")
+    assert ledger.lost() == []
+    assert lab.leader() != old.name
+    return downtime, log
+
+
+def test_fenced_primary_is_replaced_before_the_leader_lock_expires(lab: Lab, targets: FaultTargets) -> None:
+    downtimes = []
+    with PowerSwitch(targets) as switch:
+        for run in range(RUNS):
+            downtime, log = kill_primary(lab, targets)
+            downtimes.append(downtime)
+            assert "its lease is ended" in log
+            assert len(switch.requests) == run + 1, "expected one request per failure"
+    print(f"fenced: median {statistics.median(downtimes):.1f} s, worst {max(downtimes):.1f} s of {RUNS}")
+    assert statistics.median(downtimes) < TTL_SECONDS / 2
+
+
+def test_partitioned_primary_is_powered_off_and_replaced(lab: Lab, targets: FaultTargets) -> None:
+    old = targets.primary()
+    with PowerSwitch(targets) as switch, Ledger.reconnecting(lab) as ledger:
+        time.sleep(2)
+        partitioned = time.time()
+        breakage.cut_off(FaultTargets.primary)(targets)
+        print(f"partitioned and powered off: {ledger.wait_for_recovery(partitioned, 90):.1f} s of downtime")
+        assert switch.requests == [old.name]
+        assert old.state == "exited"
+        breakage.run("docker", "start", old.container)
+        targets.await_health(240)
+    assert ledger.lost() == []
+
+
+def test_false_confirmation_does_not_release_the_leader_lock(lab: Lab, targets: FaultTargets) -> None:
+    old = targets.primary()
+    others = targets.others(old)
+    faults: list[Wound] = []
+
+    def confirm_but_reconnect(_machine: Machine) -> str:
+        faults[0].heal()
+        return ""
+
+    query = "SELECT timeline_id FROM pg_control_checkpoint()"
+    timeline = lab.sql(query, host=old.name)
+    with PowerSwitch(targets, confirm_but_reconnect) as switch:
+        partitioned = time.time()
+        faults.append(breakage.cut_off(FaultTargets.primary)(targets))
+        log = eventually(lambda: fencing_log(others, partitioned), lambda text: "is not ended" in text, 30)
+        assert f"the command says that {old.name} is off, but its host still answers" in log
+        assert switch.requests == [old.name]
+    time.sleep(TTL_SECONDS + MARGIN_SECONDS)
+    assert lab.leader() == old.name
+    assert lab.sql(query, host=old.name) == timeline
+
+
+def test_failover_waits_for_the_leader_lock_if_the_command_fails(lab: Lab, targets: FaultTargets) -> None:
+    with PowerSwitch(targets, lambda _machine: "the BMC is unreachable"):
+        downtime, log = kill_primary(lab, targets)
+    assert "the command failed" in log
+    assert downtime > TTL_SECONDS / 2
+
+
+def test_fencing_is_idempotent_and_can_be_disabled(lab: Lab, targets: FaultTargets) -> None:
+    assert lab.play(PLAYBOOK, patroni_fencing_command=COMMAND).changes == {}
+    lab.play(PLAYBOOK, patroni_fencing_command=[])
+    for machine in targets.machines.values():
+        assert machine.answers("systemctl is-active patroni-fencing") != "active"
+
+
+@pytest.mark.nondestructive
+def test_missing_command_is_rejected_before_any_change(lab: Lab) -> None:
+    message = "patroni_fencing_command begins with '/nowhere/power-off'"
+    refused(lab, message, PLAYBOOK, patroni_fencing_command=["/nowhere/power-off"])

@@ -1,0 +1,237 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Metrics, dashboards and access control of the monitoring tier, and the absence of alerts during planned maintenance.
+
+tests/faults/alerts.py covers the alerts that faults raise.
+"""
+
+from __future__ import annotations
+
+import itertools
+import json
+import os
+import ssl
+import subprocess
+import time
+import urllib.error
+import urllib.request
+from pathlib import Path
+
+import pytest
+from ansible_collections.holdfast.persistence.plugins.module_utils.monitoring.rules import ELSEWHERE
+from ansible_collections.holdfast.persistence.plugins.module_utils.status.trends import SERIES
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.dashboards import console
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.dashboards.content import DASHBOARDS
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.monitoring.alerts import planned
+from faults.alerts import CALM
+from faults.watch import Prometheus
+from harness import newer_packages, workload
+from harness.lab import Lab, eventually
+from harness.ledger import Ledger
+from harness.readiness import retry
+from harness.snapshots import MONITORED
+
+pytestmark = [pytest.mark.snapshot(MONITORED), pytest.mark.usefixtures("prometheus")]
+
+EXPORTERS = [9100, 9187, 27001, 27002]
+SERVERS = [9090, 9093]
+# With TLS 1.3, a rejected certificate may cause an error only when the response is read.
+REFUSED = (urllib.error.URLError, ssl.SSLError, ConnectionError)
+PLANNED_MINUTES = int(os.environ.get("HOLDFAST_PLANNED_MINUTES", "60"))
+SWITCHOVERS = int(os.environ.get("HOLDFAST_SWITCHOVERS", "20"))
+# How long a host, member, route or service must be down before its alert fires.
+PENDING_SECONDS = 150
+
+
+@pytest.fixture
+def prometheus(lab: Lab) -> Prometheus:
+    """The lab's Prometheus, once it has scraped every target since the hosts booted."""
+    server = Prometheus(lab.fault_targets())
+
+    def assert_targets_are_up() -> None:
+        try:
+            targets = server.ask("targets?state=active")["activeTargets"]
+        except OSError as error:
+            raise AssertionError(f"Prometheus is not ready: {error}") from error
+        assert len(targets) == 4 + 3 * 4 + 6 + 2
+        assert [f"{target['scrapeUrl']}: {target['lastError']}" for target in targets if target["health"] != "up"] == []
+
+    retry(assert_targets_are_up, 120)
+    return server
+
+
+@pytest.fixture
+def monitoring_address(lab: Lab) -> str:
+    """The address of the monitoring host, which is also the backup host."""
+    return str(lab.backup.check_output("hostname -I")).split()[0]
+
+
+def prometheus_certificate(lab: Lab) -> Path:
+    return lab.secrets / "tls/hosts/backup1/monitoring.pem"
+
+
+def fetch(lab: Lab, url: str, certificate: Path | None) -> str:
+    context = ssl.create_default_context(cafile=str(lab.certificate_authority))
+    if certificate:
+        context.load_cert_chain(certificate)
+    with urllib.request.urlopen(url, timeout=10, context=context) as response:
+        text: str = response.read().decode()
+    return text
+
+
+def host_findings(lab: Lab) -> set[tuple[str, str]]:
+    """Return the rule and location of every finding that the hosts' agents report."""
+    reports = [
+        json.loads(host.check_output("cat /run/holdfast-metrics/findings.json")) for host in lab.all_hosts.values()
+    ]
+    assert [report["errors"] for report in reports] == [{}] * len(reports)
+    return {(finding["rule"], finding["where"]) for report in reports for finding in report["findings"]}
+
+
+@pytest.mark.nondestructive
+def test_every_target_is_up_and_exporters_reach_their_servers(prometheus: Prometheus) -> None:
+    expected = {"pg_up == 1": 3, "redis_up == 1": 6, "holdfast_valkey_up == 1": 6}
+    counts = eventually(lambda: {query: len(prometheus.series(query)) for query in expected}, expected.__eq__)
+    assert counts == expected
+
+
+def test_every_panel_has_data(lab: Lab, prometheus: Prometheus) -> None:
+    lab.backup.check_output("holdfast-backup now --engines valkey")
+    assert eventually(lambda: prometheus.series("holdfast_backup_last_good_timestamp_seconds > 0"), bool)
+    # The cluster is healthy and idle, and no scheduled backup job has run yet.
+    idle = {"overview: What is wrong", "overview: Planned work", "overview: Long work", "hosts: Units that do not run"}
+    idle |= {"backups: Jobs", "backups: Age of the last proof"}
+
+    def empty_panels() -> set[str]:
+        return {
+            f"{dashboard.name}: {panel.title}"
+            for dashboard in DASHBOARDS
+            for panel in dashboard.panels
+            for query in panel.queries
+            if not prometheus.series(query.expression.replace("$cluster", lab.cluster).replace("$window", "1m"))
+        }
+
+    # Rates need several scrapes after the hosts boot.
+    assert eventually(empty_panels, idle.issuperset, 120) <= idle
+
+
+@pytest.mark.nondestructive
+def test_prometheus_serves_the_dashboards(lab: Lab, monitoring_address: str) -> None:
+    for path, content in console.files().items():
+        assert fetch(lab, f"https://{monitoring_address}:9090/{path}", prometheus_certificate(lab)) == content
+
+
+@pytest.mark.nondestructive
+@pytest.mark.parametrize("port", EXPORTERS + SERVERS)
+def test_port_requires_a_certificate_from_the_internal_ca(
+    lab: Lab, monitoring_address: str, port: int, tmp_path: Path
+) -> None:
+    words = ["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes"]
+    key, certificate = tmp_path / "forged.key", tmp_path / "forged.crt"
+    subprocess.run([*words, "-subj", "/CN=monitoring-backup1", "-keyout", key, "-out", certificate], check=True)
+    forged, application = tmp_path / "forged.pem", tmp_path / "application.pem"
+    forged.write_text(key.read_text() + certificate.read_text())
+    application.write_text("".join(path.read_text() for path in lab.client_certificate))
+    for address in [monitoring_address] if port in SERVERS else lab.addresses.values():
+        assert fetch(lab, f"https://{address}:{port}/metrics", prometheus_certificate(lab)).startswith("# HELP")
+        for client in (None, forged, application):
+            with pytest.raises(REFUSED):
+                fetch(lab, f"https://{address}:{port}/metrics", client)
+        with pytest.raises(REFUSED):
+            urllib.request.urlopen(f"http://{address}:{port}/metrics", timeout=10)
+
+
+def test_agents_and_check_playbook_report_the_same_findings(lab: Lab) -> None:
+    retry(lambda: host_findings(lab), 60)
+    # A cluster-wide rule detects an unused slot, and only the leader's host evaluates it.
+    lab.sql("SELECT pg_create_physical_replication_slot('forgotten', true)")
+    reported = eventually(lambda: host_findings(lab), lambda found: any("forgotten" in where for _rule, where in found))
+    output = lab.play("check", check_format="json", check_fail_on="none").stdout
+    document, _end = json.JSONDecoder().raw_decode(output[output.index("{") :])
+    assert reported == {(one["rule"], one["where"]) for one in document["findings"] if one["rule"] not in ELSEWHERE}
+    assert lab.hosts[lab.leader()].run("holdfast-check").rc == 1
+
+
+@pytest.mark.nondestructive
+def test_report_includes_trends_from_prometheus(lab: Lab, tmp_path: Path) -> None:
+    page = tmp_path / "report.html"
+
+    def missing_trends() -> list[str]:
+        lab.play("report", report_file=page)
+        return [title for title, _unit, _query in SERIES if f"{title}: up to" not in page.read_text()]
+
+    # Rates need several scrapes after the hosts boot.
+    assert eventually(missing_trends, lambda titles: not titles, 120) == []
+
+
+def test_preflight_reports_an_unreachable_target(lab: Lab, monitoring_address: str) -> None:
+    machine = lab.fault_targets().machines["node2"]
+    machine.network("iptables", "-I", "INPUT", "-s", monitoring_address, "-p", "tcp", "--dport", "9187", "-j", "DROP")
+    done = lab.play("preflight")
+    output = " ".join((done.stdout + done.stderr).split())
+    assert f"no way to node2 ({machine.address}) on port 9187: timed out" in output
+
+
+@pytest.mark.nondestructive
+def test_metrics_agent_uses_little_memory(lab: Lab) -> None:
+    retry(lambda: host_findings(lab), 60)
+    for host in lab.all_hosts.values():
+        process = host.check_output("systemctl show --property=MainPID --value holdfast-metrics")
+        resident = host.check_output(f"sed -n 's/^VmRSS:[^0-9]*//p' /proc/{process}/status").split()[0]
+        # Python needs 28 MiB just to import the TLS, PostgreSQL, Valkey and YAML libraries.
+        assert int(resident) < 50 * 1024
+        proportional = host.check_output(f"sed -n 's/^Pss:[^0-9]*//p' /proc/{process}/smaps_rollup").split()[0]
+        assert int(proportional) < 40 * 1024
+
+
+@pytest.mark.usefixtures("no_alerts")
+def test_switchovers_raise_no_alert(lab: Lab) -> None:
+    for _switchover in range(2):
+        lab.play("switchover")
+    # There is no condition to wait for, because the expected outcome is that nothing happens.
+    time.sleep(120)
+
+
+def switch_over(lab: Lab) -> None:
+    for _switchover in range(SWITCHOVERS):
+        before = lab.leader()
+        lab.play("switchover")
+        assert lab.leader() != before
+
+
+def update_packages(lab: Lab) -> None:
+    containers = [host.backend.name for host in (*lab.hosts.values(), lab.backup)]
+    major = lab.hosts["node1"].check_output("ls /usr/lib/postgresql")
+    names = [f"postgresql-{major}", "haproxy", "pgbouncer", "valkey-server", "valkey-tools"]
+    newer_packages.offer(containers, names, f"+holdfast{int(time.time())}")
+    lab.play("update")
+
+
+def rotate_secrets(lab: Lab) -> None:
+    lab.play("rotate_certificates")
+    workload.rotate_passwords(lab)
+    lab.play("rotate_passwords", rotate_passwords_finish=True)
+
+
+def test_an_hour_of_planned_maintenance_raises_no_alert(lab: Lab, prometheus: Prometheus) -> None:
+    """Playbooks suppress most alerts, so each operation is followed by enough time for a suppressed alert to fire."""
+    operations, started = [switch_over, update_packages, rotate_secrets], time.monotonic()
+    assert eventually(prometheus.firing, lambda alerts: not alerts, CALM) == []
+    raised = []
+    with Ledger.pooled(lab, pause=0.1) as ledger:
+        for number, operation in enumerate(itertools.cycle(operations)):
+            since = time.monotonic()
+            if number >= len(operations) and since - started > 60 * PLANNED_MINUTES:
+                break
+            operation(lab)
+            duration = time.monotonic() - since
+            assert eventually(lambda: prometheus.series(planned()), lambda series: not series, CALM) == []
+            time.sleep(PENDING_SECONDS)
+            alerts = prometheus.begun(since)
+            print(
+                f"{operation.__name__}: {duration:.0f} s, observed for {time.monotonic() - since:.0f} s, alerts: {alerts}"
+            )
+            raised += alerts
+    minutes = (time.monotonic() - started) / 60
+    print(f"{minutes:.0f} minutes, {len(ledger.acknowledged)} transactions, {len(ledger.errors)} errors")
+    assert raised == []
+    assert (ledger.errors, ledger.lost()) == ([], [])

@@ -1,0 +1,153 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Certificates, the CA and passwords are rotated under load, without client errors."""
+
+from __future__ import annotations
+
+import os
+import shutil
+from dataclasses import replace
+from pathlib import Path
+
+import psycopg
+import pytest
+from harness import TLS
+from harness.lab import Lab
+from harness.playbook import seeded_random
+from harness.workload import applications, authorities, check, data, refused, rotate_passwords, started, unchanged
+
+KILLS = int(os.environ.get("HOLDFAST_ROTATION_KILLS", "3"))
+PASSWORDS = (
+    *("postgresql_superuser", "postgresql_replication", "postgresql_rewind", "postgresql_dump"),
+    *("postgresql_user_orderuser", "pgbouncer", "pgbouncer_console", "etcd_root", "etcd_patroni"),
+    *("valkey_admin", "valkey_backup", "valkey_user_orderapp"),
+)
+
+
+def certificate_digests(lab: Lab) -> dict[str, str]:
+    """Return the digest of every service certificate and key on every host."""
+    return {
+        f"{name} {line.split()[1]}": line.split()[0]
+        for name, host in lab.hosts.items()
+        for line in host.check_output(f"sha256sum {TLS}/*.pem").splitlines()
+    }
+
+
+def transitional_secrets(lab: Lab) -> list[Path]:
+    """Return the files that exist only during a password rotation."""
+    return [*lab.secrets.glob("*.next"), *lab.secrets.glob("*.previous")]
+
+
+def test_invalid_input_is_rejected_before_any_change(lab: Lab) -> None:
+    refused(lab, "allowed are begin, switch, finish", "rotate_certificates", rotate_certificates_ca="start")
+    refused(lab, "without --limit", "rotate_certificates", "--limit", "node1")
+    refused(lab, "rotate_certificates_ca=begin first", "rotate_certificates", rotate_certificates_ca="switch")
+    refused(lab, "rotate_certificates_ca=switch first", "rotate_certificates", rotate_certificates_ca="finish")
+    weak = lab.secrets / "postgresql_superuser.next"
+    for content, message in (("", "an empty secret"), ("geheim\n", "a secret of 6 characters")):
+        weak.write_text(content)
+        refused(lab, message, "rotate_passwords", "--tags", "postgresql")
+    assert transitional_secrets(lab) == [weak]
+
+
+@pytest.mark.usefixtures("no_alerts")
+def test_certificates_are_rotated_without_a_restart(lab: Lab) -> None:
+    data(lab)
+    before, processes = certificate_digests(lab), started(lab)
+    with applications(lab):
+        lab.play("rotate_certificates")
+    after = certificate_digests(lab)
+    assert before.keys() == after.keys()
+    assert all(before[name] != after[name] for name in before)
+    assert started(lab) == processes
+    unchanged(lab)
+    check(lab)
+
+
+def test_ca_is_replaced_in_three_steps(lab: Lab) -> None:
+    data(lab)
+    for step, trusted in (("begin", 2), ("switch", 2), ("finish", 1)):
+        before = authorities(lab)
+        with applications(lab):
+            lab.play("rotate_certificates", rotate_certificates_ca=step)
+        after = authorities(lab)
+        assert len(after) == trusted, step
+        if step == "finish":
+            assert after == before[1:]
+            files = ["ca.crt", "ca.key", "clients", "clients-ca.crt", "clients-ca.key", "hosts"]
+            assert sorted(path.name for path in (lab.secrets / "tls").iterdir()) == files
+        unchanged(lab)
+        # A cluster without a separate client CA gets a warning until the last step.
+        check(lab, "warning" if step == "finish" else "critical")
+
+
+@pytest.mark.usefixtures("no_alerts")
+def test_passwords_are_rotated_without_a_restart(lab: Lab) -> None:
+    data(lab)
+    old, processes = {name: lab.secret(name) for name in PASSWORDS}, started(lab)
+    # A new connection can read a password just before it is replaced.
+    with applications(lab, logins=False):
+        rotate_passwords(lab)
+    assert [name for name in PASSWORDS if lab.secret(name) == old[name]] == []
+    assert started(lab) == processes
+    with pytest.raises(psycopg.OperationalError):
+        lab.connect(password=old["postgresql_user_orderuser"])
+    unchanged(lab)
+    with applications(lab):
+        lab.play("rotate_passwords", rotate_passwords_finish=True)
+    assert transitional_secrets(lab) == []
+    lab.backup.check_output("holdfast-backup now --engines logical,valkey")
+    unchanged(lab)
+    check(lab)
+
+
+def test_interrupted_ca_rotation_resumes(lab: Lab) -> None:
+    data(lab)
+    random = seeded_random()
+    with applications(lab, logins=False):
+        for _kill in range(KILLS):
+            print(lab.interrupt(random.uniform(5, 60), "rotate_certificates", rotate_certificates_ca="begin"))
+        for step in ("begin", "switch", "finish"):
+            lab.play("rotate_certificates", rotate_certificates_ca=step)
+    unchanged(lab)
+    check(lab)
+
+
+def test_interrupted_password_rotation_resumes(lab: Lab) -> None:
+    data(lab)
+    random = seeded_random()
+    tags = ("--tags", "postgresql")
+    with applications(lab, logins=False):
+        for _kill in range(KILLS):
+            print(lab.interrupt(random.uniform(5, 60), "rotate_passwords", *tags))
+        rotate_passwords(lab, *tags)
+        lab.play("rotate_passwords", *tags, rotate_passwords_finish=True)
+    unchanged(lab)
+    check(lab)
+
+
+def test_lost_secrets_directory_is_recovered(lab: Lab, tmp_path: Path) -> None:
+    """The applications keep working with their own copies of the passwords and certificates."""
+    data(lab)
+    (old,) = authorities(lab)
+    lost = Path(shutil.move(lab.secrets, tmp_path / "lost"))
+    clients = replace(lab, secrets=lost, directory=tmp_path)
+    password = clients.secret("postgresql_user_orderuser")
+    (tmp_path / "connection.env").write_text(f"PGUSER=orderuser\nPGPASSWORD={password}\n")
+    with applications(clients):
+        refused(lab, "[authority]", "site")
+        refused(lab, "What it costs", "recover_secrets")
+        lab.play("recover_secrets", confirm_recover_secrets=lab.cluster)
+        lab.play("rotate_certificates", rotate_certificates_ca="begin")
+        shutil.copy(lab.certificate_authority, clients.certificate_authority)
+    for name in ("postgresql_superuser", "postgresql_replication", "pgbouncer", "etcd_root", "valkey_admin"):
+        assert lab.secret(name) == clients.secret(name)
+    with applications(clients):
+        lab.play("rotate_certificates", rotate_certificates_ca="switch")
+    # Only the hashes of these two passwords can be recovered, and the workload needs the passwords.
+    for name in ("postgresql_user_orderuser", "valkey_user_orderapp"):
+        shutil.copy(lost / name, lab.secrets)
+    with applications(lab):
+        lab.play("rotate_certificates", rotate_certificates_ca="finish")
+    assert old not in authorities(lab)
+    unchanged(lab)
+    check(lab, "critical")

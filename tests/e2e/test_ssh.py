@@ -1,0 +1,320 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The installed collection, run by an unprivileged user over SSH, with a sudo password.
+
+The hosts have a nondefault SSH port, host names that differ from the inventory's and resolve to 127.0.1.1, a time zone other than
+UTC, and a umask of 077 under sudo. The user has the same umask, a minimal ansible.cfg, and no sudo rights on the controller.
+"""
+
+from __future__ import annotations
+
+import dataclasses
+import json
+import os
+import re
+import shutil
+import subprocess
+import tempfile
+import time
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from typing import Any
+
+import documented
+import pytest
+import yaml
+from harness import BIN, INVENTORIES, INVENTORY, ROOT, packages, playbook
+from harness.lab import Lab, eventually
+from harness.playbook import Run
+from harness.readiness import wait_for_postgresql, wait_for_valkey
+from harness.snapshots import Snapshot, create_hosts, wait_until_booted
+
+FOREIGN = INVENTORIES / "foreign"
+# As FOREIGN sets them.
+POSTGRESQL_PORT, READ_WRITE_PORT = 25432, 15000
+# The user keeps one capability, which it needs to read the Python installation wherever that is.
+UNPRIVILEGED = [
+    *("setpriv", "--reuid", "nobody", "--regid", "nogroup", "--clear-groups", "--no-new-privs"),
+    *("--inh-caps", "+dac_read_search", "--ambient-caps", "+dac_read_search"),
+    *("--bounding-set", "-all,+dac_read_search"),
+]
+# Two groups, because some settings mask others: the free strategy needs several forks, and the fact cache needs smart gathering.
+ANSIBLE_SETTINGS = {
+    "free-strategy": [
+        "strategy = ansible.builtin.free",
+        "ansible_managed = written by {uid} on {host} at %Y-%m-%d %H:%M:%S",
+        "gathering = smart",
+        "fact_caching = ansible.builtin.jsonfile",
+        "fact_caching_connection = facts",
+        "fact_caching_timeout = 0",
+        "hash_behaviour = merge",
+        "jinja2_native = true",
+    ],
+    "one-fork": ["forks = 1", "gathering = explicit", "inject_facts_as_vars = false", "any_errors_fatal = true"],
+}
+# The lab's equivalents of the example values in the documentation.
+LAB_VALUES = {
+    "CLUSTER_NAME": "lab",
+    "FIRST": "lab",
+    "SECOND": "lab",
+    "age1...": "age1lpy2xf6ld9mry86zfjtaynmp04v8nxr9fzsv2a4fjr3q2m4qs5csy6kha4",
+    "node5": "node4",
+    "orders": "orderdb",
+    "orders_b": "orderuser",
+    "public.items": "public.sample_rows",
+}
+REJECTIONS = re.compile(r"Nothing (was|is) (changed|done|backed|restored|written)|no host was changed|there is no ")
+COMMANDS = list({(one.playbook, one.options): one for one in documented.commands()}.values())
+
+
+class Operator:
+    """A user whose home directory holds an inventory, the secrets and the installed collection.
+
+    The home directory is inside the lab's, so snapshots include it. `lab` is the lab with this user's secrets.
+    """
+
+    def __init__(self, lab: Lab) -> None:
+        packages.require("ssh=openssh-client")
+        self.home = lab.directory / "operator"
+        self.lab = dataclasses.replace(lab, directory=self.home, secrets=self.home / "secrets")
+
+    def run(self, program: str, *arguments: str | Path, **environment: str) -> Run:
+        """Run a program from the virtual environment as the user, in the home directory."""
+        shell = ["sh", "-euc", 'umask 077; exec "$@"', "sh", str(BIN / program), *map(str, arguments)]
+        variables = {
+            "PATH": f"{BIN}:/usr/bin:/bin",
+            "HOME": str(self.home),
+            "LANG": "C.UTF-8",
+            "ANSIBLE_NOCOLOR": "1",
+            "HOLDFAST_LAB": self.lab.name,
+            "HOLDFAST_LAB_DIR": str(self.home),
+            "HOLDFAST_LAB_CONNECTION": "ssh",
+            "HOLDFAST_SUITE": self.lab.suite,
+            **environment,
+        }
+        return playbook.run([*(UNPRIVILEGED if os.getuid() == 0 else []), *shell], variables, self.home)
+
+    def attempt(self, name: str, *arguments: str, **environment: str) -> Run:
+        """Run a playbook by its fully qualified name."""
+        return self.run("ansible-playbook", f"holdfast.persistence.{name}", *arguments, **environment)
+
+    def play(self, name: str, *arguments: str, **environment: str) -> Run:
+        """Run a playbook that must succeed."""
+        done = self.attempt(name, *arguments, **environment)
+        assert done.returncode == 0, f"{name} failed:\n{done.failures}"
+        return done
+
+    def write_credentials(self) -> None:
+        """Write the connection.env that Lab.connect reads. The collection's playbooks do not create one."""
+        password = self.lab.secret("postgresql_user_orderuser")
+        (self.home / "connection.env").write_text(f"PGUSER=orderuser\nPGPASSWORD={password}\n")
+
+
+def chown(directory: Path) -> None:
+    """Transfer a directory to the unprivileged user if the tests run as root."""
+    if os.getuid() == 0:
+        for path in [directory, *directory.rglob("*")]:
+            shutil.chown(path, "nobody", "nogroup")
+
+
+def create_hosts_and_operator(lab: Lab) -> None:
+    operator = Operator(lab)
+    home = operator.home
+    create_hosts(lab)
+    shutil.copytree(lab.directory / "login", home / "login")
+    for name, source in (("lab", INVENTORY), ("foreign", FOREIGN)):
+        shutil.copytree(source, home / "inventory" / name)
+    (home / "ansible.cfg").write_text(
+        "[defaults]\ninventory = inventory/lab,inventory/foreign\ncollections_path = collections\n"
+    )
+    # For tasks on the controller, Ansible takes the home directory from the passwd database, where `nobody` has none.
+    localhost = home / "inventory/foreign/host_vars/localhost.yml"
+    localhost.parent.mkdir(exist_ok=True)
+    localhost.write_text(f"ansible_remote_tmp: {home}/.ansible/tmp\n")
+    chown(home)
+    with tempfile.TemporaryDirectory() as name:
+        output = Path(name)
+        output.chmod(0o755)
+        build: list[str | Path] = [BIN / "ansible-galaxy", "collection", "build", "--output-path", output]
+        subprocess.run(build, cwd=ROOT, check=True, capture_output=True)
+        (tarball,) = output.iterdir()
+        done = operator.run(
+            "ansible-galaxy", "collection", "install", tarball, "--offline", "--collections-path", "collections"
+        )
+    assert done.returncode == 0, done.stdout + done.stderr
+
+
+def install_and_back_up(lab: Lab) -> None:
+    operator = Operator(lab)
+    operator.play("site")
+    operator.write_credentials()
+    with operator.lab.connect(port=READ_WRITE_PORT) as connection:
+        connection.execute("CREATE TABLE sample_rows AS SELECT generate_series(1, 1000) AS id")
+    operator.play("backup")
+
+
+def wait_for_cluster(lab: Lab) -> None:
+    wait_until_booted(lab)
+    cluster = Operator(lab).lab
+    wait_for_postgresql(cluster, READ_WRITE_PORT)
+    wait_for_valkey(cluster)
+
+
+SSH_BARE = Snapshot(
+    "ssh-bare",
+    prepare=create_hosts_and_operator,
+    ready=wait_until_booted,
+    inventories=(INVENTORY, FOREIGN),
+    environment={"HOLDFAST_LAB_CONNECTION": "ssh"},
+)
+SSH_INSTALLED = Snapshot(
+    "ssh-installed",
+    prepare=install_and_back_up,
+    ready=wait_for_cluster,
+    parent=SSH_BARE,
+    inventories=SSH_BARE.inventories,
+)
+pytestmark = pytest.mark.snapshot(SSH_INSTALLED)
+
+
+@pytest.fixture
+def operator(lab: Lab) -> Operator:
+    return Operator(lab)
+
+
+def lab_value(value: Any) -> Any:
+    """Return the lab's equivalent of an example value. Timestamps become the current time."""
+    if isinstance(value, list):
+        return [lab_value(inner) for inner in value]
+    if isinstance(value, str) and re.fullmatch(r"20\d\d-\d\d-\d\d \d\d:\d\d:\d\d\+00:00", value):
+        return time.strftime("%Y-%m-%d %H:%M:%S+00:00", time.gmtime())
+    return LAB_VALUES.get(value, value) if isinstance(value, str) else value
+
+
+@pytest.mark.snapshot(SSH_BARE)
+def test_installation_is_idempotent_and_healthy(operator: Operator) -> None:
+    operator.play("site")
+    operator.write_credentials()
+    # A direct connection bypasses the balancers, so both pg_hba.conf and the firewall must allow it.
+    with operator.lab.connect(operator.lab.addresses["node1"], POSTGRESQL_PORT) as connection:
+        assert connection.execute("SELECT 1").fetchone() == (1,)
+    assert operator.play("site").changes == {}
+    assert operator.play("site", "--check", "--diff").changes == {}
+    assert operator.play("check", "--extra-vars", "check_fail_on=warning").changes == {}
+
+
+@pytest.mark.nondestructive
+def test_status_without_pipelining(operator: Operator) -> None:
+    status = operator.play("status", "--extra-vars", "ansible_pipelining=false")
+    assert status.changes == {}
+    assert operator.lab.leader() in status.stdout
+
+
+@pytest.mark.parametrize("case", ANSIBLE_SETTINGS)
+def test_ansible_settings_cause_no_drift(operator: Operator, case: str) -> None:
+    config = operator.home / "custom.cfg"
+    config.write_text("\n".join([(operator.home / "ansible.cfg").read_text().strip(), *ANSIBLE_SETTINGS[case], ""]))
+    cache = operator.home / "facts"
+    cache.mkdir()
+    for host in operator.lab.all_hosts:
+        # Stale facts, as another project would have cached them before the host was upgraded.
+        (cache / host).write_text(json.dumps({"ansible_distribution_release": "buster", "ansible_memtotal_mb": 512}))
+    chown(cache)
+    done = operator.play("site", "--check", "--diff", "--extra-vars", "site_all_tiers=true", ANSIBLE_CONFIG=str(config))
+    assert done.changes == {}
+
+
+@pytest.mark.parametrize("options", [["--check"], []], ids=["check-mode", "run"])
+def test_missing_secrets_directory_is_rejected(operator: Operator, options: list[str]) -> None:
+    directory = operator.home / "clone"
+    arguments = [*options, "--extra-vars", json.dumps({"cluster_secrets_dir": str(directory)})]
+    done = operator.attempt("site", *arguments)
+    assert done.returncode != 0
+    assert "[authority]" in done.failures
+    assert operator.attempt("switchover", *arguments).returncode != 0
+    assert not directory.exists()
+    assert operator.play("check").changes == {}
+
+
+def test_missing_secret_is_rejected(operator: Operator) -> None:
+    directory = operator.home / "copy"
+    shutil.copytree(operator.home / "secrets", directory)
+    (directory / "valkey_admin").unlink()
+    chown(directory)
+    done = operator.attempt("site", "--extra-vars", json.dumps({"cluster_secrets_dir": str(directory)}))
+    assert done.returncode != 0
+    assert "no file valkey_admin" in done.failures
+    assert not (directory / "valkey_admin").exists()
+
+
+def test_one_of_two_concurrent_runs_is_rejected(operator: Operator) -> None:
+    with ThreadPoolExecutor(2) as pool:
+        runs = list(pool.map(operator.attempt, ["site", "site"]))
+    failures = [done.failures for done in runs if done.returncode]
+    assert len(failures) == 1, failures
+    assert "is changing this cluster now" in failures[0]
+
+
+def test_switchover(operator: Operator) -> None:
+    before = operator.lab.leader()
+    operator.play("switchover")
+    assert operator.lab.leader() != before
+
+
+def test_backup_and_restore(operator: Operator) -> None:
+    lab = operator.lab
+    operator.play("backup")
+    operator.play("restore_postgresql", "--extra-vars", f"confirm_restore={lab.cluster}")
+    with lab.connect(port=READ_WRITE_PORT) as connection:
+        assert connection.execute("SELECT count(*) FROM sample_rows").fetchone() == (1000,)
+    for host in lab.hosts.values():
+        assert host.check_output("readlink --canonicalize /var/lib/postgresql/*/lab/pg_wal") == "/srv/wal/lab"
+
+
+@pytest.mark.nondestructive
+@pytest.mark.parametrize("command", COMMANDS, ids=lambda one: " ".join([one.playbook, *one.options]))
+def test_documented_command_in_check_mode(operator: Operator, command: documented.Command) -> None:
+    """Each command succeeds, or fails with an explanation because the lab lacks an object that the example names."""
+    variables = {name: lab_value(value) for name, value in command.variables.items()}
+    tags = [word for tag in command.tags for word in ("--tags", tag)]
+    done = operator.attempt(command.playbook, "--check", *tags, "--extra-vars", json.dumps(variables))
+    assert done.returncode == 0 or REJECTIONS.search(done.failures), done.failures
+
+
+def test_rotate_certificates(operator: Operator) -> None:
+    operator.play("rotate_certificates")
+    assert operator.play("check").changes == {}
+
+
+def test_rotate_passwords(operator: Operator) -> None:
+    operator.play("rotate_passwords")
+    assert operator.play("check").changes == {}
+    operator.play("rotate_passwords", "--extra-vars", "rotate_passwords_finish=true")
+    assert operator.play("check").changes == {}
+
+
+def test_replace_node(lab: Lab, operator: Operator) -> None:
+    subprocess.run(["docker", "rm", "--force", "--volumes", f"{lab.name}-node3"], check=True)
+    create_hosts(lab)
+    # The new host has a different host key.
+    host = f"[{lab.addresses['node3']}]:2222"
+    subprocess.run(["ssh-keygen", "-R", host, "-f", operator.home / "login/known_hosts"], check=True)
+    chown(operator.home / "login")
+    operator.play("replace_node", "--extra-vars", "replace_node_host=node3")
+    members = eventually(
+        lab.members, lambda found: len(found) == 4 and all(m["State"] in ("running", "streaming") for m in found), 120
+    )
+    assert {member["Member"] for member in members} == {"node1", "node2", "node3", "node4"}
+
+
+def test_remove_node(operator: Operator) -> None:
+    operator.play("remove_node", "--extra-vars", "remove_node_host=node4")
+    assert {member["Member"] for member in operator.lab.members()} == {"node1", "node2", "node3"}
+    inventory = operator.home / "inventory/foreign/hosts.yml"
+    inventory.write_text(yaml.safe_dump({"all": {"vars": yaml.safe_load(inventory.read_text())["all"]["vars"]}}))
+    assert operator.play("site").changes == {}
+
+
+def test_destroy(operator: Operator) -> None:
+    assert operator.play("destroy", "--extra-vars", f"confirm_destroy={operator.lab.cluster}").changes
+    for host in operator.lab.hosts.values():
+        assert not host.file("/etc/patroni/config.yml").exists

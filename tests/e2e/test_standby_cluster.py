@@ -1,0 +1,108 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A standby cluster (west, on node2) replicates from a primary cluster (east, on node1), and the two exchange roles."""
+
+from __future__ import annotations
+
+import subprocess
+import time
+
+import pytest
+from harness import sites
+from harness.lab import Lab
+from harness.readiness import retry, wait_for_result
+from harness.snapshots import Snapshot, create_hosts, wait_until_booted
+
+IN_RECOVERY = "SELECT pg_is_in_recovery()"
+
+
+def east() -> Lab:
+    return Lab.load((sites.EAST,))
+
+
+def west() -> Lab:
+    return Lab.load((sites.WEST,))
+
+
+def install_sites(lab: Lab) -> None:
+    create_hosts(lab)
+    east().play("site")
+    lab.sql("CREATE TABLE markers (number int PRIMARY KEY)", host="node1")
+    west().play("site")
+
+
+def wait_for_sites(lab: Lab) -> None:
+    wait_until_booted(lab)
+    wait_for_result(lab, "node1", IN_RECOVERY, "f")
+    wait_for_result(lab, "node2", "SELECT status FROM pg_stat_wal_receiver", "streaming")
+    clusters = east(), west()
+
+    def have_leaders() -> None:
+        assert [member["Role"] for site in clusters for member in site.members()] == ["Leader", "Standby Leader"]
+
+    retry(have_leaders)
+
+
+# The lab fixture covers the hosts of both sites. Playbooks must run against east() or west().
+TWO_SITES = Snapshot("two-sites", prepare=install_sites, ready=wait_for_sites, inventories=(sites.EAST, sites.WEST))
+pytestmark = pytest.mark.snapshot(TWO_SITES)
+
+
+def switch_to_west(lab: Lab) -> None:
+    standby = west()
+    east().play("demote_cluster", confirm_demote="east", patroni_standby_cluster={"host": lab.addresses["node2"]})
+    standby.play("promote_cluster", confirm_promote="west")
+
+
+def wait_for_marker(lab: Lab, host: str, number: int) -> None:
+    wait_for_result(lab, host, f"SELECT count(*) FROM markers WHERE number = {number}", "1")
+
+
+def test_standby_cluster_replicates_and_is_idempotent(lab: Lab) -> None:
+    assert lab.sql(IN_RECOVERY, host="node2") == "t"
+    lab.sql("INSERT INTO markers VALUES (1)", host="node1")
+    wait_for_marker(lab, "node2", 1)
+    assert west().play("site").changes == {}
+
+
+@pytest.mark.nondestructive
+@pytest.mark.usefixtures("lab")
+def test_promotion_is_rejected_while_the_primary_cluster_accepts_writes() -> None:
+    standby = west()
+    assert "confirm_promote is ''" in sites.rejection(standby, "promote_cluster")
+    assert "is a primary and takes writes" in sites.rejection(standby, "promote_cluster", confirm_promote="west")
+
+
+def test_site_switchover_loses_no_write(lab: Lab) -> None:
+    with sites.ledger(lab, "node1", "node2") as ledger:
+        time.sleep(2)
+        started = time.time()
+        switch_to_west(lab)
+        ended = time.time()
+        time.sleep(3)
+    print(f"switched sites in {ended - started:.0f} s; downtime {ledger.downtime():.1f} s")
+    assert lab.sql(IN_RECOVERY, host="node2") == "f"
+    assert lab.sql(IN_RECOVERY, host="node1") == "t"
+    assert ledger.acknowledged[0].ended < started < ended < ledger.acknowledged[-1].ended
+    assert sites.lost(lab, ledger, "node2") == set()
+    assert sites.lost(lab, ledger, "node1") == set()
+    assert west().play("promote_cluster", confirm_promote="west").changes == {}
+
+
+def test_failed_site_is_replaced_and_rebuilt_as_a_standby(lab: Lab) -> None:
+    switch_to_west(lab)
+    lab.sql("INSERT INTO markers VALUES (2)", host="node2")
+    wait_for_marker(lab, "node1", 2)
+    subprocess.run(["docker", "kill", f"{lab.name}-node2"], check=True, capture_output=True)
+    east().play("promote_cluster", confirm_promote="east")
+    assert lab.sql(IN_RECOVERY, host="node1") == "f"
+    assert lab.sql("SELECT count(*) FROM markers WHERE number = 2", host="node1") == "1"
+    lab.sql("INSERT INTO markers VALUES (3)", host="node1")
+
+    # The failed site restarts as a second primary, and its history has diverged.
+    subprocess.run(["docker", "start", f"{lab.name}-node2"], check=True, capture_output=True)
+    wait_for_result(lab, "node2", IN_RECOVERY, "f")
+    failed = west()
+    assert "so this site cannot follow" in sites.rejection(failed, "demote_cluster", confirm_demote="west")
+    failed.play("destroy", confirm_destroy="west")
+    failed.play("site")
+    wait_for_marker(lab, "node2", 3)

@@ -1,0 +1,148 @@
+# SPDX-License-Identifier: Apache-2.0
+"""During a planned switchover, clients wait briefly and receive no errors."""
+
+from __future__ import annotations
+
+import os
+import statistics
+import time
+from functools import partial
+
+import pytest
+from harness.lab import Lab, eventually
+from harness.ledger import Ledger
+from harness.pgbench import Pgbench
+from harness.playbook import seeded_random
+from testinfra.host import Host
+
+RUNS = int(os.environ.get("HOLDFAST_SWITCHOVERS", "20"))
+KILLS = int(os.environ.get("HOLDFAST_SWITCHOVER_KILLS", "10"))
+HOLD_SECONDS = 15
+MARGIN_SECONDS = 10
+
+
+def pool_states(lab: Lab) -> dict[str, str]:
+    """Return the output of SHOW STATE for every PgBouncer."""
+    command = "runuser -u pgbouncer -- psql -XAt -h /run/postgresql -p 6432 -U pgbouncer -c 'SHOW STATE' pgbouncer"
+    return {name: host.check_output(command) for name, host in lab.hosts.items()}
+
+
+def none_paused(states: dict[str, str]) -> bool:
+    """Return whether no PgBouncer is paused."""
+    return all("paused|no" in state for state in states.values())
+
+
+def hold_state(host: Host) -> str:
+    """Return the state of the unit that pauses PgBouncer."""
+    return str(host.run("systemctl is-active holdfast-pgbouncer-hold.service").stdout.strip())
+
+
+def make_asynchronous(lab: Lab, name: str) -> None:
+    """Exclude a replica from synchronous replication, as if the cluster had one member fewer."""
+    # If a key appears twice, Patroni uses the last one.
+    lab.hosts[name].check_output("echo 'tags: {nosync: true}' >> /etc/patroni/config.yml && systemctl reload patroni")
+
+    def excluded() -> bool:
+        member = next(member for member in lab.members() if member["Member"] == name)
+        return member["Role"] == "Replica" and bool(member.get("Tags"))
+
+    assert eventually(excluded, bool)
+
+
+@pytest.mark.parametrize("protocol", ["prepared", "simple"])
+def test_switchover_under_load_causes_no_errors(lab: Lab, protocol: str) -> None:
+    stalls, latencies = [], []
+    Pgbench.initialize(lab, scale=4)
+    with (
+        Pgbench(lab, protocol, script="tpcb-like", rate=100) as pgbench,
+        Ledger.pooled(lab, prepared=protocol == "prepared") as ledger,
+    ):
+        for _run in range(RUNS):
+            before, started = lab.leader(), time.time()
+            summary = lab.play("switchover").summary
+            time.sleep(1)
+            stalls.append(ledger.longest_wait(started))
+            latencies.append(pgbench.longest_wait(started))
+            # tests/bench/install.py parses this line.
+            print(
+                f"{before} -> {summary['leader']}: stall {stalls[-1]:.2f} s, pgbench {latencies[-1]:.2f} s, "
+                f"pauses {summary['pause_seconds']}, Patroni {summary['switchover_seconds']} s, "
+                f"load {os.getloadavg()[0]:.0f}, by {set(summary['resumed_by'].values())}",
+                flush=True,
+            )
+            assert summary["previous_leader"] == before
+            assert summary["leader"] == lab.leader() != before
+            assert ledger.errors == []
+    print(
+        f"{RUNS} switchovers, {len(ledger.acknowledged)} transactions, stall median {statistics.median(stalls):.2f} s, "
+        f"worst {max(stalls):.2f} s; pgbench stall median {statistics.median(latencies):.2f} s"
+    )
+    assert ledger.lost() == []
+    assert ledger.acknowledged
+    assert max(stalls) < HOLD_SECONDS
+    assert (pgbench.failed, pgbench.errors) == (0, [])
+    assert int(lab.sql("SELECT count(*) FROM pgbench_history", "orderdb")) >= pgbench.transactions > 0
+
+
+@pytest.mark.parametrize("members", [3, 2])
+def test_switchover_under_light_load(lab: Lab, members: int) -> None:
+    """Measures the wait with idle CPUs. With two members, only the old primary can acknowledge the new primary's commits."""
+    if members == 2:
+        make_asynchronous(lab, min(set(lab.hosts) - {lab.leader()}))
+    measured: dict[str, list[float]] = {"stall": [], "pause": [], "Patroni": []}
+    with Ledger.pooled(lab, prepared=True, pause=0.1) as ledger:
+        for _run in range(RUNS):
+            started = time.time()
+            summary = lab.play("switchover").summary
+            measured["stall"].append(ledger.longest_wait(started))
+            measured["pause"].append(max(summary["pause_seconds"].values()))
+            measured["Patroni"].append(summary["switchover_seconds"])
+    for name, seconds in measured.items():
+        print(
+            f"{members} members, {name}: {statistics.median(seconds):.2f} s ({min(seconds):.2f} to {max(seconds):.2f})"
+        )
+    assert ledger.errors == []
+    assert ledger.lost() == []
+    assert max(measured["stall"]) < HOLD_SECONDS
+
+
+def test_pools_resume_after_an_interrupted_switchover(lab: Lab) -> None:
+    random = seeded_random()
+    with Ledger.pooled(lab, prepared=True) as ledger:
+        for _kill in range(KILLS):
+            print(lab.interrupt(random.uniform(2, 12), "switchover"))
+            killed = time.time()
+            states = eventually(lambda: pool_states(lab), none_paused, HOLD_SECONDS + MARGIN_SECONDS)
+            print(f"pools resumed {time.time() - killed:.1f} s later")
+            assert none_paused(states), states
+            for host in lab.hosts.values():
+                assert eventually(partial(hold_state, host), lambda state: state == "inactive") == "inactive"
+    assert ledger.errors == []
+    assert ledger.lost() == []
+
+
+@pytest.mark.nondestructive
+def test_check_mode_reports_the_leader_and_changes_nothing(lab: Lab) -> None:
+    before = lab.leader()
+    done = lab.play("switchover", "--check")
+    assert f"{before} leads" in done.stdout
+    assert done.changes == {}
+    assert lab.leader() == before
+
+
+@pytest.mark.nondestructive
+def test_unknown_candidate_is_rejected(lab: Lab) -> None:
+    done = lab.play("switchover", expect="failure", switchover_candidate="node9")
+    assert "node9 is not a member, replicas are: " in done.stdout
+    assert none_paused(pool_states(lab))
+
+
+def test_long_transaction_cancels_the_switchover(lab: Lab) -> None:
+    before = lab.leader()
+    with lab.connect(autocommit=False) as connection:
+        connection.execute("SELECT 1")
+        done = lab.play("switchover", expect="failure", switchover_pause_timeout=2)
+        assert "transactions last longer than 2 s" in done.stdout
+        assert connection.execute("SELECT 2").fetchone() == (2,)
+    assert none_paused(pool_states(lab))
+    assert lab.leader() == before

@@ -1,0 +1,88 @@
+# SPDX-License-Identifier: Apache-2.0
+"""This version of the collection takes over a cluster that version 0.1 installed, and applications see no error.
+
+HOLDFAST_FROM selects another commit of 0.1. The checkout must have the history that contains it.
+"""
+
+from __future__ import annotations
+
+import os
+import subprocess
+from pathlib import Path
+
+import pytest
+from harness import ROOT, playbook, workload
+from harness.lab import Lab
+from harness.readiness import wait_for_postgresql, wait_for_valkey
+from harness.snapshots import Snapshot, create_hosts, wait_until_booted
+
+# The last commit with everything that docs/upgrade.md describes for 0.1, including the agents' shared code directory.
+FROM = os.environ.get("HOLDFAST_FROM") or "524383ea"
+
+
+def export_earlier_version() -> Path:
+    """Extract the earlier version, create its virtual environment, and return its directory."""
+    resolve = ["git", "rev-parse", "--verify", "--quiet", f"{FROM}^{{commit}}"]
+    commit = subprocess.run(resolve, cwd=ROOT, capture_output=True, text=True, check=False).stdout.strip()
+    assert commit, f"{FROM} is not a commit in this checkout. Run `git fetch --unshallow`, or set HOLDFAST_FROM."
+    directory = ROOT / ".cache/earlier" / commit
+    directory.mkdir(parents=True, exist_ok=True)
+    archive = subprocess.run(["git", "archive", commit], cwd=ROOT, capture_output=True, check=True).stdout
+    subprocess.run(["tar", "--extract", "--directory", directory], input=archive, check=True)
+    subprocess.run([directory / "tools/bootstrap"], check=True)
+    return directory
+
+
+def install_earlier_version(lab: Lab) -> None:
+    earlier = export_earlier_version()
+    create_hosts(lab)
+    environment = {
+        **os.environ,
+        **playbook.SETTINGS,
+        "ANSIBLE_CONFIG": str(earlier / "ansible.cfg"),
+        "ANSIBLE_COLLECTIONS_PATH": str(earlier / ".link"),
+    }
+    words = [
+        str(earlier / ".venv/bin/ansible-playbook"),
+        "--inventory=inventories/lab",
+        "molecule/default/converge.yml",
+    ]
+    done = playbook.run(words, environment, earlier)
+    assert done.returncode == 0, done.failures
+
+
+def wait_for_cluster(lab: Lab) -> None:
+    wait_until_booted(lab)
+    wait_for_postgresql(lab)
+    wait_for_valkey(lab)
+
+
+EARLIER = Snapshot(
+    "earlier-version", prepare=install_earlier_version, ready=wait_for_cluster, environment={"HOLDFAST_FROM": FROM}
+)
+
+
+def postmasters(lab: Lab) -> dict[str, str]:
+    return {host: lines.splitlines()[0] for host, lines in workload.started(lab).items()}
+
+
+@pytest.mark.snapshot(EARLIER)
+def test_upgrade_and_migration_to_a_separate_client_ca_under_load(lab: Lab) -> None:
+    client_ca = lab.secrets / "tls/clients-ca.crt"
+    assert not client_ca.exists()
+    workload.data(lab)
+    (original_ca,), before = workload.authorities(lab), postmasters(lab)
+    with workload.applications(lab):
+        lab.play("site")
+    assert workload.authorities(lab) == [original_ca]
+    assert postmasters(lab) == before
+    workload.unchanged(lab)
+    # reserved_connections is new since 0.1 and needs a restart, which check.yml reports as a warning.
+    workload.check(lab, "critical")
+
+    for step in ("begin", "switch", "finish"):
+        with workload.applications(lab):
+            lab.play("rotate_certificates", rotate_certificates_ca=step)
+    assert original_ca not in workload.authorities(lab)
+    assert original_ca in client_ca.read_text()
+    workload.check(lab, "critical")

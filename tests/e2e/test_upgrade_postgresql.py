@@ -1,0 +1,201 @@
+# SPDX-License-Identifier: Apache-2.0
+"""upgrade_postgresql.yml upgrades PostgreSQL's major version, in place or by logical replication, while applications run.
+
+HOLDFAST_UPGRADE_GIB sets the amount of data.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+import time
+from typing import Any
+
+import pytest
+from harness import upgrades, workload
+from harness.lab import Lab, eventually
+from harness.ledger import Ledger
+from harness.playbook import Run, seeded_random
+from harness.upgrades import GIB
+
+pytestmark = pytest.mark.snapshot(upgrades.UPGRADED_HOSTS)
+
+PLAYBOOK = "upgrade_postgresql"
+COPY_KILLS = int(os.environ.get("HOLDFAST_UPGRADE_KILLS", "3"))
+SURNAMES = "Angelo Arcy Brien Connor Dell Hara Malley Neill Reilly Sullivan angelo brien"
+
+
+def upgrade(lab: Lab, **options: Any) -> Run:
+    return lab.play(PLAYBOOK, confirm_upgrade=lab.cluster, **options)
+
+
+def server_version(lab: Lab) -> int:
+    """Return the major version, and assert that PgBouncer reports the same version at login, which drivers rely on."""
+    with lab.connect(connect_timeout=120) as connection:
+        row = connection.execute("SHOW server_version_num").fetchone()
+        assert row is not None
+        assert connection.info.server_version == int(row[0])
+        return int(row[0]) // 10000
+
+
+def digest(lab: Lab) -> object:
+    """Return the row count and a checksum of the table that upgrades.fill created."""
+    with lab.connect(connect_timeout=120) as connection:
+        return connection.execute("SELECT count(*), sum(hashtextextended(t::text, 0)) FROM upgrade_rows t").fetchone()
+
+
+def upgrade_without_client_errors(lab: Lab) -> None:
+    with workload.applications(lab):
+        started = time.time()
+        done = upgrade(lab)
+        print(f"upgraded to PostgreSQL {server_version(lab)} with {GIB:g} GiB in {time.time() - started:.0f} s")
+    print(*re.findall(r"Clients have waited for [\d.]+ s", done.stdout))
+
+
+def upgrade_with_interruptions(lab: Lab, kills: int) -> None:
+    """Kill the playbook repeatedly. Clients receive errors while no server runs, but lose no write."""
+    generator = seeded_random()
+    with Ledger.pooled(lab, prepared=True, pause=0.1) as ledger:
+        # The delay grows, so that early kills occur while PostgreSQL is stopped and later ones after it has restarted.
+        for kill in range(kills):
+            seconds = generator.uniform(12, 20 + kill**2)
+            print(lab.interrupt(seconds, PLAYBOOK, after="Upgrade while the pools wait", confirm_upgrade=lab.cluster))
+        upgrade(lab)
+    print(f"{len(ledger.acknowledged)} transactions, downtime {ledger.downtime():.0f} s, {len(ledger.errors)} errors")
+    assert ledger.lost() == []
+
+
+def test_in_place_upgrade_requires_a_successful_rehearsal(lab: Lab) -> None:
+    lab.backup.check_output("holdfast-backup now --engines postgresql")
+    before = server_version(lab)
+    assert "was not rehearsed" in upgrade(lab, expect="failure").failures
+    probes = [{"database": "orderdb", "query": "SELECT false"}]
+    done = lab.play(PLAYBOOK, expect="failure", upgrade_action="rehearse", upgrade_probes=probes)
+    assert "did not answer these probes" in done.failures
+    assert "failed: the upgraded data did not answer" in upgrade(lab, expect="failure").failures
+    assert server_version(lab) == before
+    lab.play(PLAYBOOK, upgrade_action="rehearse")
+    assert re.search(r"upgrade to \d+: proved", lab.backup.check_output("holdfast-backup catalogue"))
+
+
+@pytest.mark.parametrize("kills", [0, upgrades.KILLS], ids=["uninterrupted", "interrupted"])
+def test_in_place_upgrade(lab: Lab, kills: int) -> None:
+    workload.data(lab)
+    upgrades.fill(lab)
+    lab.backup.check_output("holdfast-backup now --engines postgresql")
+    print(*re.findall(r"Clients will wait for about \d+ s", lab.play(PLAYBOOK, upgrade_action="rehearse").stdout))
+    # The new ICU version sorts apostrophes differently. Unless it is rebuilt, the unique index accepts duplicates.
+    marks = ("", "'", "\u2019", "-", " ")
+    names = [(f"{first}{mark}{last}",) for first in "ADLMOR" for mark in marks for last in SURNAMES.split()]
+    with lab.connect() as connection:
+        connection.execute('CREATE TABLE names (name text COLLATE "en-x-icu" UNIQUE)')
+        connection.cursor().executemany("INSERT INTO names VALUES (%s)", names)
+    before, rows = server_version(lab), digest(lab)
+    if kills:
+        upgrade_with_interruptions(lab, kills)
+    else:
+        upgrade_without_client_errors(lab)
+    assert server_version(lab) > before
+    assert digest(lab) == rows
+    with lab.connect() as connection:
+        duplicates = connection.execute("INSERT INTO names SELECT name || '' FROM names ON CONFLICT DO NOTHING")
+        assert duplicates.rowcount == 0
+    workload.unchanged(lab)
+    workload.check(lab, "critical")
+
+    lab.play("restore_drill", restore_drill_engines="postgresql")
+    upgrade(lab, upgrade_action="cleanup")
+    for host in lab.hosts.values():
+        assert len(host.check_output(f"ls -d /var/lib/postgresql/*/{lab.cluster}").split()) == 1
+    workload.unchanged(lab)
+
+
+def test_logical_upgrade_rejects_tables_that_it_cannot_replicate(lab: Lab) -> None:
+    with lab.connect() as connection:
+        connection.execute("CREATE TABLE without_key (value json)")
+        connection.execute("CREATE UNLOGGED TABLE not_logged AS SELECT 1 AS id")
+    # The playbook may install the new version's packages before it fails, so it can report changes.
+    output = upgrade(lab, expect="failure", upgrade_way="logical").stdout
+    assert "public.without_key in orderdb has no primary key" in output
+    assert "accept: unlogged" in output
+
+
+def test_logical_upgrade_resumes_switches_over_and_rolls_back(lab: Lab) -> None:
+    workload.data(lab)
+    upgrades.fill(lab)
+    generator = seeded_random()
+    with workload.applications(lab):
+        for _kill in range(COPY_KILLS):
+            print(
+                lab.interrupt(generator.uniform(30, 240), PLAYBOOK, confirm_upgrade=lab.cluster, upgrade_action="copy")
+            )
+        upgrade(lab, upgrade_action="copy")
+
+    old, rows = server_version(lab), digest(lab)
+    upgrade_without_client_errors(lab)
+    new = server_version(lab)
+    assert new > old
+    assert digest(lab) == rows
+    workload.unchanged(lab)
+    workload.check(lab, "critical")
+
+    workload.refused(lab, "-e upgrade_accept=writes", PLAYBOOK, confirm_upgrade=lab.cluster, upgrade_action="back")
+    upgrade(lab, upgrade_action="back", upgrade_accept="writes")
+    assert server_version(lab) == old
+    workload.check(lab, "critical")
+
+    with workload.applications(lab):
+        upgrade(lab, upgrade_way="logical")
+    assert server_version(lab) == new
+    lab.play("restore_drill", restore_drill_engines="postgresql")
+    upgrade(lab, upgrade_action="cleanup")
+    workload.unchanged(lab)
+
+
+def test_manual_pg_upgrade_for_comparison(lab: Lab) -> None:
+    """Measure the downtime of `pg_upgrade --link` without the playbook, for the table in docs/upgrade_postgresql.md.
+
+    The steps are from "Major Upgrade of PostgreSQL Version" in Patroni's documentation, with all preparation done beforehand.
+    """
+    config, postgres = "/etc/patroni/config.yml", "cd /var/lib/postgresql && runuser -u postgres --"
+    upgrades.fill(lab)
+    rows, old = digest(lab), server_version(lab)
+    primary = lab.hosts[lab.leader()]
+    replicas = [host for host in lab.hosts.values() if host is not primary]
+    new = int(primary.check_output("apt-cache depends postgresql | grep --only-matching '[0-9]*$' | grep ."))
+    data = {version: f"/var/lib/postgresql/{version}/{lab.cluster}" for version in (old, new)}
+    programs = {version: f"/usr/lib/postgresql/{version}/bin" for version in (old, new)}
+    start = f"sed -i 's|postgresql/{old}/|postgresql/{new}/|' {config} && systemctl start patroni"
+    for host in lab.hosts.values():
+        host.check_output(f"apt-get --yes --no-install-recommends install postgresql-{new}")
+    primary.check_output(f"{postgres} {programs[new]}/initdb --locale=C.UTF-8 --data-checksums {data[new]}")
+    primary.check_output(f"{postgres} psql -c CHECKPOINT")
+    query = "SELECT count(*) FROM pg_stat_replication WHERE state = 'streaming' AND application_name LIKE 'node%'"
+
+    with Ledger.pooled(lab, prepared=True, pause=0.1) as ledger:
+        # Downtime is measured between writes, so some must precede the upgrade and some must follow it.
+        time.sleep(5)
+        for host in replicas:
+            host.check_output("systemctl stop patroni")
+        replicas_stopped = time.time()
+        primary.check_output("systemctl stop patroni")
+        primary.check_output(
+            f"{postgres} {programs[new]}/pg_upgrade --link --jobs=2 -b {programs[old]} -d {data[old]} -D {data[new]}"
+        )
+        primary.check_output(f"{postgres} cp {data[old]}/patroni.dynamic.json {data[new]}")
+        answers = f"{lab.cluster}\\nYes I am aware\\n"
+        primary.check_output(f"printf '{answers}' | patronictl -c {config} remove {lab.cluster}")
+        primary.check_output(start)
+        eventually(lambda: primary.run(f"{postgres} pg_isready").rc, lambda code: code == 0, 120)
+        for host in replicas:
+            host.check_output(start)
+        streaming = eventually(lambda: int(primary.run(f'{postgres} psql -Atc "{query}"').stdout or 0), bool, 900)
+        unreplicated = time.time() - replicas_stopped
+        time.sleep(10)
+    print(
+        f"PostgreSQL {old} to {new} with {GIB:g} GiB, manually: downtime {ledger.downtime():.1f} s, "
+        f"{len(ledger.errors)} errors, {len(ledger.lost())} writes lost, no replica for {unreplicated:.0f} s"
+    )
+    assert streaming > 0
+    assert primary.check_output(f"{postgres} psql -Atc 'SHOW server_version'").startswith(f"{new}.")
+    assert digest(lab) == rows

@@ -1,0 +1,89 @@
+# SPDX-License-Identifier: Apache-2.0
+"""upgrade_release.yml upgrades the hosts to the next Debian release while applications run.
+
+A balancer that reboots closes its clients' connections, but no acknowledged write may be lost.
+"""
+
+from __future__ import annotations
+
+import subprocess
+import time
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+import valkey_load
+from harness import upgrades, workload
+from harness.lab import Lab
+from harness.ledger import Ledger
+from harness.playbook import seeded_random
+from harness.upgrades import NEW_SUITE
+
+pytestmark = pytest.mark.snapshot(upgrades.OLD_RELEASE)
+
+CLIENTS = 8
+# A client is disconnected when its balancer reboots, and again when the virtual IP moves on.
+DISCONNECTS = 2
+
+
+def cut_power_during_unpacking(lab: Lab) -> None:
+    """Start the upgrade, kill the backup host while dpkg unpacks packages, and start the host again."""
+    container = lab.backup.backend.name
+    with ThreadPoolExecutor(1) as pool:
+        upgrade = pool.submit(lab.play, "upgrade_release", expect="failure", upgrade_to=NEW_SUITE)
+        while not upgrade.done():
+            states = lab.backup.check_output("dpkg-query --show --showformat '${db:Status-Status}\\n'")
+            if states.count("unpacked") > 20:
+                subprocess.run(["docker", "kill", container], check=True, capture_output=True)
+                break
+            time.sleep(0.5)
+        upgrade.result()
+    subprocess.run(["docker", "start", container], check=True, capture_output=True)
+    assert lab.backup.check_output("dpkg --audit || true") != ""
+
+
+@pytest.mark.nondestructive
+def test_invalid_target_release_is_rejected(lab: Lab) -> None:
+    workload.refused(lab, "upgrade_to is missing", "upgrade_release")
+    workload.refused(lab, "upgrade_to is 'sid'", "upgrade_release", upgrade_to="sid")
+
+
+@pytest.mark.parametrize("kills", [0, upgrades.KILLS], ids=["uninterrupted", "interrupted"])
+def test_rolling_upgrade_loses_no_write(lab: Lab, kills: int) -> None:
+    upgrades.allow_reboots(lab)
+    workload.data(lab)
+    started = time.time()
+    with (
+        Ledger.pooled(lab, clients=CLIENTS, pause=0.1) as ledger,
+        valkey_load.Load(7001, workload.KEYS, workload.valkey_access(lab), pause=workload.VALKEY_PAUSE) as cluster,
+    ):
+        if kills:
+            cut_power_during_unpacking(lab)
+        generator = seeded_random()
+        for _kill in range(kills):
+            print(lab.interrupt(generator.uniform(30, 120), "upgrade_release", upgrade_to=NEW_SUITE))
+        lab.play("upgrade_release", upgrade_to=NEW_SUITE)
+    seen = cluster.seen
+    print(
+        f"{time.time() - started:.0f} s; {len(ledger.acknowledged)} transactions, longest {ledger.longest_wait():.1f} s, "
+        f"{len(ledger.errors)} disconnects; Valkey {seen['operations']} operations, {len(seen['errors'])} errors, "
+        f"longest {seen['longest']:.0f} ms"
+    )
+    print(*ledger.errors, *seen["errors"], sep="\n")
+    assert ledger.lost() == []
+    assert seen["wrong"] == []
+    assert len(ledger.errors) <= CLIENTS * (DISCONNECTS + kills)
+    for host in lab.all_hosts.values():
+        assert host.check_output("grep -o 'VERSION_CODENAME=.*' /etc/os-release") == f"VERSION_CODENAME={NEW_SUITE}"
+        assert not host.file("/etc/holdfast/upgrading").exists
+        assert host.check_output("dpkg --audit") == ""
+        assert host.file("/usr/sbin/policy-rc.d").contains("invoke-rc.d")
+
+    workload.unchanged(lab)
+    workload.check(lab, "critical")
+    versions = {host.check_output("pgbackrest version") for host in lab.all_hosts.values()}
+    assert len(versions) == 1, versions
+
+    upgrades.fill(lab)
+    lab.backup.check_output("holdfast-backup now --engines postgresql")
+    output = lab.backup.check_output("runuser -u postgres -- pgbackrest --stanza=lab check --log-level-console=info")
+    assert "check command end: completed successfully" in output

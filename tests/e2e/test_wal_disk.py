@@ -1,0 +1,57 @@
+# SPDX-License-Identifier: Apache-2.0
+"""With patroni_wal_dir, reinitialized and restored members keep their WAL on a separate disk."""
+
+from __future__ import annotations
+
+from harness.lab import Lab, eventually
+
+DISK = "/srv/wal"
+PATRONICTL = "patronictl --config-file /etc/patroni/config.yml"
+
+
+def wal_directory(lab: Lab, name: str) -> str:
+    """Return the real path of a member's pg_wal."""
+    return str(lab.hosts[name].check_output("readlink --canonicalize /var/lib/postgresql/*/lab/pg_wal"))
+
+
+def reinitialize(lab: Lab, name: str) -> None:
+    """Rebuild a member with Patroni, after a switchover if it is the leader."""
+    if lab.leader() == name:
+        candidate = min(set(lab.hosts) - {name})
+        lab.hosts[name].check_output(f"{PATRONICTL} switchover lab --leader {name} --candidate {candidate} --force")
+        assert eventually(lab.leader, lambda leader: leader == candidate) == candidate
+        lab.wait_for_replicas()
+    lab.hosts[name].check_output(f"{PATRONICTL} reinit lab {name} --force --wait")
+    lab.wait_for_replicas(180)
+
+
+def test_wal_stays_on_its_disk_through_reinitialization_and_restore(lab: Lab) -> None:
+    lab.play("tiers/patroni", patroni_wal_dir=DISK)
+    for name in lab.hosts:
+        reinitialize(lab, name)
+        assert wal_directory(lab, name) == f"{DISK}/lab"
+    assert lab.play("tiers/patroni", patroni_wal_dir=DISK).changes == {}
+
+    # A restore keeps the previous data directory, and its WAL stays on the WAL disk.
+    lab.play("backup", "--extra-vars", "backup_engines=postgresql", patroni_wal_dir=DISK)
+    lab.sql("CREATE TABLE wal_disk AS SELECT 1 AS number", "orderdb")
+    lab.sql("SELECT pg_switch_wal()")
+    assert set(lab.play("restore_postgresql", confirm_restore="lab", patroni_wal_dir=DISK).changes) == set(lab.hosts)
+    for name, host in lab.hosts.items():
+        assert wal_directory(lab, name) == f"{DISK}/lab"
+        (previous,) = host.check_output("ls -d /var/lib/postgresql/*/lab.before-*").split()
+        previous_wal = host.check_output(f"readlink --canonicalize {previous}/pg_wal")
+        assert previous_wal == f"{DISK}/lab.before-{previous.rpartition('before-')[2]}"
+        assert host.check_output(f"ls {previous_wal} | grep --count '^[0-9A-F]*$'") != "0"
+    assert lab.sql("SELECT number FROM wal_disk", "orderdb") == "1"
+
+    # The cleanup removes the previous WAL with its data directory.
+    assert lab.play("restore_postgresql", restore_action="cleanup", confirm_restore="lab", patroni_wal_dir=DISK).changes
+    for host in lab.hosts.values():
+        assert host.check_output(f"ls {DISK}") == "lab"
+
+    # Without the variable, a reinitialized member has its WAL in the data directory again.
+    lab.play("tiers/patroni")
+    for name in lab.hosts:
+        reinitialize(lab, name)
+        assert not wal_directory(lab, name).startswith(DISK)

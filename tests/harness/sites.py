@@ -1,0 +1,48 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Single-node clusters without a virtual IP or an application user, for the adoption and standby cluster tests."""
+
+from __future__ import annotations
+
+import functools
+import subprocess
+from typing import Any
+
+import psycopg
+
+from harness import INVENTORIES
+from harness.lab import Lab
+from harness.ledger import TABLE, Ledger
+
+EAST = INVENTORIES / "sites/east"
+WEST = INVENTORIES / "sites/west"
+STANDALONE = INVENTORIES / "sites/old"
+
+
+def ledger(lab: Lab, *hosts: str) -> Ledger:
+    """Return a superuser client that writes to the first of these hosts that accepts writes, through its Unix socket."""
+    inspect = ["docker", "inspect", "--format", "{{.State.Pid}}", *(f"{lab.name}-{host}" for host in hosts)]
+    processes = subprocess.run(inspect, capture_output=True, text=True, check=True).stdout.split()
+    connect = functools.partial(
+        psycopg.connect,
+        host=",".join(f"/proc/{process}/root/run/postgresql" for process in processes),
+        port=5432,
+        user="postgres",
+        dbname="postgres",
+        target_session_attrs="read-write",
+        connect_timeout=10,
+        autocommit=True,
+    )
+    return Ledger(connect, reconnect=True)
+
+
+def lost(lab: Lab, writes: Ledger, host: str) -> set[int]:
+    """Return the numbers of the acknowledged writes that a host does not have."""
+    present = {int(line) for line in lab.sql(f"SELECT number FROM {TABLE}", host=host).splitlines()}
+    return {write.number for write in writes.acknowledged} - present
+
+
+def rejection(lab: Lab, playbook: str, **variables: Any) -> str:
+    """Run a playbook that must fail without changing anything, and return its output."""
+    done = lab.play(playbook, expect="failure", **variables)
+    assert done.changes == {}
+    return done.stdout
