@@ -1,6 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-requires_ansible: ">=2.18.0,<2.22.0"
+requires_ansible: ">=2.19.0"
 # For module_defaults: the modules of a group extend the documentation fragment of its name, so all have its options.
 action_groups:
   etcd:

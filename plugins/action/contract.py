@@ -37,10 +37,6 @@ class ActionModule(ActionBase):
         """Return `options`: every option of the playbook and of those that it runs, with its value in its type."""
         result = super().run(tmp, task_vars)
         _checked, arguments = self.validate_argument_spec(documented(DOCUMENTATION))
-        try:
-            templates.require_types(self._templar)
-        except Refusal as error:
-            return {**result, "failed": True, "msg": f"Nothing was changed. {error}."}
         playbook = arguments["playbook"]
         contracts = self._contracts()
         roles = self._roles()

@@ -12,7 +12,7 @@ import shutil
 import subprocess
 from collections.abc import Mapping
 
-from ansible.errors import AnsibleActionFail, AnsibleError
+from ansible.errors import AnsibleError
 from ansible.plugins.action import ActionBase
 from ansible_collections.holdfast.persistence.plugins.module_utils.applications.declare import declare
 from ansible_collections.holdfast.persistence.plugins.module_utils.applications.model import GROUP
@@ -25,11 +25,10 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.preflight.mod
     Probe,
     Problem,
 )
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 from ansible_collections.holdfast.persistence.plugins.module_utils.settled.files import Digester
 from ansible_collections.holdfast.persistence.plugins.module_utils.tls.authority import digests
 from ansible_collections.holdfast.persistence.plugins.modules.preflight import DOCUMENTATION
-from ansible_collections.holdfast.persistence.plugins.plugin_utils import templates, wish
+from ansible_collections.holdfast.persistence.plugins.plugin_utils import wish
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.arguments import documented
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.roles import HostScope, RoleFiles
 
@@ -47,10 +46,6 @@ class ActionModule(ActionBase):
             documented(DOCUMENTATION),
             required_together=[("leaving_host", "leaving_groups")],
         )
-        try:
-            templates.require_types(self._templar)
-        except Refusal as error:
-            raise AnsibleActionFail(f"No host was changed. {error}.") from None
         inventory = read_inventory(self._loader, task_vars, RoleFiles(self._loader), arguments)
         leaving, tiers = arguments["leaving_host"], arguments["leaving_groups"]
         if leaving:

@@ -124,7 +124,7 @@ def _trusted(value):
         return {key: _trusted(inner) for key, inner in value.items()}
     if isinstance(value, list):
         return [_trusted(inner) for inner in value]
-    return templates.trust(value) if isinstance(value, str) else value
+    return template.trust_as_template(value) if isinstance(value, str) else value
 
 
 def facts_of(seen):

@@ -5,7 +5,7 @@ galaxy_info:
   author: The holdfast.persistence authors
   description: What every role must agree on - names, addresses, secrets, paths, ports, timings. It changes nothing.
   license: Apache-2.0
-  min_ansible_version: "2.18"
+  min_ansible_version: "2.19"
   platforms:
     - name: Debian
       versions: [bookworm, trixie]

@@ -5,7 +5,7 @@ galaxy_info:
   author: The holdfast.persistence authors
   description: Routes PostgreSQL connections to the primary, the replicas or the synchronous replicas, and holds the virtual address.
   license: Apache-2.0
-  min_ansible_version: "2.18"
+  min_ansible_version: "2.19"
   platforms:
     - name: Debian
       versions: [bookworm, trixie]

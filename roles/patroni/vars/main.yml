@@ -193,19 +193,18 @@ __patroni_archiving_recovery:
   restore_command: "{{ __patroni_restore }} {{ cluster_name }} %f \"%p\""
 
 # Settings of this host: memory as PostgreSQL's documentation suggests, half of it for the page cache as other services may share the host.
-# Inside the lookup `template` ansible-core 2.18 makes text of a computed number, whatever jinja2_native says: hence `int` at each use.
-__patroni_memory: "{{ patroni_memory or ansible_facts['memtotal_mb'] }}"
+__patroni_memory: "{{ (patroni_memory or ansible_facts['memtotal_mb']) | int }}"
 __patroni_memory_parameters:
-  shared_buffers: "{{ [128, __patroni_memory | int // 4] | max }}MB"
-  effective_cache_size: "{{ [128, __patroni_memory | int // 2] | max }}MB"
-  maintenance_work_mem: "{{ [[64, __patroni_memory | int // 16] | max, 2048] | min }}MB"
-  work_mem: "{{ [[4, __patroni_memory | int // 4 // (patroni_max_connections | int)] | max, 256] | min }}MB"
+  shared_buffers: "{{ [128, __patroni_memory // 4] | max }}MB"
+  effective_cache_size: "{{ [128, __patroni_memory // 2] | max }}MB"
+  maintenance_work_mem: "{{ [[64, __patroni_memory // 16] | max, 2048] | min }}MB"
+  work_mem: "{{ [[4, __patroni_memory // 4 // (patroni_max_connections | int)] | max, 256] | min }}MB"
 # Queries use the host's cores, as far as max_worker_processes of the whole cluster goes.
 __patroni_cores: "{{ ansible_facts['processor_vcpus'] | default(1) | int }}"
 __patroni_core_parameters:
-  max_parallel_workers: "{{ [[2, __patroni_cores | int] | max, 8] | min }}"
-  max_parallel_workers_per_gather: "{{ [[1, __patroni_cores | int // 2] | max, 4] | min }}"
-  max_parallel_maintenance_workers: "{{ [[1, __patroni_cores | int // 2] | max, 4] | min }}"
+  max_parallel_workers: "{{ [[2, __patroni_cores] | max, 8] | min }}"
+  max_parallel_workers_per_gather: "{{ [[1, __patroni_cores // 2] | max, 4] | min }}"
+  max_parallel_maintenance_workers: "{{ [[1, __patroni_cores // 2] | max, 4] | min }}"
 __patroni_local_parameters: >-
   {{ __patroni_memory_parameters | combine(__patroni_core_parameters, __patroni_host_parameters, {'log_connections': 'on'} if cluster_audit else {},
        {'ssl_crl_file': __patroni_revoked_file} if tls_revoked | default([]) else {}, patroni_host_parameters) }}

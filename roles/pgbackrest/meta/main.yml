@@ -5,7 +5,7 @@ galaxy_info:
   author: The holdfast.persistence authors
   description: Physical backups and WAL of PostgreSQL - repositories on a backup host, a disk, S3 and Azure Blob.
   license: Apache-2.0
-  min_ansible_version: "2.18"
+  min_ansible_version: "2.19"
   platforms:
     - name: Debian
       versions: [bookworm, trixie]

@@ -5,7 +5,7 @@ galaxy_info:
   author: The holdfast.persistence authors
   description: Pools PostgreSQL connections in front of HAProxy, so that clients outlive a change of the primary.
   license: Apache-2.0
-  min_ansible_version: "2.18"
+  min_ansible_version: "2.19"
   platforms:
     - name: Debian
       versions: [bookworm, trixie]

@@ -5,7 +5,7 @@ galaxy_info:
   author: The holdfast.persistence authors
   description: Refuses unsafe inventories and hosts before anything changes, with every problem listed at once.
   license: Apache-2.0
-  min_ansible_version: "2.18"
+  min_ansible_version: "2.19"
   platforms:
     - name: Debian
       versions: [bookworm, trixie]

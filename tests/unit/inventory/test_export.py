@@ -442,7 +442,7 @@ def test_memory_is_computed_as_the_role_computes(memory: int, connections: int) 
         expression = re.sub(r"\[(\[.*?\] \| max), (\d+)\] \| min", r"min(\1, \2)", expression)
         expression = re.sub(r"\[(.*)\] \| max", r"max(\1)", expression)
         expression = expression.replace("(patroni_max_connections | int)", str(connections)).replace(
-            "__patroni_memory | int", str(memory)
+            "__patroni_memory", str(memory)
         )
         assert settings.memory_settings(memory, connections)[name] == f"{_evaluate(expression)}MB"
 

@@ -4,7 +4,6 @@
 from __future__ import annotations
 
 import json
-import os
 import subprocess
 import sys
 import tempfile
@@ -40,9 +39,7 @@ def play(
         inventory.write_text(json.dumps({name: {"hosts": dict.fromkeys(hosts)} for name, hosts in GROUPS.items()}))
         playbook.write_text(json.dumps([{"hosts": host, "vars": known | variables, "tasks": [task]}]))
         command = [Path(sys.executable).parent / "ansible-playbook", "--inventory", inventory, playbook]
-        # As YAML, ansible-core 2.18 folds a message into lines, and no test finds its words.
-        environment = {**os.environ, "ANSIBLE_CALLBACK_RESULT_FORMAT": "json"}
-        return subprocess.run(command, cwd=ROOT, env=environment, capture_output=True, text=True, check=False)
+        return subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)
 
 
 def render(role: str, template: str, host: str = "db1", **variables: object) -> str:

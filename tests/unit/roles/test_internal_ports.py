@@ -9,14 +9,13 @@ import jinja2
 import pytest
 import yaml
 from ansible.parsing.dataloader import DataLoader
-from ansible.template import Templar
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.templates import trust
+from ansible.template import Templar, trust_as_template
 
 from .role_files import ROOT
 
 RULES, KERNEL = "/etc/holdfast/firewall.nft", "/etc/sysctl.d/60-holdfast.conf"
 VARIABLES = {
-    name: trust(value) if isinstance(value, str) else value
+    name: trust_as_template(value) if isinstance(value, str) else value
     for file in ("defaults", "vars")
     for name, value in yaml.safe_load((ROOT / f"roles/host/{file}/main.yml").read_text(encoding="utf-8")).items()
 }
@@ -43,7 +42,7 @@ def has_rules(found: dict[str, list[str]], **variables: object) -> bool:
         "hostvars": hostvars,
         **variables,
     }
-    answer = Templar(loader=DataLoader(), variables=known).template(trust("{{ __host_has_rules }}"))
+    answer = Templar(loader=DataLoader(), variables=known).template(trust_as_template("{{ __host_has_rules }}"))
     assert isinstance(answer, bool)
     return answer
 
