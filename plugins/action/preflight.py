@@ -14,6 +14,7 @@ from collections.abc import Mapping
 
 from ansible.errors import AnsibleError
 from ansible.plugins.action import ActionBase
+from ansible.release import __version__
 from ansible_collections.holdfast.persistence.plugins.module_utils.applications.declare import declare
 from ansible_collections.holdfast.persistence.plugins.module_utils.applications.model import GROUP
 from ansible_collections.holdfast.persistence.plugins.module_utils.apt.availability import Unavailable
@@ -81,6 +82,7 @@ def read_inventory(loader, task_vars, roles, arguments):
     arguments, of the action.
     """
     groups = without_strangers(task_vars["groups"])
+    major, minor = __version__.split(".")[:2]
     return Inventory(
         hosts=tuple(
             _read_host(name, groups, task_vars["hostvars"], roles, loader=loader, arguments=arguments)
@@ -91,6 +93,7 @@ def read_inventory(loader, task_vars, roles, arguments):
         extra_groups=frozenset(arguments["extra_groups"]),
         extra_variables=frozenset(arguments["extra_variables"]),
         free_mib=arguments["free_mib"],
+        ansible_core=(int(major), int(minor)),
     )
 
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Rules about what the controller must have: the folder of the cluster's secrets. No I/O."""
+"""Rules about the controller: its ansible-core release and the cluster's secrets directory. No I/O."""
 
 from __future__ import annotations
 
@@ -12,6 +12,10 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.preflight.mod
     count,
     rule,
 )
+
+# The oldest and the newest ansible-core release that the test suite runs.
+OLDEST_ANSIBLE_CORE = (2, 19)
+NEWEST_ANSIBLE_CORE = (2, 22)
 
 _USERS = {"postgresql_user_": "patroni_users", "valkey_user_": "valkey_users"}
 _REPOSITORY = "pgbackrest_"
@@ -34,6 +38,24 @@ SECRETS = {
     "valkey_monitor": ("valkey", "monitoring"),
     "valkey_watcher": ("valkey", "monitoring"),
 }
+
+
+@rule("ansible_core_untested")
+def ansible_core_untested(inventory: Inventory) -> Iterator[Problem]:
+    """Warn if ansible-core is newer than the tested releases."""
+    if inventory.ansible_core > NEWEST_ANSIBLE_CORE:
+        running, oldest, newest = (
+            f"{major}.{minor}" for major, minor in (inventory.ansible_core, OLDEST_ANSIBLE_CORE, NEWEST_ANSIBLE_CORE)
+        )
+        yield Problem(
+            rule="ansible_core_untested",
+            hosts=(),
+            subject="ansible-core",
+            found=f"release {running}, with which this version of the collection has not been tested",
+            allowed=f"any release from {oldest}, tested up to {newest}",
+            remedy=f"review the output of --check --diff first, or run pip install ansible 'ansible-core=={newest}.*'",
+            warning=True,
+        )
 
 
 @rule("authority", reads=("cluster_secrets_dir", "tls_folder"))

@@ -261,6 +261,8 @@ class Inventory:
     extra_groups: frozenset[str] = frozenset()
     extra_variables: frozenset[str] = frozenset()
     free_mib: int = 2048
+    # Major and minor version on the controller.
+    ansible_core: tuple[int, int] = (0, 0)
 
     def members(self, *groups: str) -> tuple[Host, ...]:
         """Return the hosts that are in any of the groups, in the inventory's order."""

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The controller's folder of secrets: the cluster's own, or nothing is touched."""
+"""Preflight rules about the controller: its ansible-core release and its secrets directory."""
 
 from __future__ import annotations
 
@@ -9,7 +9,11 @@ from pathlib import Path
 
 import pytest
 from ansible_collections.holdfast.persistence.plugins.action import preflight as action
-from ansible_collections.holdfast.persistence.plugins.module_utils.preflight.controller import SECRETS
+from ansible_collections.holdfast.persistence.plugins.module_utils.preflight.controller import (
+    NEWEST_ANSIBLE_CORE,
+    OLDEST_ANSIBLE_CORE,
+    SECRETS,
+)
 from ansible_collections.holdfast.persistence.plugins.modules import host_probe
 
 OURS, OTHERS, NEXT = "11" * 32, "22" * 32, "33" * 32
@@ -22,6 +26,19 @@ def folder(sample, *, authorities=(), secrets=()):
         has = {"authorities": frozenset(authorities), "secrets": frozenset(secrets)}
         sample = sample.host(host.name, variables={**host.variables, **paths}, **has)
     return sample
+
+
+@pytest.mark.parametrize("release", [OLDEST_ANSIBLE_CORE, NEWEST_ANSIBLE_CORE])
+def test_a_tested_ansible_core_causes_no_warning(sample, release):
+    verdict = sample.options(ansible_core=release).verdict()
+    assert (verdict.problems, verdict.warnings) == ((), ())
+
+
+@pytest.mark.parametrize("release", [(2, NEWEST_ANSIBLE_CORE[1] + 1), (2, 100), (3, 0)])
+def test_a_newer_ansible_core_causes_a_warning_but_no_failure(sample, release):
+    verdict = sample.options(ansible_core=release).verdict()
+    assert verdict.problems == ()
+    assert [warning.rule for warning in verdict.warnings] == ["ansible_core_untested"]
 
 
 def test_what_others_can_open_or_git_hands_on_is_told(sample, tmp_path):

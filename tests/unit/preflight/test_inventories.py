@@ -14,6 +14,7 @@ from ansible.inventory.manager import InventoryManager
 from ansible.parsing.dataloader import DataLoader
 from ansible.vars.hostvars import HostVars
 from ansible.vars.manager import VariableManager
+from ansible_collections.holdfast.persistence.plugins.action import preflight as action
 from ansible_collections.holdfast.persistence.plugins.action.preflight import not_probed, read_inventory
 from ansible_collections.holdfast.persistence.plugins.module_utils.preflight import judge
 from ansible_collections.holdfast.persistence.plugins.module_utils.preflight.model import KNOWN_GROUPS
@@ -83,6 +84,13 @@ def read(roles):
 def test_nothing_can_be_said_against_a_shipped_inventory(read, name):
     verdict = judge.judge(read(ROOT / "inventories" / name))
     assert judge.render([*verdict.problems, *verdict.warnings]) == ""
+
+
+def test_the_running_ansible_core_is_checked(read, monkeypatch):
+    monkeypatch.setattr(action, "__version__", "3.1.0rc1")
+    (warning,) = judge.judge(read(ROOT / "inventories/converged")).warnings
+    assert warning.rule == "ansible_core_untested"
+    assert "3.1" in warning.found
 
 
 EXAMPLES = sorted((ROOT / "examples").glob("*.yml"))
