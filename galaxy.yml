@@ -12,10 +12,8 @@ license_file: LICENSE
 tags: [postgresql, patroni, etcd, pgbouncer, haproxy, valkey, cluster, database, infrastructure]
 dependencies:
   community.postgresql: ">=4.0.0"
-repository: https://github.com/holdfast/persistence
-documentation: https://github.com/holdfast/persistence/tree/main/docs
-homepage: https://github.com/holdfast/persistence
-issues: https://github.com/holdfast/persistence/issues
+# The project has no public repository yet. ansible-lint requires the key.
+repository: ""
 # The tarball carries what its users need. Left out: hidden files (an inventory's secrets are among them), and what only a checkout uses.
 build_ignore:
   - ".*"

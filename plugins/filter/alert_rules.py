@@ -24,9 +24,9 @@ options:
     type: int
     default: 15
   runbooks:
-    description: URL of the folder in which the runbooks are.
+    description: Base URL of the runbooks. The default is their path in the collection.
     type: str
-    default: https://github.com/holdfast/persistence/blob/main/docs/runbooks
+    default: docs/runbooks
 """
 
 EXAMPLES = r"""
@@ -53,7 +53,7 @@ from typing import Any
 
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.monitoring.alerts import rule_file, timing_of
 
-RUNBOOKS = "https://github.com/holdfast/persistence/blob/main/docs/runbooks"
+RUNBOOKS = "docs/runbooks"
 
 
 def alert_rules(timings: Mapping[str, Any], interval: int = 15, runbooks: str = RUNBOOKS) -> dict[str, Any]:

@@ -3,7 +3,7 @@
 
 from __future__ import annotations
 
-FOLDER = "https://github.com/holdfast/persistence/blob/main/docs/runbooks"
+FOLDER = "docs/runbooks"
 RULES = {
     "host-lost": ("host_reachable",),
     "service-down": ("service_runs", "program_current", "server_reachable", "check_ran", "backups_answer"),
@@ -60,5 +60,5 @@ RULES = {
 
 
 def page(rule: str) -> str:
-    """Return the address of the first runbook that names a rule, empty where none does."""
+    """Return the path in the collection of the first runbook that names a rule, empty where none does."""
     return next((f"{FOLDER}/{name}.md" for name, rules in RULES.items() if rule in rules), "")

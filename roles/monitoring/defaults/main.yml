@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 monitoring_enabled: "{{ cluster_groups.monitoring | length > 0 }}"
 monitoring_scrape_interval: 15
-monitoring_runbooks: https://github.com/holdfast/persistence/blob/main/docs/runbooks
+monitoring_runbooks: docs/runbooks
 
 # Of the monitoring hosts.
 monitoring_retention_days: 15

@@ -20,9 +20,9 @@ argument_specs:
         type: int
         default: 15
       monitoring_runbooks:
-        description: URL of the folder of runbooks to which alerts lead.
+        description: Base URL of the runbooks that alerts refer to. The default is their path in the collection.
         type: str
-        default: https://github.com/holdfast/persistence/blob/main/docs/runbooks
+        default: docs/runbooks
       monitoring_retention_days:
         description: Days for which Prometheus keeps metrics.
         type: int

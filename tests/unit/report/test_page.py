@@ -68,9 +68,8 @@ def test_the_page_is_one_whole_file(name: str) -> None:
     assert not [name for name in attributes if name.startswith("on")]
     assert "url(" not in text
     assert "@import" not in text
-    assert {found["href"] for tag, found in read.elements if tag == "a"} <= {
-        f"{runbooks.FOLDER}/{name}.md" for name in runbooks.RULES
-    }
+    assert "href" not in attributes
+    assert [path for path in re.findall(r"docs/runbooks/[\w-]+\.md", text) if not (ROOT / path).is_file()] == []
 
 
 @pytest.mark.parametrize("name", sorted(STATES))
