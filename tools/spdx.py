@@ -22,9 +22,10 @@ STYLES = {
         (".py", ".yml", ".yaml", ".yamllint", ".sh", ".mk", ".toml", ".cfg", ".gitignore", "Makefile"), HASH
     ),
     **dict.fromkeys((".service", ".timer", ".path", ".rb", ".pl", ".txt", ".lock"), HASH),
-    **dict.fromkeys((".mjs", ".go", ".java"), SLASHES),
+    **dict.fromkeys((".mjs", ".go", ".java", ".cs"), SLASHES),
     **dict.fromkeys((".sql", ".lua"), DASHES),
     ".j2": JINJA,
+    ".csproj": ("<!-- ", " -->"),
     ".css": ("/* ", " */"),
 }
 # What REUSE.toml covers alone; the policy is a template that is also run as it is.
