@@ -7,3 +7,5 @@ exclude_paths:
   - .cache/
   - .link/
   - .venv/
+  # Third-party files, kept as published.
+  - tests/data/kubernetes/

@@ -3,28 +3,23 @@
 
 from __future__ import annotations
 
-import os
 from collections.abc import Iterator
-from pathlib import Path
 from typing import Any
 
 import jsonschema
 import pytest
 import yaml
 from ansible_collections.holdfast.persistence.plugins.module_utils.kubernetes import render
-from unit.kubernetes.tiers import CERTIFICATES, ROOT, variants
+
+from .tiers import CERTIFICATES, ROOT, variants
 
 
 @pytest.fixture(name="schemas", scope="session")
 def _schemas() -> dict[str, dict[str, Any]]:
     """Return the schema of each kind, closed."""
-    folder = os.environ.get("HOLDFAST_SCHEMAS")
-    assert folder, (
-        "HOLDFAST_SCHEMAS is not set: name the folder with the *.crd.yaml of CloudNativePG and of the Barman Cloud plugin"
-    )
     found = {}
-    for path in sorted(Path(folder).glob("*.crd.yaml")):
-        definition = yaml.safe_load(path.read_text())["spec"]
+    for path in sorted((ROOT / "tests/data/kubernetes").glob("*.crd.yaml")):
+        definition = yaml.load(path.read_text(encoding="utf-8"), Loader=yaml.CSafeLoader)["spec"]
         (version,) = definition["versions"]
         found[definition["names"]["kind"]] = closed(version["schema"]["openAPIV3Schema"])
     assert {"Cluster", "Pooler", "ScheduledBackup", "Database", "ObjectStore"} <= found.keys()
