@@ -3,5 +3,5 @@
 # What ansible-builder puts into an execution environment that has this collection.
 version: 3
 dependencies:
-  python: requirements.txt
+  python: meta/ee-requirements.txt
   system: bindep.txt

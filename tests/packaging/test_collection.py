@@ -6,7 +6,6 @@ from __future__ import annotations
 import json
 import os
 import re
-import shutil
 import subprocess
 import sys
 import tarfile
@@ -14,6 +13,7 @@ from pathlib import Path
 
 import pytest
 import yaml
+from checkout import copy_checkout, tracked_files
 
 ROOT = Path(__file__).resolve().parents[2]
 BIN = Path(sys.executable).parent
@@ -54,22 +54,11 @@ def run(*command: str | Path, cwd: Path, **environment: str) -> str:
         env={**inherited, "ANSIBLE_NOCOLOR": "1", **environment},
         capture_output=True,
         text=True,
-        timeout=120,
+        timeout=600,
         check=False,
     )
     assert done.returncode == 0, f"{' '.join(map(str, command))}\n{done.stdout}\n{done.stderr}"
     return done.stdout
-
-
-def tracked_files() -> list[str]:
-    listing = subprocess.run(
-        ["git", "ls-files", "--cached", "--others", "--exclude-standard"],
-        cwd=ROOT,
-        capture_output=True,
-        text=True,
-        check=True,
-    )
-    return [path for path in listing.stdout.splitlines() if (ROOT / path).is_file()]
 
 
 def modules() -> set[str]:
@@ -80,9 +69,7 @@ def modules() -> set[str]:
 def tarball(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """The built collection, from a copy of the checkout in which a used checkout's junk lies about."""
     checkout = tmp_path_factory.mktemp("checkout")
-    for path in tracked_files():
-        (checkout / path).parent.mkdir(parents=True, exist_ok=True)
-        shutil.copy2(ROOT / path, checkout / path)
+    copy_checkout(checkout)
     for path in JUNK:
         (checkout / path).parent.mkdir(parents=True, exist_ok=True)
         (checkout / path).write_text("junk\n")
@@ -183,11 +170,9 @@ def ordered(version: str) -> tuple[int, ...]:
 def test_execution_environments_get_what_the_controller_needs(installed: Path, elsewhere: Path) -> None:
     """ansible-builder reads the collection's requirements from it, and leaves ansible-core to the environment itself."""
     found = yaml.safe_load(run("ansible-builder", "introspect", installed, cwd=elsewhere).split("---", 1)[1])
-    wanted = [
-        line for line in (ROOT / "requirements.txt").read_text().splitlines() if line and not line.startswith("#")
-    ]
-    named = [entry.split("  #")[0] for entry in found["python"] if f"{NAMESPACE}.{NAME}" in entry]
-    assert sorted(named) == sorted(line for line in wanted if not line.startswith("ansible-core"))
+    named = {re.split(r"[^\w-]", entry)[0] for entry in found["python"] if f"{NAMESPACE}.{NAME}" in entry}
+    # The Kubernetes jobs run the Valkey modules inside the execution environment.
+    assert named == {"cryptography", "valkey"}
     assert any(entry.startswith("openssh-client ") for entry in found["system"])
 
 
@@ -203,15 +188,16 @@ def test_dependencies_are_those_in_use() -> None:
     assert used == declared
 
 
-@pytest.mark.parametrize("playbook", sorted(path.stem for path in (ROOT / "playbooks").glob("*.yml")))
-def test_playbooks_run_by_name_from_any_folder(playbook: str, installed: Path, elsewhere: Path) -> None:
-    name = f"{NAMESPACE}.{NAME}.{playbook}"
-    inventory = ("--inventory", "hosts.yml")
-    listing = run(
-        "ansible-playbook", *inventory, name, "--list-tasks", cwd=elsewhere, ANSIBLE_COLLECTIONS_PATH=str(installed)
-    )
-    assert f"playbook: {installed}/ansible_collections/{NAMESPACE}/{NAME}/playbooks/{playbook}.yml" in listing
-    assert re.search(r"TAGS: \[", listing), f"{name} has no task:\n{listing}"
+def test_playbooks_load_by_name_from_any_directory(installed: Path, elsewhere: Path) -> None:
+    playbooks = sorted(path.stem for path in (ROOT / "playbooks").glob("*.yml"))
+    names = [f"{NAMESPACE}.{NAME}.{playbook}" for playbook in playbooks]
+    # One process for all playbooks: starting Ansible takes longer than loading most of them.
+    command = ("ansible-playbook", "--inventory", "hosts.yml", "--list-tasks", *names)
+    output = run(*command, cwd=elsewhere, ANSIBLE_COLLECTIONS_PATH=str(installed))
+    listings = dict(section.split("\n", 1) for section in output.split("\nplaybook: ")[1:])
+    directory = installed / f"ansible_collections/{NAMESPACE}/{NAME}/playbooks"
+    assert list(listings) == [f"{directory}/{playbook}.yml" for playbook in playbooks]
+    assert [path for path, listing in listings.items() if not re.search(r"^ {6}\S.*TAGS: ", listing, re.M)] == []
 
 
 def test_modules_are_documented_by_name(installed: Path, elsewhere: Path) -> None:

@@ -7,6 +7,7 @@ import json
 from dataclasses import replace
 from typing import Any
 
+import jmespath
 import kubernetes_validate
 import pytest
 from ansible_collections.holdfast.persistence.plugins.module_utils.kubernetes import parameters, render
@@ -27,6 +28,13 @@ PASSWORDS = (
     "link-secret",
 )
 VARIANTS = [pytest.param(each, id=name) for name, each in variants().items()]
+SECRET_REFERENCES = jmespath.compile(
+    """[
+        [?kind == 'Cluster'].spec.managed.roles[].passwordSecret.name,
+        [?kind == 'Cluster'].spec.externalClusters[].[password, sslCert, sslKey, sslRootCert][].name,
+        [?kind == 'StatefulSet'].spec.template.spec.volumes[].secret.secretName
+    ][]"""
+)
 
 
 def everything(wish: Any) -> list[dict[str, Any]]:
@@ -71,14 +79,8 @@ def test_every_secret_that_is_named_exists_and_names_are_unique(wish: Any) -> No
     names = [(item["kind"], item["metadata"]["name"]) for item in manifests]
     assert len(names) == len(set(names))
     secrets = {name for kind, name in names if kind == "Secret"}
-    used = set()
-    for item in manifests:
-        if item["kind"] == "Cluster":
-            used |= {role["passwordSecret"]["name"] for role in item["spec"]["managed"]["roles"]}
-            for source in item["spec"].get("externalClusters", []):
-                used |= {source[key]["name"] for key in ("password", "sslCert", "sslKey", "sslRootCert")}
-        if item["kind"] == "StatefulSet":
-            used |= {v["secret"]["secretName"] for v in item["spec"]["template"]["spec"]["volumes"]}
+    used = set(SECRET_REFERENCES.search(manifests))
+    assert used
     assert used <= secrets
 
 
