@@ -1,0 +1,97 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Run the tests that need no server under each supported ansible-core release that `make test` does not use.
+
+Each release has a virtual environment in .cache/ansible-core, which is reused until its requirements change.
+The output of each part is saved alongside it. Select with -k, for example -k "2.22 and unit".
+"""
+
+from __future__ import annotations
+
+import os
+import re
+import shutil
+import subprocess
+import tempfile
+import zipfile
+from pathlib import Path
+
+import pytest
+import yaml
+from ansible_releases import RELEASES, Release
+from interpreters import find_python
+
+pytestmark = pytest.mark.ansible_core
+
+ROOT = Path(__file__).resolve().parents[2]
+CACHE = ROOT / ".cache/ansible-core"
+TAIL_LINES = 40
+PYTEST = ("python", "-m", "pytest")
+PARTS = {
+    "unit": (*PYTEST, "tests/unit"),
+    # The installation test creates its own environment, so its result is the same under every release.
+    "packaging": (*PYTEST, "tests/packaging", "--ignore", "tests/packaging/test_install.py"),
+    # The module tests that start no server.
+    "module": (*PYTEST, "tests/module/patroni", "tests/module/pgbackrest"),
+    "sanity": ("tools/sanity",),
+}
+# Development requirements that depend on a particular ansible-core, or only check style.
+EXCLUDED = {"ansible", "ansible-core", "ansible-lint", "molecule", "molecule-plugins", "mypy", "ruff", "yamllint"}
+# Tests parse the output of the ansible.posix.json callback.
+TEST_COLLECTIONS = ("ansible.posix",)
+
+
+def requirements(release: Release) -> list[str]:
+    """Return the newest patch version of a release, and the development requirements."""
+    lines = (ROOT / "requirements-dev.txt").read_text(encoding="utf-8").splitlines()
+    pins = [line for line in lines if line and not line.startswith("#")]
+    return [f"ansible-core=={release.core}.*", *(pin for pin in pins if re.split(r"[\[=]", pin)[0] not in EXCLUDED)]
+
+
+def collections() -> list[str]:
+    """Return the names of the collections that the playbooks and the tests use."""
+    return [*yaml.safe_load((ROOT / "galaxy.yml").read_text(encoding="utf-8"))["dependencies"], *TEST_COLLECTIONS]
+
+
+def create_environment(release: Release, python: Path, directory: Path) -> None:
+    """Create a virtual environment with ansible-core and the required collections of the `ansible` package."""
+    subprocess.run([python, "-m", "venv", directory], check=True)
+    pip = [str(directory / "bin/python"), "-m", "pip", "--quiet", "--disable-pip-version-check"]
+    subprocess.run([*pip, "install", "--no-compile", *requirements(release)], check=True)
+    # The complete package has 20,000 files.
+    prefixes = tuple(f"ansible_collections/{name.replace('.', '/')}/" for name in collections())
+    with tempfile.TemporaryDirectory() as wheels:
+        subprocess.run([*pip, "download", "--no-deps", "--dest", wheels, f"ansible=={release.package}.*"], check=True)
+        (wheel,) = Path(wheels).iterdir()
+        with zipfile.ZipFile(wheel) as archive:
+            members = [name for name in archive.namelist() if name.startswith(prefixes)]
+            archive.extractall(directory / f"lib/python{release.python}/site-packages", members)
+
+
+@pytest.fixture(scope="module", params=RELEASES, ids=lambda release: release.core)
+def venv(request: pytest.FixtureRequest) -> Path:
+    """The virtual environment of a release."""
+    release: Release = request.param
+    python = find_python(release.python)
+    assert python, f"Python {release.python} not found. Install python{release.python}-venv, pyenv or micromamba."
+    directory = CACHE / release.core
+    stamp = directory / "contents.txt"
+    contents = "\n".join([str(python), f"ansible {release.package}", *collections(), *requirements(release)])
+    if not stamp.exists() or stamp.read_text(encoding="utf-8") != contents:
+        if directory.exists():
+            shutil.rmtree(directory)
+        create_environment(release, python, directory)
+        stamp.write_text(contents, encoding="utf-8")
+    return directory
+
+
+@pytest.mark.parametrize("part", PARTS)
+def test_release(venv: Path, part: str) -> None:
+    environment = {name: value for name, value in os.environ.items() if not name.startswith(("ANSIBLE_", "PYTEST_"))}
+    environment |= {"ANSIBLE_CONFIG": str(ROOT / "ansible.cfg"), "PATH": f"{venv / 'bin'}:{os.environ['PATH']}"}
+    log = CACHE / f"{venv.name}-{part}.log"
+    with log.open("wb") as stream:
+        result = subprocess.run(
+            PARTS[part], cwd=ROOT, env=environment, stdout=stream, stderr=subprocess.STDOUT, check=False
+        )
+    tail = "\n".join(log.read_text(encoding="utf-8", errors="replace").splitlines()[-TAIL_LINES:])
+    assert result.returncode == 0, f"{tail}\nComplete output: {log}"
