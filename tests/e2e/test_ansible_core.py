@@ -67,6 +67,12 @@ def create_environment(release: Release, python: Path, directory: Path) -> None:
             archive.extractall(directory / f"lib/python{release.python}/site-packages", members)
 
 
+def use_released_dill(site_packages: Path) -> None:
+    """Replace the GitHub archive of dill that ansible-test 2.22 pins for pylint, so that a package index is sufficient."""
+    path = site_packages / "ansible_test/_data/requirements/sanity.pylint.txt"
+    path.write_text(re.sub(r"(?m)^dill ?@.*$", "dill", path.read_text(encoding="utf-8")), encoding="utf-8")
+
+
 @pytest.fixture(scope="module", params=RELEASES, ids=lambda release: release.core)
 def venv(request: pytest.FixtureRequest) -> Path:
     """The virtual environment of a release."""
@@ -81,6 +87,7 @@ def venv(request: pytest.FixtureRequest) -> Path:
             shutil.rmtree(directory)
         create_environment(release, python, directory)
         stamp.write_text(contents, encoding="utf-8")
+    use_released_dill(directory / f"lib/python{release.python}/site-packages")
     return directory
 
 

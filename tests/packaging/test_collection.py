@@ -130,7 +130,7 @@ def test_changelog_has_the_version_of_the_manifest() -> None:
 
 def released() -> dict[str, str]:
     """The release that the changelog names for each plugin and role, by `kind/name`."""
-    found = {}
+    found: dict[str, str] = {}
     for version, release in yaml.safe_load((ROOT / "changelogs/changelog.yaml").read_text())["releases"].items():
         plugins = {"modules": release.get("modules", []), **release.get("plugins", {})}
         plugins["roles"] = release.get("objects", {}).get("role", [])
