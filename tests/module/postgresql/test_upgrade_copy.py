@@ -18,6 +18,8 @@ import pytest
 from patroni_members import STREAMING, Cluster, members, until
 from run_module import ModuleFailedError, run_module, start
 
+pytestmark = pytest.mark.full
+
 MODULE = "postgresql_upgrade_copy"
 PRIMARY, REPLICA = "n1", "n2"
 ROWS = 20_000

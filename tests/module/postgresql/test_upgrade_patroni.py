@@ -11,7 +11,7 @@ import psycopg
 import pytest
 from patroni_members import STREAMING, Cluster, members, until
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.full
 
 NAMES = ("n1", "n2", "n3")
 DIGEST = "SELECT md5(string_agg(t::text, ',' ORDER BY id)) FROM numbers t"

@@ -39,7 +39,7 @@ def filled(servers: ValkeyServers) -> tuple[int, int, dict[str, object], int]:
 @pytest.mark.parametrize(
     ("version", "secure", "databases", "way"),
     [
-        pytest.param("8.1", False, 1, "keys", marks=pytest.mark.long),
+        pytest.param("8.1", False, 1, "keys", marks=pytest.mark.full),
         ("8.1", True, 1, "keys"),
         ("9.1", False, 1, "atomic"),
         ("9.1", True, 1, "atomic"),
@@ -82,7 +82,7 @@ def settle(servers: ValkeyServers, arguments: dict[str, object], data: tuple[int
     [("8.1", 1, "keys"), ("9.1", 4, "keys"), ("9.1", 1, "atomic")],
     ids=["8.1", "9.1 four databases", "9.1 atomic"],
 )
-@pytest.mark.long
+@pytest.mark.full
 def test_killed_at_any_time_the_next_run_finishes(version: str, databases: int, way: str) -> None:
     """Kill a run at a random moment, let the next finish it; again and again on one cluster with data in all databases."""
     chance = random.Random(f"{version} {way}")
@@ -105,7 +105,7 @@ def test_killed_at_any_time_the_next_run_finishes(version: str, databases: int, 
 
 
 @pytest.mark.parametrize("version", ["8.1", "9.1"])
-@pytest.mark.long
+@pytest.mark.full
 def test_what_a_killed_valkey_cli_left_is_finished(version: str) -> None:
     """The same of `valkey-cli --cluster rebalance`, with replicas that have the marks too."""
     chance = random.Random(version)

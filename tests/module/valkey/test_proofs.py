@@ -31,7 +31,7 @@ LOOKS = {
 # What the test itself and the servers among themselves do.
 OTHERS = {"config|resetstat", "replconf", "psync", "acl|whoami", "role"}
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.full
 
 
 def wish(servers: ValkeyServers, weights: list[float], **more: object) -> dict[str, object]:
