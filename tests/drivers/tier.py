@@ -25,7 +25,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.haproxy.runti
 from ansible_collections.holdfast.persistence.plugins.module_utils.pgbouncer.remote import Pools
 from ports import free_ports
 from postgresql.conftest import USER, Authority, Cluster, Database, Programs, find_programs, make_authority
-from postgresql_releases import lay_out
+from postgresql_releases import lay_out, unpack
 
 ROOT = pathlib.Path(__file__).parents[2]
 # Applications' users, each with its name as the password.
@@ -55,14 +55,6 @@ backend members
 """
 
 
-def servers(suite: str, *packages: str) -> pathlib.Path:
-    """Return the folder of a release's programs, where the user of the servers may read."""
-    environment = {**os.environ, **({"XDG_CACHE_HOME": "/var/tmp"} if os.geteuid() == 0 else {})}
-    command = [ROOT / "tools/servers", suite, *packages]
-    done = subprocess.run(command, env=environment, stdout=subprocess.PIPE, text=True, check=True)
-    return pathlib.Path(done.stdout.strip())
-
-
 def wait_for(condition: Callable[[], bool], what: Callable[[], str], seconds: float = 120) -> None:
     """Wait until a condition is true; what says what it waited for."""
     deadline = time.monotonic() + seconds
@@ -86,7 +78,7 @@ class Bouncer:
             shutil.chown(path, USER)
         with (self.folder / "log").open("w") as log:
             self.process = subprocess.Popen(
-                [servers(suite, "pgbouncer") / "run/pgbouncer", self.folder / "pgbouncer.ini"],
+                [unpack(suite, "pgbouncer") / "run/pgbouncer", self.folder / "pgbouncer.ini"],
                 stdout=log, stderr=log, user=USER if os.geteuid() == 0 else None, cwd="/",
             )  # fmt: skip
         self._said = ""
@@ -171,7 +163,7 @@ class Tier:
         path.write_text(HAPROXY.format(front=self.front, server=self.primary.port, folder=self.folder, hold=hold))
         # Names of HAProxy's servers: the primary's, and the one that is free.
         self._servers = ("one", "other")
-        self.haproxy = subprocess.Popen([servers("trixie", "haproxy") / "run/haproxy", "-db", "-f", path])
+        self.haproxy = subprocess.Popen([unpack("trixie", "haproxy") / "run/haproxy", "-db", "-f", path])
         self._stack.callback(self.haproxy.wait)
         self._stack.callback(self.haproxy.terminate)
         return self

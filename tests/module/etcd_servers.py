@@ -12,15 +12,15 @@ from typing import Any
 
 from ansible_collections.holdfast.persistence.plugins.module_utils.etcd.client import Connection
 from ports import free_ports
-from valkey_servers import ROOT, make_certificates
+from postgresql_releases import unpack
+from valkey_servers import make_certificates
 
 
 class Etcd:
     """A cluster of etcd servers over TLS, by name."""
 
     def __init__(self, folder: Path) -> None:
-        command = [str(ROOT / "tools/servers"), "trixie", "etcd-server", "etcd-client"]
-        programs = Path(subprocess.run(command, check=True, capture_output=True, text=True).stdout.strip()) / "run"
+        programs = unpack("trixie", "etcd-server", "etcd-client") / "run"
         self._program, self._control = programs / "etcd", programs / "etcdctl"
         self._folder = folder
         # With authentication on etcd's gateway refuses client certificates that have a common name.

@@ -7,15 +7,21 @@ folder laid out like Debian's, which starts the real one by the release's own dy
 
 from __future__ import annotations
 
+import functools
 import os
 import subprocess
 from pathlib import Path
 
 ROOT = Path(__file__).parents[2]
+# Unpacked together, because most test runs need all of them and each call of tools/servers downloads the package index.
+COMMON = {"trixie": ("etcd-client", "etcd-server", "haproxy", "nftables", "pgbouncer", "valkey-server", "valkey-tools")}
 
 
+@functools.cache
 def unpack(suite: str, *packages: str) -> Path:
-    """Return the folder into which tools/servers has unpacked packages of a release. Other users may read it, unlike root's home."""
+    """Return the directory into which tools/servers has unpacked packages of a release. Other users may read it, unlike root's home."""
+    if set(packages) <= set(COMMON.get(suite, ())):
+        packages = COMMON[suite]
     cache = {"XDG_CACHE_HOME": "/var/tmp"} if os.geteuid() == 0 else {}
     command = [ROOT / "tools/servers", suite, *packages]
     done = subprocess.run(command, env={**os.environ, **cache}, stdout=subprocess.PIPE, text=True, check=True)

@@ -20,6 +20,7 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 from ports import free_ports, is_free
+from postgresql_releases import unpack
 
 ROOT = Path(__file__).resolve().parents[2]
 SUITES = {"8.0": "bookworm-backports", "8.1": "trixie", "9.1": "forky"}
@@ -36,8 +37,7 @@ def wait_for(condition: Callable[[], bool], seconds: float = 60.0, pause: float 
 
 def binaries(version: str) -> Path:
     """Return the folder with the programs of a version, fetching them if need be."""
-    command = [str(ROOT / "tools" / "servers"), SUITES[version]]
-    return Path(subprocess.run(command, check=True, capture_output=True, text=True).stdout.strip()) / "run"
+    return unpack(SUITES[version], "valkey-server", "valkey-tools") / "run"
 
 
 @dataclass(frozen=True)

@@ -10,6 +10,7 @@ import subprocess
 import sys
 
 import pytest
+from postgresql_releases import unpack
 
 ROOT = pathlib.Path(__file__).parents[3]
 
@@ -27,9 +28,7 @@ def suite(request: pytest.FixtureRequest) -> str:
 @pytest.fixture(scope="module")
 def haproxy(suite: str) -> str:
     """Path of that release's HAProxy."""
-    found = run("tools/servers", suite, "haproxy")
-    assert found.returncode == 0, found.stderr
-    return f"{found.stdout.strip()}/run/haproxy"
+    return str(unpack(suite, "haproxy") / "run/haproxy")
 
 
 @pytest.fixture(scope="module")

@@ -16,7 +16,7 @@ from ansible_collections.holdfast.persistence.plugins.plugin_utils.dashboards im
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.dashboards.content import DASHBOARDS
 from drivers.tier import wait_for
 from ports import free_ports
-from run_module import ROOT
+from postgresql_releases import unpack
 
 
 @pytest.fixture(scope="module", name="url")
@@ -27,8 +27,7 @@ def _url(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
         (folder / path).parent.mkdir(exist_ok=True)
         (folder / path).write_text(content)
     (folder / "prometheus.yml").write_text("global: {}\n")
-    command = [str(ROOT / "tools" / "servers"), "trixie", "prometheus"]
-    programs = Path(subprocess.run(command, check=True, capture_output=True, text=True).stdout.strip()) / "run"
+    programs = unpack("trixie", "prometheus", "promtool") / "run"
     address = f"127.0.0.1:{free_ports(1)[0]}"
     options = [
         f"--config.file={folder}/prometheus.yml",

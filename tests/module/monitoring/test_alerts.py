@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 import yaml
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.monitoring.alerts import alerts, rule_file, timing_of
-from valkey_servers import ROOT
+from postgresql_releases import ROOT, unpack
 
 TIMINGS = yaml.safe_load((ROOT / "roles/cluster/vars/main/timings.yml").read_text())["cluster_timings"]
 TIMING = timing_of(TIMINGS["fast"], 15)
@@ -148,8 +148,7 @@ def promtool() -> str:
     """The program: what is installed, else that of trixie, unpacked by tools/servers."""
     if installed := shutil.which("promtool"):
         return installed
-    done = subprocess.run([ROOT / "tools/servers", "trixie", "promtool"], check=True, capture_output=True, text=True)
-    return f"{done.stdout.strip()}/run/promtool"
+    return str(unpack("trixie", "prometheus", "promtool") / "run/promtool")
 
 
 def judge(promtool: str, folder: Path, *tests: dict[str, Any], interval: str) -> None:

@@ -29,6 +29,7 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import NameOID
 from ports import free_ports
+from postgresql_releases import unpack
 
 ROOT = Path(__file__).parents[3]
 PASSWORD = "test-only"
@@ -76,13 +77,7 @@ def find_programs(installed: Path) -> Programs:
     if folders:
         return Programs(folders[-1].parent, environment)
     release = dict(line.split("=", 1) for line in Path("/etc/os-release").read_text().splitlines() if "=" in line)
-    # A folder that USER may read, which root's home is not.
-    cache = {"XDG_CACHE_HOME": "/var/tmp"} if os.geteuid() == 0 else {}
-    done = subprocess.run(
-        [ROOT / "tools/servers", release["VERSION_CODENAME"].strip('"'), "postgresql"],
-        env={**os.environ, **cache}, stdout=subprocess.PIPE, text=True, check=True,
-    )  # fmt: skip
-    unpacked = Path(done.stdout.strip())
+    unpacked = unpack(release["VERSION_CODENAME"].strip('"'), "postgresql")
     libraries = [str(path) for path in (unpacked / "usr/lib").glob("*-linux-gnu")]
     folder = next((unpacked / "usr/lib/postgresql").glob("*/bin"))
     return Programs(folder, {**environment, "LD_LIBRARY_PATH": ":".join(libraries)})
@@ -197,9 +192,9 @@ def authority():
         yield make_authority(Path(folder))
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="module")
 def cluster(authority):
-    """A primary with archiving, reachable by TCP with TLS, client certificate and password."""
+    """A primary with archiving, reachable by TCP with TLS, client certificate and password. Each test file gets its own."""
     programs = find_programs(Path("/usr/lib/postgresql"))
     folder = Path(tempfile.mkdtemp(prefix="holdfast-pg-"))
     if os.geteuid() == 0:
@@ -232,7 +227,7 @@ def cluster(authority):
     shutil.rmtree(folder)
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="module")
 def replica(cluster):
     """The replica node2."""
     return cluster.add_replica("node2")
@@ -258,7 +253,7 @@ def patroni(authority: Authority, answers: dict[str, object]):
     context.verify_mode = ssl.CERT_REQUIRED
     context.load_cert_chain(authority.pem)
     server.socket = context.wrap_socket(server.socket, server_side=True)
-    thread = threading.Thread(target=server.serve_forever)
+    thread = threading.Thread(target=server.serve_forever, kwargs={"poll_interval": 0.01})
     thread.start()
     yield f"https://127.0.0.1:{server.server_port}"
     server.shutdown()

@@ -19,7 +19,8 @@ import psycopg
 import pytest
 from drivers.tier import wait_for
 from ports import free_ports
-from run_module import ROOT, run_module
+from postgresql_releases import unpack
+from run_module import run_module
 
 # PgBouncer refuses to run as root.
 USER = "nobody" if os.geteuid() == 0 else pwd.getpwuid(os.geteuid()).pw_name
@@ -84,11 +85,7 @@ class Pooler:
 @pytest.fixture
 def pooler(cluster):
     """A PgBouncer of trixie that has the old passwords."""
-    program = subprocess.run(
-        [ROOT / "tools/servers", "trixie", "pgbouncer"],
-        env={**os.environ, **({"XDG_CACHE_HOME": "/var/tmp"} if os.geteuid() == 0 else {})},
-        stdout=subprocess.PIPE, text=True, check=True,
-    ).stdout.strip() + "/run/pgbouncer"  # fmt: skip
+    program = unpack("trixie", "pgbouncer") / "run/pgbouncer"
     for statement in (
         "DROP SCHEMA IF EXISTS pgbouncer CASCADE",
         "DROP ROLE IF EXISTS app",
