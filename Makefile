@@ -1,50 +1,94 @@
 # SPDX-License-Identifier: Apache-2.0
-# The commands of this project. `make help` lists them.
+# `make help` lists the commands. docs/testing.md describes the tests.
 SHELL := /bin/bash
 .DEFAULT_GOAL := help
+MAKEFLAGS += --no-print-directory
 
 export HOLDFAST_LAB ?= holdfast
 export HOLDFAST_LAB_DIR ?= $(CURDIR)/.lab
 export HOLDFAST_SUITE ?= trixie
 export ANSIBLE_CONFIG := $(CURDIR)/ansible.cfg
 export PATH := $(CURDIR)/.venv/bin:$(PATH)
-export MOLECULE_EPHEMERAL_DIRECTORY = $(CURDIR)/.cache/molecule/$(HOLDFAST_LAB)
+# Tests start thousands of processes, and without bytecode each one would compile the collection again.
+unexport PYTHONDONTWRITEBYTECODE
 
 ANSIBLE_PLAYBOOK = ansible-playbook --inventory inventories/lab
+SHELL_FILES = $(shell grep --files-with-matches --extended-regexp '^\#!/bin/(ba)?sh|^\#!/usr/bin/env bash|^\# shellcheck shell' \
+	$$(git ls-files --cached --others --exclude-standard tools .ci inventories))
+# Tests of servers spend much of their time waiting, so three workers keep two cores busy.
+WORKERS ?= 3
+PYTEST = python -m pytest $(if $(SEED),--random-order-bucket=global --random-order-seed=$(SEED))
+PARALLEL = --numprocesses=$(WORKERS) --dist=loadfile
+TEST_PACKAGES = . tools/lib.sh && install_packages zstd=zstd age=age rclone=rclone shellcheck=shellcheck
+BENCHMARKS = $(basename $(notdir $(shell grep --files-with-matches '^if __name__' tests/bench/*.py)))
 
-.PHONY: help
+.PHONY: help bootstrap lock lab lab-hosts site status lab-down lint unit test e2e e2e-full faults bench clean
+
 help: ## List the commands
-	@grep --no-filename --extended-regexp '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed --regexp-extended 's/:.*## /\t/' | expand --tabs=16
+	@grep --extended-regexp '^[a-z0-9-]+:.*##' Makefile | sed --regexp-extended 's/:.*## /\t/' | expand --tabs=12
 
-.PHONY: bootstrap
-bootstrap: ## Make .venv and the collection link
+bootstrap: ## Create .venv and the collection link
 	@tools/bootstrap
 
-.PHONY: lock
-lock: ## Write the hashes of requirements-dev.txt and of all that it needs (takes uv)
+lock: ## Pin requirements-dev.txt and its dependencies with hashes (requires uv)
 	pins=$$(uv pip compile --universal --python-version 3.11 --generate-hashes --no-header --no-annotate requirements-dev.txt) && \
 		head=$$(head --lines=2 tools/requirements.lock) && printf '%s\n' "$$head" "$$pins" > tools/requirements.lock
 
-.PHONY: lab-hosts
-lab-hosts: bootstrap ## Start the lab's bare hosts
+lab: ## Deploy the whole stack on this machine and show its status
+	@tools/lab
+
+lab-hosts: bootstrap ## Start the lab's hosts without deploying anything
 	@tools/engine
 	@$(ANSIBLE_PLAYBOOK) molecule/default/create.yml
 
-.PHONY: lab
-lab: ## Bring the whole stack up on this machine and show it
-	@tools/lab
-
-.PHONY: site
 site: bootstrap ## Run site.yml against the lab
 	@$(ANSIBLE_PLAYBOOK) playbooks/site.yml
 
-.PHONY: status
-status: ## Show the lab
+status: ## Show the status of the lab
 	@$(ANSIBLE_PLAYBOOK) playbooks/status.yml
 
-.PHONY: lab-down
-lab-down: bootstrap ## Remove every trace of the lab
+lab-down: bootstrap ## Remove the lab
 	@tools/engine
 	@$(ANSIBLE_PLAYBOOK) molecule/default/destroy.yml
 
-include tools/test.mk
+lint: bootstrap ## Check Python, shell, YAML, plugin documentation and the changelog
+	@$(TEST_PACKAGES)
+	ruff check
+	ruff format --check
+	shellcheck --severity=warning --external-sources --source-path=SCRIPTDIR $(SHELL_FILES)
+	mypy
+	MYPYPATH=tests:tests/module mypy --cache-dir=.mypy_cache/tests molecule/default tests/e2e tests/faults tests/harness
+	ansible-lint --profile production --offline
+	antsibull-docs lint-collection-docs --plugin-docs --validate-collection-refs=self .
+	antsibull-changelog lint
+
+unit: bootstrap ## Run the unit tests
+	$(PYTEST) $(PARALLEL) tests/unit
+
+test: lint ## Run lint, the unit, packaging and core module tests, and Molecule
+	$(PYTEST) $(PARALLEL) --tier=test tests/packaging tests/module tests/unit
+	@tools/molecule
+
+e2e: bootstrap ## Run sanity, the other module tests, and the end-to-end tests of CI (SELECT=MARKERS, SEED=N)
+	@$(TEST_PACKAGES)
+ifdef SELECT
+	$(PYTEST) --verbose --tier=e2e -m '$(SELECT)' tests/e2e tests/module
+else
+	$(PYTEST) $(PARALLEL) --tier=e2e -m 'not lab' tests/e2e tests/module
+	$(PYTEST) --verbose --tier=e2e -m lab --durations=0 --durations-min=5 tests/e2e
+endif
+
+e2e-full: bootstrap ## Run all other tests, resuming from tests/RESULTS.md; takes hours (SELECT=MARKERS, SINCE=COMMIT)
+	@$(TEST_PACKAGES)
+	$(PYTEST) --verbose --tier=e2e-full -m '$(SELECT)' --results=tests/RESULTS.md --since='$(SINCE)' tests/e2e tests/module
+
+faults: bootstrap ## Inject faults into the running lab and verify every acknowledged write (ARGS=--help)
+	@PYTHONPATH=tests python -m faults.campaign $(ARGS)
+
+bench: bootstrap ## Run one benchmark (BENCH=NAME, ARGS=--help)
+	$(if $(filter $(BENCH),$(BENCHMARKS)),,$(error BENCH is '$(BENCH)'. Set it to one of: $(BENCHMARKS)))
+	@PYTHONPATH=.link:tests:tests/module python tests/bench/$(BENCH).py $(ARGS)
+
+clean: bootstrap ## Remove the test lab, its snapshots, and the artifacts of failed tests
+	@PYTHONPATH=tests python -m harness.snapshots
+	rm -rf .cache/artifacts

@@ -20,8 +20,6 @@ import yaml
 from ansible_releases import RELEASES, Release
 from interpreters import find_python
 
-pytestmark = pytest.mark.ansible_core
-
 ROOT = Path(__file__).resolve().parents[2]
 CACHE = ROOT / ".cache/ansible-core"
 TAIL_LINES = 40

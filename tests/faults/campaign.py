@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Break the lab while clients write, then check every acknowledged write.
 
-    python -m faults.campaign [--only NAME …] [--runs N] [--minutes N] [--output DIRECTORY]
+    python -m faults.campaign [--only NAME …] [--runs N] [--output DIRECTORY]
     python -m faults.campaign --seeds 1-100 [--output DIRECTORY]
 
 Without options: every fault once, in a fixed order. With seeds: one short schedule of faults that overlap by chance for
@@ -12,12 +12,9 @@ from __future__ import annotations
 
 import argparse
 import json
-import math
 import os
-import signal
 import subprocess
 import sys
-import threading
 import time
 from collections.abc import Sequence
 from dataclasses import asdict, dataclass
@@ -94,11 +91,8 @@ def keep(lab: Lab, folder: Path, outcome: Outcome, since: float) -> None:
     print(f"history and logs of every service: {folder}", file=sys.stderr)
 
 
-def fixed(lab: Lab, faults: Sequence[Fault], folder: Path, minutes: float) -> int:
-    """Run faults one after the other and write the report. Returns the number of broken promises and failures.
-
-    None begins after minutes; what was left out by that is told.
-    """
+def fixed(lab: Lab, faults: Sequence[Fault], folder: Path) -> int:
+    """Run faults one after the other and write the report. Returns the number of broken promises and failures."""
     folder.mkdir(parents=True, exist_ok=True)
     history: History = History()
     trials: list[Trial] = []
@@ -109,8 +103,6 @@ def fixed(lab: Lab, faults: Sequence[Fault], folder: Path, minutes: float) -> in
     with Clients(lab, history):
         time.sleep(SETTLE)
         for number, fault in enumerate(faults, start=1):
-            if time.monotonic() - begin > minutes * 60:
-                break
             if fault.crowding:
                 _spread(lab)
             trial = attempt(lab, fault, history)
@@ -178,7 +170,7 @@ def _write_report(folder: Path, outcome: Outcome, seconds: float, left: Sequence
             + "\n".join(f"- {n} x {words}" for words, n in checker.problems(history.operations).most_common(15)),
             "Not run:\n\n"
             + "\n".join(f"- {name}: {why}" for name, why in catalogue.NOT_RUN.items())
-            + (f"\n- for lack of time: {', '.join(left)}" if left else ""),
+            + (f"\n- because the lab did not recover: {', '.join(left)}" if left else ""),
         ]
     )
     (folder / "report.md").write_text(text + "\n", encoding="utf-8")
@@ -206,19 +198,14 @@ def revision() -> str:
 
 
 def seeded(lab: Lab, seeds: Sequence[int], faults: Sequence[Fault], folder: Path) -> int:
-    """Run the schedule of each seed that has no result yet and add it to the results. Returns how many failed.
-
-    SIGTERM ends it after the schedule that is under way.
-    """
+    """Run the schedule of each seed that has no result yet and add it to the results. Returns how many failed."""
     folder.mkdir(parents=True, exist_ok=True)
-    over = threading.Event()
-    signal.signal(signal.SIGTERM, lambda _number, _frame: over.set())
     results = folder / "results.jsonl"
     done = {record["seed"] for record in report.records(results)}
     names = [fault.name for fault in faults if fault.chance]
     failed = 0
     for seed in seeds:
-        if seed in done or over.is_set():
+        if seed in done:
             continue
         begin = time.monotonic()
         lab.await_health(READY, spread=False)
@@ -284,16 +271,15 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--only", nargs="*", default=[], help="parts of names of faults")
     parser.add_argument("--runs", type=int, default=1, help="how often the fixed set")
-    parser.add_argument("--minutes", type=float, default=math.inf, help="begin no fault of the fixed set after so long")
     parser.add_argument("--seeds", type=seeds_of, default=[], help="schedules by chance: a seed, or a range of them")
-    parser.add_argument("--output", type=Path, default=Path(".cache/faults"))
+    parser.add_argument("--output", type=Path, help="default: .cache/faults/fixed, or .cache/faults/long with --seeds")
     options = parser.parse_args()
     try:
         faults = chosen(options)
         if options.seeds:
-            broken = seeded(Lab(), options.seeds, faults, options.output)
+            broken = seeded(Lab(), options.seeds, faults, options.output or ROOT / ".cache/faults/long")
         else:
-            broken = fixed(Lab(), faults * options.runs, options.output, options.minutes)
+            broken = fixed(Lab(), faults * options.runs, options.output or ROOT / ".cache/faults/fixed")
     except LabError as error:
         raise SystemExit(f"campaign: {error}") from error
     sys.exit(1 if broken else 0)

@@ -31,11 +31,17 @@ def discard() -> None:
         _logs.pop().unlink(missing_ok=True)
 
 
-def save(test: str, lab: str) -> Path:
-    """Save the playbook output of the current test and the journal of every host of a lab. Returns the directory."""
+def empty_directory(test: str) -> Path:
+    """Return the directory for a test's artifacts, without those of an earlier run."""
     directory = DIRECTORY / re.sub(r"[^\w.-]+", "-", test.rpartition("/test_")[2])[:200]
     shutil.rmtree(directory, ignore_errors=True)
     directory.mkdir(parents=True)
+    return directory
+
+
+def save(test: str, lab: str) -> Path:
+    """Save the playbook output of the current test and the journal of every host of a lab. Returns the directory."""
+    directory = empty_directory(test)
     for number, log in enumerate(_logs, start=1):
         shutil.copy(log, directory / f"playbook-{number:02}.log")
     listing = ["docker", "ps", "--all", "--filter", f"label=holdfast.lab={lab}", "--format", "{{.Names}} {{.State}}"]

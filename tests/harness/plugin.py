@@ -23,7 +23,9 @@ HAS_FAILED = pytest.StashKey[bool]()
 def pytest_addoption(parser: pytest.Parser) -> None:
     group = parser.getgroup("holdfast")
     group.addoption("--tier", choices=TIERS, help="run only the tests of this make target")
-    group.addoption("--results", type=Path, help="record results on this page, and skip the tests that it lists as passed")
+    group.addoption(
+        "--results", type=Path, help="record results on this page, and skip the tests that it lists as passed"
+    )
     group.addoption("--since", default="", help="with --results: also rerun the tests that passed before this commit")
     group.addoption("--keep-lab", action="store_true", help="leave the test lab running when the run ends")
 
@@ -72,7 +74,9 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
         if "lab" in getattr(item, "fixturenames", ()):
             item.add_marker("lab")
         if item.get_closest_marker("dotnet") and not os.environ.get("HOLDFAST_WITNESS"):
-            item.add_marker(pytest.mark.skip("not run: set HOLDFAST_WITNESS to the .NET client (tests/dotnet/README.md)"))
+            item.add_marker(
+                pytest.mark.skip("not run: set HOLDFAST_WITNESS to the .NET client (tests/dotnet/README.md)")
+            )
     if wanted := config.getoption("tier"):
         deselect(config, items, [item for item in items if tier({m.name for m in item.iter_markers()}) != wanted])
     page = next((plugin for plugin in config.pluginmanager.get_plugins() if isinstance(plugin, ResultsPage)), None)
@@ -118,7 +122,9 @@ class ResultsPage:
 
     def __init__(self, path: Path, since: str) -> None:
         if since and git("rev-parse", "--verify", f"{since}^{{commit}}").returncode:
-            raise pytest.UsageError(f"SINCE={since} is not a commit. Give a commit or tag, or HEAD to rerun everything.")
+            raise pytest.UsageError(
+                f"SINCE={since} is not a commit. Give a commit or tag, or HEAD to rerun everything."
+            )
         self._path, self._since = path, since
         self._results = results.parse(path.read_text(encoding="utf-8")) if path.exists() else {}
         changed = git("status", "--porcelain", "--", ".", ":!tests/RESULTS.md").stdout

@@ -48,4 +48,6 @@ def render(results: Mapping[str, Result]) -> str:
         (f"`{test}`".replace("|", "\\|"), r.verdict, r.commit, r.date, "" if r.seconds is None else str(r.seconds))
         for test, r in sorted(results.items())
     ]
-    return HEADER.format(totals=f"{len(results)} tests: {totals}.") + "".join(f"| {' | '.join(row)} |\n" for row in rows)
+    return HEADER.format(totals=f"{len(results)} tests: {totals}.") + "".join(
+        f"| {' | '.join(row)} |\n" for row in rows
+    )

@@ -202,7 +202,9 @@ class LabManager:
         self._shut_down(hosts)
 
         def commit(host: dict[str, Any]) -> None:
-            host["Image"] = self._docker.commit(host["Id"], "holdfast-snapshot", f"{host['Name'][1:]}-{snapshot.name}")["Id"]
+            host["Image"] = self._docker.commit(host["Id"], "holdfast-snapshot", f"{host['Name'][1:]}-{snapshot.name}")[
+                "Id"
+            ]
 
         _parallel(commit, hosts)
         self._docker.prune_images(filters={**self._label, "dangling": True})
@@ -250,7 +252,9 @@ class LabManager:
 def _apt_cache(action: str, host: dict[str, Any]) -> None:
     """Fill or keep a host's package cache, which is mounted from SUITE/hosts/HOST and is not part of its image."""
     cache = Path(host["HostConfig"]["Binds"][0].partition(":")[0]).parent
-    subprocess.run([ROOT / "tools/apt-cache", action, cache.parents[1].name, cache.name], check=True, stdout=subprocess.DEVNULL)
+    subprocess.run(
+        [ROOT / "tools/apt-cache", action, cache.parents[1].name, cache.name], check=True, stdout=subprocess.DEVNULL
+    )
 
 
 def _copy(source: Path, target: Path) -> None:

@@ -13,8 +13,8 @@ from typing import Any
 
 import psycopg
 import pytest
-
-from .conftest import TLS, Lab, ansible_playbook, changes, eventually, patroni_leader
+from harness import TLS
+from harness.lab import Lab, eventually
 
 ENTRANCES = [
     pytest.param(6432, "orderdb", False, id="pgbouncer"),
@@ -31,11 +31,11 @@ CLIENTS, TRANSACTIONS = 8, 250
 @pytest.mark.parametrize(("port", "database", "is_replica"), ENTRANCES)
 def test_the_right_member_is_behind(lab: Lab, door: str, port: int, database: str, is_replica: bool) -> None:
     address = lab.vip if door == "vip" else lab.addresses[door]
-    with lab.sql(address, port, database) as connection:
+    with lab.connect(address, port, database) as connection:
         row = connection.execute(WHO).fetchone()
     assert row is not None
     server, in_recovery, user = row
-    primary = lab.addresses[patroni_leader(lab)]
+    primary = lab.addresses[lab.leader()]
     assert in_recovery is is_replica
     assert (server != primary) is is_replica, f"{server} answers, {primary} leads"
     assert server in lab.addresses.values()
@@ -43,21 +43,21 @@ def test_the_right_member_is_behind(lab: Lab, door: str, port: int, database: st
 
 
 def test_writing_works_and_is_refused_on_replicas(lab: Lab) -> None:
-    with lab.sql(lab.vip, 6432, "orderdb") as connection:
+    with lab.connect(lab.vip, 6432, "orderdb") as connection:
         connection.execute("CREATE TABLE IF NOT EXISTS written (id int)")
         connection.execute("DROP TABLE written")
     for port, database in ((6432, "orderdb_ro"), (5001, "orderdb"), (5002, "orderdb")):
-        with lab.sql(lab.vip, port, database) as connection, pytest.raises(psycopg.errors.ReadOnlySqlTransaction):
+        with lab.connect(lab.vip, port, database) as connection, pytest.raises(psycopg.errors.ReadOnlySqlTransaction):
             connection.execute("CREATE TABLE written (id int)")
 
 
 def test_reading_is_spread_over_both_replicas(lab: Lab) -> None:
-    replicas = set(lab.addresses.values()) - {lab.addresses[patroni_leader(lab)]}
+    replicas = set(lab.addresses.values()) - {lab.addresses[lab.leader()]}
     servers = set()
     # Held at one time: a new connection goes where the fewest are, so that single ones may all go to one server.
     with contextlib.ExitStack() as held:
         for _connection in range(8):
-            row = held.enter_context(lab.sql(lab.vip, 5001, "orderdb")).execute(WHO).fetchone()
+            row = held.enter_context(lab.connect(lab.vip, 5001, "orderdb")).execute(WHO).fetchone()
             assert row is not None
             servers.add(str(row[0]))
     assert servers == replicas
@@ -128,7 +128,7 @@ def servers_up(lab: Lab, node: str) -> dict[str, set[str]]:
 
 
 def test_statistics_show_who_gets_connections(lab: Lab, node: str) -> None:
-    leader = patroni_leader(lab)
+    leader = lab.leader()
     replicas = set(lab.addresses) - {leader}
     synchronous = 1 if lab.suite == "bookworm" else 2
 
@@ -186,7 +186,7 @@ def test_pgbench_through_pgbouncer_has_no_failed_transaction(lab: Lab, protocol:
 @pytest.mark.usefixtures("bench")
 def test_what_pgbench_wrote_is_readable_on_every_replica(lab: Lab) -> None:
     question = "SELECT count(*), sum(abalance), (SELECT count(*) FROM pgbench_history) FROM pgbench_accounts"
-    with lab.sql(lab.vip, 6432, "orderdb") as connection:
+    with lab.connect(lab.vip, 6432, "orderdb") as connection:
         on_primary = connection.execute(question).fetchone()
     assert on_primary is not None
     assert on_primary[0] == 1_000_000
@@ -197,20 +197,20 @@ def test_what_pgbench_wrote_is_readable_on_every_replica(lab: Lab) -> None:
         # Open side by side, so that the route shares them out.
         with contextlib.ExitStack() as stack:
             for _connection in range(4):
-                connection = stack.enter_context(lab.sql(lab.vip, 5001, "orderdb"))
+                connection = stack.enter_context(lab.connect(lab.vip, 5001, "orderdb"))
                 row = connection.execute(WHO).fetchone()
                 assert row is not None
                 found[row[0]] = connection.execute(question).fetchone()
         return found
 
-    replicas = set(lab.addresses.values()) - {lab.addresses[patroni_leader(lab)]}
+    replicas = set(lab.addresses.values()) - {lab.addresses[lab.leader()]}
     expected = dict.fromkeys(replicas, on_primary)
     assert eventually(by_replica, lambda found: found == expected) == expected
 
 
 def test_renew_pools_gives_a_client_another_connection(lab: Lab) -> None:
-    with lab.sql(lab.vip, 6432, "orderdb") as connection:
+    with lab.connect(lab.vip, 6432, "orderdb") as connection:
         (before,) = connection.execute("SELECT now()").fetchall()
-        assert changes(ansible_playbook("playbooks/renew_pools.yml", "--extra-vars", "renew_pools_database=orderdb"))
+        assert lab.play("renew_pools", renew_pools_database="orderdb").changes
         younger = "SELECT backend_start > %s FROM pg_stat_activity WHERE pid = pg_backend_pid()"
         assert connection.execute(younger, before).fetchone() == (True,)

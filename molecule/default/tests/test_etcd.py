@@ -8,9 +8,9 @@ import re
 from typing import Any
 
 import pytest
+from harness import TLS
+from harness.lab import Lab, eventually
 from testinfra.backend.base import CommandResult
-
-from .conftest import TLS, Lab, eventually, patroni_leader
 
 
 def etcdctl(lab: Lab, node: str, command: str, user: str = "root", secret: str = "etcd_root") -> CommandResult:
@@ -65,7 +65,7 @@ def test_leader_is_not_on_the_host_of_the_primary(lab: Lab) -> None:
             for entry in statuses(lab)
             if entry["Status"].get("leader") == entry["Status"]["header"]["member_id"]
         ]
-        return leaders, patroni_leader(lab)
+        return leaders, lab.leader()
 
     # The host of the primary looks every 30 to 35 seconds, and an election may have just been.
     of_etcd, of_patroni = eventually(hosts, lambda pair: len(pair[0]) == 1 and pair[0] != [pair[1]])
@@ -81,7 +81,7 @@ def test_nobody_reads_without_a_user(lab: Lab, node: str) -> None:
 
 def test_patronis_user_reads_its_own_cluster_only(lab: Lab) -> None:
     leader = etcdctl(lab, "node1", f"get /service/{lab.cluster}/leader --print-value-only", "patroni", "etcd_patroni")
-    assert leader.stdout.strip() == patroni_leader(lab)
+    assert leader.stdout.strip() == lab.leader()
     refused = etcdctl(lab, "node1", "get /service/other/leader", "patroni", "etcd_patroni")
     assert refused.rc != 0
     assert "permission denied" in refused.stderr

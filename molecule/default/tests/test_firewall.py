@@ -6,8 +6,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 import pytest
-
-from .conftest import Lab
+from harness.lab import Lab
 
 INTERNAL = [2379, 2380, 8008, 8432]
 BUS = [17001, 17002]

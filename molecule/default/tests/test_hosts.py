@@ -7,9 +7,9 @@ import stat
 import subprocess
 
 import pytest
+from harness import ROOT, TLS
+from harness.lab import Lab, eventually
 from testinfra.host import Host
-
-from .conftest import ROOT, TLS, Lab, eventually, patroni_leader
 
 SERVICES = [
     "etcd.service",
@@ -130,11 +130,11 @@ def test_secrets_on_the_controller_are_private(lab: Lab) -> None:
     for path in lab.secrets.rglob("*"):
         if path.is_file() and path.suffix != ".crt":
             assert stat.S_IMODE(path.stat().st_mode) == 0o600, path
-    assert stat.S_IMODE((lab.folder / "connection.env").stat().st_mode) == 0o600
+    assert stat.S_IMODE((lab.directory / "connection.env").stat().st_mode) == 0o600
 
 
 def test_git_ignores_what_the_lab_keeps(lab: Lab) -> None:
-    files = [path for path in lab.folder.rglob("*") if path.is_file()]
+    files = [path for path in lab.directory.rglob("*") if path.is_file()]
     assert files
     for path in files:
         ignored = subprocess.run(["git", "check-ignore", "--quiet", path], cwd=ROOT, check=False)
@@ -144,13 +144,3 @@ def test_git_ignores_what_the_lab_keeps(lab: Lab) -> None:
 def test_time_is_kept(host: Host) -> None:
     # In a container the kernel's clock is not ours: the unit's own condition keeps it from running there.
     assert host.service("chrony.service").is_enabled
-
-
-def test_packages_restart_nothing(lab: Lab) -> None:
-    leader = lab.hosts[patroni_leader(lab)]
-    command = f"systemctl show --property=Id,InvocationID {' '.join(SERVICES)}"
-    before = leader.check_output(command)
-    leader.check_output(
-        "apt-get install --reinstall --yes patroni etcd-server haproxy pgbouncer keepalived valkey-server"
-    )
-    assert leader.check_output(command) == before

@@ -4,13 +4,12 @@
 from __future__ import annotations
 
 import uuid
-from collections.abc import Callable
 from typing import Any
 
 import psycopg
 import pytest
-
-from .conftest import TLS, Lab, eventually, patroni_leader, patroni_members, psql
+from harness import TLS
+from harness.lab import Lab, eventually
 
 # Patroni 3.0 (bookworm) has no quorum commit.
 STANDBYS = {
@@ -19,7 +18,6 @@ STANDBYS = {
     "forky": ["Quorum Standby", "Quorum Standby"],
 }
 STREAMING = {"bookworm": "running"}
-Superuser = Callable[[str], str]
 # A change without content, by a member's certificate and from its address.
 # Prints the status without a password, with a wrong one, with the right one.
 EMPTY_CHANGE = """
@@ -43,7 +41,7 @@ def test_patroni_has_one_leader_and_two_standbys(lab: Lab) -> None:
         return sorted(member["Role"] for member in members)
 
     expected = sorted(["Leader", *STANDBYS[lab.suite]])
-    members = eventually(lambda: patroni_members(lab), lambda found: roles(found) == expected)
+    members = eventually(lab.members, lambda found: roles(found) == expected)
     assert roles(members) == expected, members
     assert {member["Member"]: member["Host"] for member in members} == lab.addresses
     assert len({member["TL"] for member in members}) == 1
@@ -53,13 +51,13 @@ def test_patroni_has_one_leader_and_two_standbys(lab: Lab) -> None:
         assert not member.get("Pending restart"), member
 
 
-def test_primary_streams_to_both_replicas_over_tls(lab: Lab, superuser: Superuser) -> None:
-    rows = superuser(
+def test_primary_streams_to_both_replicas_over_tls(lab: Lab) -> None:
+    rows = lab.sql(
         "SELECT application_name, state, sync_state, ssl, version FROM pg_stat_replication"
         " JOIN pg_stat_ssl USING (pid) ORDER BY 1"
     ).splitlines()
     found = {name: (state, sync, ssl, version) for name, state, sync, ssl, version in (row.split("|") for row in rows)}
-    leader = patroni_leader(lab)
+    leader = lab.leader()
     assert set(found) == set(lab.addresses) - {leader}
     for state, _sync, ssl, version in found.values():
         assert (state, ssl) == ("streaming", "t")
@@ -68,10 +66,10 @@ def test_primary_streams_to_both_replicas_over_tls(lab: Lab, superuser: Superuse
     assert synchronous == (["async", "sync"] if lab.suite == "bookworm" else ["quorum", "quorum"])
 
 
-def test_commit_waits_for_a_standby(lab: Lab, superuser: Superuser) -> None:
-    names = superuser("SHOW synchronous_standby_names")
-    assert superuser("SHOW synchronous_commit") in {"on", "remote_apply"}
-    standbys = set(lab.addresses) - {patroni_leader(lab)}
+def test_commit_waits_for_a_standby(lab: Lab) -> None:
+    names = lab.sql("SHOW synchronous_standby_names")
+    assert lab.sql("SHOW synchronous_commit") in {"on", "remote_apply"}
+    standbys = set(lab.addresses) - {lab.leader()}
     mentioned = {name for name in standbys if name in names}
     if lab.suite == "bookworm":
         assert len(mentioned) == 1, names
@@ -81,7 +79,7 @@ def test_commit_waits_for_a_standby(lab: Lab, superuser: Superuser) -> None:
 
 
 def test_members_are_copies_of_one_database(lab: Lab) -> None:
-    identifiers = {psql(host, "SELECT system_identifier FROM pg_control_system()") for host in lab.hosts.values()}
+    identifiers = {lab.sql("SELECT system_identifier FROM pg_control_system()", host=name) for name in lab.hosts}
     assert len(identifiers) == 1
 
 
@@ -97,26 +95,25 @@ def test_members_are_copies_of_one_database(lab: Lab) -> None:
     ],
 )
 def test_setting(lab: Lab, node: str, setting: str, value: str) -> None:
-    assert psql(lab.hosts[node], f"SHOW {setting}") == value
+    assert lab.sql(f"SHOW {setting}", host=node) == value
 
 
-def test_one_user_cannot_take_all_from_the_others(lab: Lab, superuser: Superuser) -> None:
+def test_one_user_cannot_take_all_from_the_others(lab: Lab) -> None:
     names = ("idle_in_transaction_session_timeout", "temp_file_limit")
-    with lab.sql(lab.vip, 6432, "orderdb") as connection:
+    with lab.connect(lab.vip, 6432, "orderdb") as connection:
         limits = [connection.execute(f"SHOW {name}").fetchone() for name in names]
     assert limits == [("10min",), ("20GB",)]
-    assert [superuser(f"SHOW {name}") for name in names] == ["0", "-1"]
+    assert [lab.sql(f"SHOW {name}") for name in names] == ["0", "-1"]
 
 
 def test_connections_are_reserved_for_the_tier(lab: Lab, node: str) -> None:
-    host = lab.hosts[node]
     # PostgreSQL 15 (bookworm) has neither the setting nor the role.
-    reserves = int(psql(host, "SHOW server_version_num")) >= 160000
-    assert psql(host, "SELECT current_setting('reserved_connections', true)") == ("5" if reserves else "")
-    entitled = psql(
-        host,
+    reserves = int(lab.sql("SHOW server_version_num", host=node)) >= 160000
+    assert lab.sql("SELECT current_setting('reserved_connections', true)", host=node) == ("5" if reserves else "")
+    entitled = lab.sql(
         "SELECT users.rolname FROM pg_roles users, pg_roles reserved WHERE reserved.rolname = 'pg_use_reserved_connections' "
         "AND users.rolname IN ('pgbouncer', 'orderuser') AND pg_has_role(users.oid, reserved.oid, 'USAGE')",
+        host=node,
     )
     assert entitled == ("pgbouncer" if reserves else "")
 
@@ -140,20 +137,23 @@ def test_one_server_runs_and_it_is_patronis(lab: Lab, node: str) -> None:
     assert host.check_output("pg_lsclusters --no-header") == ""
     servers = host.check_output("ps -C postgres -o args= | grep -- ' -D '").splitlines()
     assert len(servers) == 1
-    assert f"-D /var/lib/postgresql/{psql(host, 'SHOW server_version').partition('.')[0]}/{lab.cluster} " in servers[0]
+    assert (
+        f"-D /var/lib/postgresql/{lab.sql('SHOW server_version', host=node).partition('.')[0]}/{lab.cluster} "
+        in servers[0]
+    )
 
 
-def test_database_belongs_to_its_owner(superuser: Superuser) -> None:
-    owner = superuser("SELECT datdba::regrole FROM pg_database WHERE datname = 'orderdb'")
+def test_database_belongs_to_its_owner(lab: Lab) -> None:
+    owner = lab.sql("SELECT datdba::regrole FROM pg_database WHERE datname = 'orderdb'")
     assert owner == "orderuser"
-    flags = superuser(
+    flags = lab.sql(
         "SELECT rolsuper, rolcreaterole, rolcreatedb, rolreplication FROM pg_roles WHERE rolname = 'orderuser'"
     )
     assert flags == "f|f|f|f"
 
 
-def test_passwords_are_stored_as_scram(superuser: Superuser) -> None:
-    others = superuser(
+def test_passwords_are_stored_as_scram(lab: Lab) -> None:
+    others = lab.sql(
         "SELECT rolname FROM pg_authid WHERE rolpassword IS NOT NULL AND rolpassword NOT LIKE 'SCRAM-SHA-256$%'"
     )
     assert others == ""
@@ -168,7 +168,7 @@ def test_system_users_cannot_come_in_through_the_balancer(lab: Lab, user: str) -
         "dumper": "postgresql_dump",
     }
     with pytest.raises(psycopg.OperationalError, match=r"pg_hba\.conf rejects connection"):
-        lab.sql(lab.vip, 5000, "orderdb", user=user, password=lab.secret(names[user]))
+        lab.connect(lab.vip, 5000, "orderdb", user=user, password=lab.secret(names[user]))
 
 
 @pytest.mark.parametrize(
@@ -192,27 +192,25 @@ def test_system_users_need_the_certificate_of_their_name(lab: Lab, user: str, se
 
 
 @pytest.fixture
-def temporary_user(superuser: Superuser) -> Any:
+def temporary_user(lab: Lab) -> Any:
     """A user of PostgreSQL for one test: name and password."""
     name, password = f"temporary_{uuid.uuid4().hex[:8]}", uuid.uuid4().hex
-    superuser(f"CREATE ROLE {name} LOGIN PASSWORD '{password}'")
+    lab.sql(f"CREATE ROLE {name} LOGIN PASSWORD '{password}'")
     yield name, password
-    superuser(f"DROP ROLE {name}")
+    lab.sql(f"DROP ROLE {name}")
 
 
-def test_pgbouncer_honours_the_expiry_of_passwords(
-    lab: Lab, superuser: Superuser, temporary_user: tuple[str, str]
-) -> None:
+def test_pgbouncer_honours_the_expiry_of_passwords(lab: Lab, temporary_user: tuple[str, str]) -> None:
     name, password = temporary_user
-    superuser(f"GRANT orderuser TO {name}")
-    superuser(f"ALTER ROLE {name} VALID UNTIL '2000-01-01'")
+    lab.sql(f"GRANT orderuser TO {name}")
+    lab.sql(f"ALTER ROLE {name} VALID UNTIL '2000-01-01'")
     with pytest.raises(psycopg.OperationalError, match=r"authentication failed|no such user"):
-        lab.sql(lab.vip, 6432, "orderdb", user=name, password=password)
-    superuser(f"ALTER ROLE {name} VALID UNTIL 'infinity'")
+        lab.connect(lab.vip, 6432, "orderdb", user=name, password=password)
+    lab.sql(f"ALTER ROLE {name} VALID UNTIL 'infinity'")
 
     def user() -> str:
         try:
-            with lab.sql(lab.vip, 6432, "orderdb", user=name, password=password) as connection:
+            with lab.connect(lab.vip, 6432, "orderdb", user=name, password=password) as connection:
                 return str(connection.execute("SELECT current_user").fetchone())
         except psycopg.OperationalError as error:
             return str(error)
@@ -224,7 +222,7 @@ def test_pgbouncer_honours_the_expiry_of_passwords(
 def test_a_user_connects_to_no_database_of_others(lab: Lab, temporary_user: tuple[str, str], database: str) -> None:
     name, password = temporary_user
     with pytest.raises(psycopg.OperationalError, match="permission denied for database"):
-        lab.sql(lab.vip, 5000, database, user=name, password=password)
+        lab.connect(lab.vip, 5000, database, user=name, password=password)
 
 
 def test_the_user_of_pgbouncer_is_no_superuser(lab: Lab, node: str) -> None:
@@ -243,13 +241,13 @@ def test_the_console_is_for_its_own_user_on_members(lab: Lab) -> None:
 
     assert (log_in("pgbouncer_console"), log_in("pgbouncer")) == (0, 2)
     with pytest.raises(psycopg.OperationalError, match="login rejected"):
-        lab.sql(address, 6432, "pgbouncer", user="pgbouncer_console", password=lab.secret("pgbouncer_console"))
+        lab.connect(address, 6432, "pgbouncer", user="pgbouncer_console", password=lab.secret("pgbouncer_console"))
 
 
 def test_a_wrong_password_is_refused(lab: Lab) -> None:
     for port in (6432, 5000):
         with pytest.raises(psycopg.OperationalError, match="authentication failed"):
-            lab.sql(lab.vip, port, "orderdb", password="wrong")
+            lab.connect(lab.vip, port, "orderdb", password="wrong")
 
 
 def test_programs_beside_patroni_run(lab: Lab) -> None:

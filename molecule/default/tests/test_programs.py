@@ -1,15 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The collection's own programs on the lab: of this collection, named where they are not, and mended by site.yml."""
+"""The hosts have the programs of this version of the collection."""
 
 from __future__ import annotations
 
-import json
-
-import pytest
 import yaml
+from harness import ROOT
+from harness.lab import Lab
 from testinfra.host import Host
-
-from .conftest import ROOT, Lab, ansible_playbook
 
 FOLDER = "/usr/local/lib/holdfast/programs"
 ON_POSTGRESQL = {"etcd-leader-away", "patroni-follow", "patroni-guard", "pgbackrest-replica"}
@@ -29,15 +26,6 @@ def versions(host: Host) -> dict[str, str]:
     told = [host.check_output(f"/usr/bin/python3 -I {FOLDER}/{name} --version") for name in names]
     assert [line.split()[0] for line in told] == names
     return dict(line.split(maxsplit=1) for line in told)
-
-
-def findings(lab: Lab) -> dict[str, str]:
-    """Return what check.yml says of programs, by host and program."""
-    done = ansible_playbook(ROOT / "playbooks/check.yml", "--extra-vars", "check_format=json check_fail_on=none")
-    assert done.returncode == 0, done.stdout[-3000:] + done.stderr
-    text = done.stdout[done.stdout.index("{") :]
-    found, _end = json.JSONDecoder().raw_decode(text)
-    return {line["where"]: line["found"] for line in found["findings"] if line["rule"] == "program_current"}
 
 
 def test_programs_are_of_this_collection(lab: Lab) -> None:
@@ -61,22 +49,3 @@ def test_nothing_is_left_of_shared_code(lab: Lab) -> None:
             )
             == ""
         )
-
-
-@pytest.mark.long
-def test_what_was_deleted_edited_or_outdated_is_named_and_mended(lab: Lab) -> None:
-    assert findings(lab) == {}
-    first, second, third = lab.hosts
-    lab.hosts[first].check_output(f"rm {FOLDER}/valkey-respread")
-    lab.hosts[second].check_output(f"sh -c 'echo >> {FOLDER}/patroni-follow/patroni_follow.py'")
-    # A whole build of an earlier release: its VERSION tells the digest of exactly these files.
-    lab.hosts[third].check_output(f"sed -i 's/^[^ ]*/0.0.1/' {FOLDER}/patroni-guard/VERSION")
-    found = findings(lab)
-    assert found[f"{first}, valkey-respread"] == f"{FOLDER}/valkey-respread is missing"
-    assert found[f"{second}, patroni-follow"].endswith("patroni_follow.py content differs")
-    assert found[f"{third}, patroni-guard"].startswith("version 0.0.1 ")
-    assert len(found) == 3
-    done = ansible_playbook(ROOT / "playbooks/site.yml", "--tags", "patroni,valkey")
-    assert done.returncode == 0, done.stdout[-5000:] + done.stderr
-    assert findings(lab) == {}
-    test_programs_are_of_this_collection(lab)

@@ -6,9 +6,9 @@ from __future__ import annotations
 import re
 
 import pytest
+from harness import ROOT
+from harness.lab import Lab
 from testinfra.host import Host
-
-from .conftest import ROOT, Lab
 
 ROW = re.compile(r"^\| `(?P<unit>[^`]+\.service)` \|(?P<scores>( [\d.]+ \|){3})", re.MULTILINE)
 SCORE = re.compile(r"exposure level for \S+: ([\d.]+)")

@@ -18,9 +18,9 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
+from harness import ROOT, TLS
+from harness.lab import Lab
 from testinfra.host import Host
-
-from .conftest import ROOT, TLS, Lab
 
 PROBE = Path(__file__).with_name("probe.py")
 
@@ -51,7 +51,7 @@ DOORS = [
     (7001, "valkey-first", "valkey", "passwords"),
     (7002, "valkey-second", "valkey", "passwords"),
 ]
-# journeys/test_monitoring.py knocks at these.
+# tests/e2e/test_monitoring.py covers these.
 EXPORTERS = {9100, 9187, 27001, 27002}
 REPOSITORIES = 8432
 ON_BACKUP_HOSTS = {"backup", "dumper"}

@@ -1,0 +1,49 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The fault campaign: inject faults while clients write, then verify every acknowledged write (docs/faults.md)."""
+
+from __future__ import annotations
+
+import os
+from pathlib import Path
+
+import pytest
+from faults import campaign
+from faults.catalogue import FAULTS
+from harness import artifacts
+from harness.lab import Lab
+
+BY_NAME = {fault.name: fault for fault in FAULTS}
+# About five minutes, with at least one fault for every component.
+CI_FAULTS = (
+    *("postmaster killed", "replica killed", "primary's host killed", "primary half cut", "WAL disk full"),
+    *("etcd leader killed", "etcd quorum lost"),
+    *("PgBouncer killed", "HAProxy killed", "keepalived killed", "balancer killed"),
+    *("Valkey primary gone", "planned switchover", "power loss"),
+)
+SEEDS = campaign.seeds_of(os.environ.get("HOLDFAST_SEEDS", "1-100"))
+SEEDS_PER_TEST = 10
+
+
+@pytest.fixture
+def output(request: pytest.FixtureRequest) -> Path:
+    """The directory for the campaign's report, and after a failure for its history."""
+    return artifacts.empty_directory(f"{request.node.nodeid} report")
+
+
+@pytest.mark.ci
+def test_one_fault_of_each_kind(lab: Lab, output: Path) -> None:
+    assert campaign.fixed(lab.fault_targets(), [BY_NAME[name] for name in CI_FAULTS], output) == 0
+
+
+@pytest.mark.parametrize("name", [name for name in BY_NAME if name not in CI_FAULTS])
+def test_fault(lab: Lab, name: str, output: Path) -> None:
+    assert campaign.fixed(lab.fault_targets(), [BY_NAME[name]], output) == 0
+
+
+@pytest.mark.parametrize(
+    "seeds",
+    [SEEDS[first : first + SEEDS_PER_TEST] for first in range(0, len(SEEDS), SEEDS_PER_TEST)],
+    ids=lambda seeds: f"seeds {seeds[0]}-{seeds[-1]}",
+)
+def test_overlapping_faults(lab: Lab, seeds: list[int], output: Path) -> None:
+    assert campaign.seeded(lab.fault_targets(), seeds, FAULTS, output) == 0

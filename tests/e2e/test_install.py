@@ -1,0 +1,31 @@
+# SPDX-License-Identifier: Apache-2.0
+"""site.yml in check mode, before and after the installation. Molecule covers the installation itself."""
+
+from __future__ import annotations
+
+import pytest
+from harness import workload
+from harness.lab import Lab
+from harness.snapshots import BARE
+
+pytestmark = [pytest.mark.ci, pytest.mark.nondestructive]
+
+
+@pytest.mark.snapshot(BARE)
+def test_check_mode_on_bare_hosts_reports_changes_and_installs_nothing(lab: Lab) -> None:
+    def packages() -> list[str]:
+        return [host.check_output("dpkg-query --show") for host in lab.all_hosts.values()]
+
+    before = packages()
+    assert set(lab.play("site", "--check", "--diff").changes) >= set(lab.all_hosts)
+    assert packages() == before
+
+
+def test_check_mode_on_an_installed_cluster_reports_no_change(lab: Lab) -> None:
+    before = workload.started(lab)
+    assert lab.play("site", "--check", "--diff").changes == {}
+    assert workload.started(lab) == before
+
+
+def test_cluster_from_the_snapshot_passes_the_check(lab: Lab) -> None:
+    assert lab.play("check").changes == {}

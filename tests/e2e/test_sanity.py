@@ -1,0 +1,16 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The collection passes ansible-test sanity."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+
+import pytest
+from harness import BIN, ROOT
+
+
+@pytest.mark.ci
+def test_ansible_test_sanity() -> None:
+    environment = {**os.environ, "PATH": f"{BIN}:{os.environ['PATH']}"}
+    assert subprocess.run([ROOT / "tools/sanity"], env=environment, check=False).returncode == 0
