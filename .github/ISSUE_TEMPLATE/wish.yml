@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 name: Something is missing
-description: A journey, a setting, a platform or a check that the tier should have.
+description: An operation, setting, platform or check that the collection should support.
 labels: [wish]
 body:
   - type: textarea
