@@ -1,6 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# The matrix of tools/matrix.py, one job for each release of ansible-core. Everything else is `make test`, which brings a lab up.
+# The two commands of .ci/run, as separate jobs.
 name: Test
 "on":
   push:
@@ -8,20 +8,26 @@ name: Test
 permissions:
   contents: read
 jobs:
-  matrix:
-    name: ansible-core ${{ matrix.core }}, Python ${{ matrix.python }}
+  make:
+    name: make ${{ matrix.target }}
     runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    # The lab needs Debian, and starts a Docker engine of its own.
+    container:
+      image: debian:trixie
+      options: --privileged --init --volume /var/lib/docker
     strategy:
       fail-fast: false
       matrix:
-        include:
-          - {core: "2.18", python: "3.11"}
-          - {core: "2.19", python: "3.11"}
-          - {core: "2.20", python: "3.13"}
-          - {core: "2.21", python: "3.13"}
+        target: [test, e2e]
     steps:
+      - run: apt-get update && apt-get install --yes python3 git make
       - uses: actions/checkout@v4
-      - uses: actions/setup-python@v5
+      - run: git config --global --add safe.directory "$PWD"
+      - run: make ${{ matrix.target }}
+      - if: failure()
+        uses: actions/upload-artifact@v4
         with:
-          python-version: ${{ matrix.python }}
-      - run: make matrix MATRIX="--only ${{ matrix.core }}"
+          name: artifacts-${{ matrix.target }}
+          path: .cache/artifacts
+          include-hidden-files: true
