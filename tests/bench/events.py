@@ -30,6 +30,7 @@ for folder in (".link", "tests/module", "tests/bench"):
     sys.path.insert(0, str(ROOT / folder))
 
 from event_stores import DATA, EVENTS, Server, without_rows
+from harness import packages
 from machine import here
 from ports import free_ports
 from postgresql.conftest import USER, Database, Programs
@@ -323,6 +324,7 @@ def main() -> None:
     parser.add_argument("--only", default="", help="words of the ways that are run, with commas between")
     parser.add_argument("--before", type=Path, help="another checkout, whose ways are run in the same turns")
     options = parser.parse_args()
+    packages.require("zstd=zstd", "age=age")
     with serving() as server, tempfile.TemporaryDirectory(prefix="holdfast-bench-", dir="/var/tmp") as folder:
         bench = Bench(server, Path(folder))
         fill(bench, options)

@@ -52,6 +52,7 @@ def main() -> None:
     with tempfile.TemporaryDirectory() as folder:
         source = Path(folder, "hosts.json")
         tree = Tree("present", ROOT, "growth", (source,))
+        tree.call("tools/engine")
         try:
             for hosts in sorted(options.hosts):
                 source.write_text(grown(hosts), encoding="utf-8")

@@ -4,22 +4,26 @@
     tests/bench/install.py [--runs 3] [--commit COMMIT] [--switchovers 0]
 
 Each run has hosts of its own, and the machine for itself. Packages come from the lab's cache. With --switchovers each new lab then
-changes its primary so many times, under the load of `make switchovers`. Prints tables as Markdown.
+changes its primary so many times, under the load of tests/e2e/test_switchover.py. Prints tables as Markdown.
 """
 
 from __future__ import annotations
 
 import argparse
-import re
-import shutil
+import os
 import statistics
 import sys
+import time
 from datetime import datetime
+from unittest import mock
 
-from labs import BASE, ROOT, Cost, Tree, both_trees, machine, measure, spread
+from harness.lab import Lab
+from harness.ledger import Ledger
+from harness.pgbench import Pgbench
+from harness.playbook import JSON_OUTPUT, Run
+from labs import BASE, Cost, Tree, both_trees, machine, measure, spread
 
 HOST = "node1"
-JOURNEYS = "molecule/default/journeys"
 
 
 def packages(tree: Tree) -> float:
@@ -32,13 +36,20 @@ def packages(tree: Tree) -> float:
 
 def switchovers(tree: Tree, count: int) -> list[tuple[float, float]]:
     """Switch over by the tree's own playbook; return the seconds of the longest wait of a client, and of Patroni's call, for each."""
-    if tree.folder != ROOT:
-        # Both trees are judged by the same clients.
-        for client in ("pgbench.py", "sql_load.py"):
-            shutil.copy(ROOT / JOURNEYS / client, tree.folder / JOURNEYS)
     tree.play("molecule/default/connection.yml")
-    told = tree.make(f"HOLDFAST_SWITCHOVERS={count}", "PYTEST_ADDOPTS=-k 'cost_clients and prepared'", "switchovers")
-    return [(float(wait), float(call)) for wait, call in re.findall(r": stall ([\d.]+) s, .* Patroni ([\d.]+) s", told)]
+    # Both trees are measured with the clients of this one.
+    with mock.patch.dict(os.environ, tree.environment):
+        lab = Lab.load()
+    Pgbench.initialize(lab, scale=4)
+    found = []
+    with Pgbench(lab, "prepared", script="tpcb-like", rate=100), Ledger.pooled(lab, prepared=True) as ledger:
+        for _run in range(count):
+            started = time.time()
+            summary = Run(0, tree.play("playbooks/switchover.yml", **JSON_OUTPUT), "").summary
+            found.append((ledger.longest_wait(started), float(summary["switchover_seconds"])))
+    if ledger.errors or ledger.lost():
+        sys.exit(f"{tree.name}: {len(ledger.lost())} writes were lost; client errors: {ledger.errors}")
+    return found
 
 
 def main() -> None:

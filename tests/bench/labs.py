@@ -36,13 +36,18 @@ class Tree:
     lab: str
     more: tuple[Path, ...] = ()
 
+    @property
+    def environment(self) -> dict[str, str]:
+        """The variables that select this checkout's lab."""
+        return {"HOLDFAST_LAB": self.lab, "HOLDFAST_LAB_DIR": str(self.folder / f".lab-{self.lab}")}
+
     def call(self, *command: str, **variables: str) -> str:
         """Run a command in the checkout and return what it wrote; its failure ends the benchmark."""
-        lab = {"HOLDFAST_LAB": self.lab, "HOLDFAST_LAB_DIR": str(self.folder / f".lab-{self.lab}")}
-        own = {name: value for name, value in os.environ.items() if not name.startswith("MAKE")}
+        # With this tree's PYTHONPATH, an earlier commit would import this tree's collection.
+        own = {name: value for name, value in os.environ.items() if not name.startswith(("MAKE", "PYTHONPATH"))}
         print(f"{time.strftime('%T')} {self.name}: {command[-1]}", file=sys.stderr, flush=True)
         done = subprocess.run(
-            command, cwd=self.folder, env={**own, **lab, **variables}, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
+            command, cwd=self.folder, env={**own, **self.environment, **variables}, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT, text=True, timeout=LIMIT, check=False,
         )  # fmt: skip
         if done.returncode:

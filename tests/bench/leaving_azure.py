@@ -5,12 +5,12 @@
 
 Both in turns in one run; the scan reads the rows of the tags' index as well, as nothing tells the library to leave them out. Figures say
 nothing about the Azure service. Prints a table as Markdown. Azurite comes from npm.
-First run `pip install --requirement tests/harness/azurite-requirements.txt`.
 """
 
 from __future__ import annotations
 
 import argparse
+import importlib
 import shutil
 import statistics
 import sys
@@ -27,7 +27,6 @@ for folder in (".link", "tests", "tests/module", "tests/bench"):
 from ansible_collections.holdfast.persistence.plugins.module_utils.events import azure_read
 from ansible_collections.holdfast.persistence.plugins.module_utils.events.azure_account import Account, Way
 from ansible_collections.holdfast.persistence.plugins.module_utils.events.azure_read import Known, Order
-from azure.data.tables import TableClient
 from azure_journal import entities
 from harness import azurite
 from machine import here
@@ -57,6 +56,8 @@ def main() -> None:
     parser.add_argument("--events", type=int, default=20_000)
     parser.add_argument("--runs", type=int, default=3)
     options = parser.parse_args()
+    azurite.install()
+    tables = importlib.import_module("azure.data.tables")
     folder = Path(tempfile.mkdtemp(prefix="holdfast-azure-", dir="/var/tmp"))
     try:
         with azurite.running(folder) as account:
@@ -64,7 +65,7 @@ def main() -> None:
             way = Way("journal", "journal", account.connection_string)
 
             def scan() -> None:
-                with TableClient.from_connection_string(account.connection_string, place["table"]) as table:
+                with tables.TableClient.from_connection_string(account.connection_string, place["table"]) as table:
                     assert sum(1 for _row in table.list_entities()) >= options.events
 
             def read() -> None:

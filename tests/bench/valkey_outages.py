@@ -30,6 +30,7 @@ sys.path[:0] = [str(ROOT / folder) for folder in ("tests", "tests/module", ".lin
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey import ranges
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.topology import Node, parse_nodes
 from drivers.catalogue import PROGRAMS, PYTHON, install_libraries
+from harness import packages
 from machine import described
 from run_module import run_module
 from valkey_load import cluster_client, slot_of
@@ -179,6 +180,7 @@ def main() -> None:
     parser.add_argument("--only", nargs="*", choices=list(FAULTS), default=list(FAULTS), help="faults, by default all")
     options = parser.parse_args()
     if INSIDE not in os.environ:
+        packages.require("npm=npm", "node=nodejs", "iptables=iptables")
         install_libraries()
         binaries(options.version)
         inside = ["sh", "-c", 'ip link set lo up && exec "$0" "$@"', sys.executable, *sys.argv]

@@ -1,18 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 """Break a lab that is watched, and see which alerts reach people.
 
-    python -m faults.alerts [--only NAME …] [--missing]
-
 Each fault lasts until a webhook has the alert that names it. What was seen goes into results/alerts.json and docs/benchmarks/alerts.md.
-Exits 1 if an alert is late, or if a critical one comes that is not declared for its fault.
+An alert that is late is a problem, and so is a critical one that is not declared for its fault. tests/e2e/test_alerts.py runs this.
 """
 
 from __future__ import annotations
 
-import argparse
 import json
 import socket
-import sys
 import time
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import asdict
@@ -20,7 +16,6 @@ from dataclasses import asdict
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.monitoring.alerts import ROUTINE, planned
 
 from faults import signs
-from faults.campaign import chosen
 from faults.catalogue import Fault
 from faults.lab import ROOT, Lab, LabError, await_true
 from faults.operations import finish
@@ -141,20 +136,3 @@ def run(lab: Lab, faults: Sequence[Fault]) -> int:
         finally:
             finish("site", "--tags", "monitoring")
     return problems
-
-
-def main() -> None:
-    """Run."""
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--only", nargs="*", default=[], help="parts of names of faults")
-    parser.add_argument("--missing", action="store_true", help="only faults that have no good result yet")
-    options = parser.parse_args()
-    done = {fault for fault, seen in read().items() if options.missing and not signs.problems(fault, seen)}
-    try:
-        sys.exit(1 if run(Lab(), [fault for fault in chosen(options) if fault.name not in done]) else 0)
-    except LabError as error:
-        raise SystemExit(f"alerts: {error}") from error
-
-
-if __name__ == "__main__":
-    main()

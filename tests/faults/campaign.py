@@ -266,14 +266,14 @@ def seeds_of(words: str) -> list[int]:
         raise argparse.ArgumentTypeError(f"{words} is neither a number nor a range such as 1-100") from None
 
 
-def main() -> None:
+def main(arguments: Sequence[str] | None = None) -> None:
     """Run a campaign."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--only", nargs="*", default=[], help="parts of names of faults")
     parser.add_argument("--runs", type=int, default=1, help="how often the fixed set")
     parser.add_argument("--seeds", type=seeds_of, default=[], help="schedules by chance: a seed, or a range of them")
     parser.add_argument("--output", type=Path, help="default: .cache/faults/fixed, or .cache/faults/long with --seeds")
-    options = parser.parse_args()
+    options = parser.parse_args(arguments)
     try:
         faults = chosen(options)
         if options.seeds:

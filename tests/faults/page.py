@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Write docs/benchmarks/faults.md out of what `make bench-failover`, `make faults` and `make faults-long` found.
+"""Write docs/benchmarks/faults.md from the results of `make bench BENCH=failover` and `make faults`.
 
     python -m faults.page
 
@@ -48,8 +48,9 @@ AUTOBASE = {
 }
 HEAD = """# Faults, measured
 
-Longest time in which clients of the lab had no write acknowledged, in seconds. `make bench-failover` takes the figures again and adds them
-to those it has; `make faults` takes one of every fault. Absolute figures are the machine's; where hosts, clients and probes share two cores
+Longest time in which clients of the lab had no write acknowledged, in seconds.
+`make bench BENCH=failover` adds new measurements to the existing ones; `make faults` measures every fault once.
+Absolute figures are the machine's; where hosts, clients and probes share two cores
 they are upper bounds.
 """
 WAYS = """PostgreSQL is the slower of two ways: the pools at the virtual address, and HAProxy by a connection string with all balancers.
@@ -92,7 +93,8 @@ others and clients still reached it; with quorum commit none is lost.
 """
 CHANCE = """## By chance
 
-`make faults-long`: a schedule of two or three faults for each seed, mostly overlapping, under all clients; then everything has to come
+`make faults ARGS='--seeds 1-100'`:
+a schedule of two or three faults for each seed, mostly overlapping, under all clients; then everything has to come
 back by itself and every acknowledged write is checked ([Break it on purpose](../faults.md)).
 """
 

@@ -140,7 +140,7 @@ def problems(fault: str, seen: Seen) -> list[str]:
 INTRODUCTION = """# Alerts, measured
 
 Which [alert](../monitoring.md#alerts) each [fault](../faults.md) raises, and when.
-Written by `make alerts`; the last fault was struck on {day}.
+Written by `make e2e-full SELECT=alerts`; the last fault was struck on {day}.
 The lab has the timing profile `fast`, a scrape every 15 s, and no clients.
 Each fault lasts until a webhook has its alert, unless the tier heals the fault by itself.
 

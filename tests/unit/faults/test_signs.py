@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Every fault has a sign, and the page of alerts is what the last runs of `make alerts` saw."""
+"""Every fault has a sign, and the page of alerts matches the recorded results of the alert campaign."""
 
 from __future__ import annotations
 

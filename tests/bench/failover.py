@@ -1,0 +1,23 @@
+# SPDX-License-Identifier: Apache-2.0
+"""How long clients of the running lab wait when a component fails.
+
+    make bench BENCH=failover ARGS='[--runs 5]'
+
+Results accumulate in .cache/faults/bench, from which `python -m faults.page` writes docs/benchmarks/faults.md.
+"""
+
+from __future__ import annotations
+
+import sys
+
+from faults import campaign
+from harness import ROOT
+
+FAULTS = (
+    *("postmaster killed", "primary's host killed", "primary half cut", "primary cut off", "balancer killed"),
+    *("planned switchover", "replica killed", "etcd follower killed"),
+    *("Valkey primary gone", "Valkey replica killed", "power loss"),
+)
+
+if __name__ == "__main__":
+    campaign.main([f"--output={ROOT / '.cache/faults/bench'}", "--runs=5", "--only", *FAULTS, *sys.argv[1:]])

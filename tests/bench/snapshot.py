@@ -1,0 +1,58 @@
+# SPDX-License-Identifier: Apache-2.0
+"""How long it takes to restore the lab from its snapshot and pass check.yml, compared with an installation by an earlier commit.
+
+    make bench BENCH=snapshot ARGS='[--runs 3] [--commit COMMIT]'
+
+The installation is site.yml on running bare hosts, with packages from the lab's cache. A restore includes removing the previous hosts.
+Prints a Markdown table.
+"""
+
+from __future__ import annotations
+
+import argparse
+import statistics
+import sys
+import time
+
+from harness.snapshots import INSTALLED, LabManager
+from labs import both_trees, machine, measure, spread
+
+# The last commit without snapshots.
+BASE = "568b0a7"
+
+
+def restore(manager: LabManager) -> float:
+    """Return the seconds that it takes to replace the running hosts with those of the snapshot, and to run check.yml."""
+    manager.provide(INSTALLED)
+    manager.invalidate()
+    started = time.monotonic()
+    manager.provide(INSTALLED).play("check")
+    return time.monotonic() - started
+
+
+def main() -> None:
+    """Measure and print the table."""
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--runs", type=int, default=3)
+    parser.add_argument("--commit", default=BASE)
+    options = parser.parse_args()
+    manager = LabManager(lambda text: print(text, file=sys.stderr, flush=True))
+    installs, restores = [], []
+    with both_trees(options.commit, "snapshot") as (earlier, _present):
+        for _run in range(options.runs):
+            try:
+                restores.append(restore(manager))
+            finally:
+                manager.remove()
+            earlier.make("lab-hosts")
+            installs.append(measure(earlier, "site", changes=True).seconds)
+            earlier.make("lab-down")
+    ratio = statistics.median(restores) / statistics.median(installs)
+    print(f"Medians of {options.runs} alternating runs. {machine()}.\n")
+    print("| operation | seconds | ratio |\n|---|---|---|")
+    print(f"| installation by {options.commit} | {spread(installs, 0)} | 1.00 |")
+    print(f"| restore from the snapshot, then check.yml | {spread(restores, 0)} | {ratio:.2f} |")
+
+
+if __name__ == "__main__":
+    main()
