@@ -17,7 +17,7 @@ SHELL_FILES = $(shell grep --files-with-matches --extended-regexp '^\#!/bin/(ba)
 	$$(git ls-files --cached --others --exclude-standard tools .ci inventories))
 # Tests of servers spend much of their time waiting, so three workers keep two cores busy.
 WORKERS ?= 3
-PYTEST = python -m pytest $(if $(SEED),--random-order-bucket=global --random-order-seed=$(SEED))
+PYTEST = python -m pytest $(if $(SEED),--random-order-seed=$(SEED))
 PARALLEL = --numprocesses=$(WORKERS) --dist=loadfile
 TEST_PACKAGES = . tools/lib.sh && install_packages zstd=zstd age=age rclone=rclone shellcheck=shellcheck
 BENCHMARKS = $(basename $(notdir $(shell grep --files-with-matches '^if __name__' tests/bench/*.py)))

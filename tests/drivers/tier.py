@@ -180,7 +180,7 @@ class Tier:
         if self._release:
             programs = Programs(lay_out(*self._release, self.folder), {"PATH": os.environ["PATH"], "LC_ALL": "C.UTF-8"})
         folder = self.folder / "data"
-        database = Database("primary", folder, *free_ports(1), programs)
+        database = Database("primary", folder, free_ports(1)[0], programs)
         programs.run(
             "initdb", "-D", folder, "-U", "postgres", "--no-sync", "--auth-local=trust", "--auth-host=scram-sha-256"
         )

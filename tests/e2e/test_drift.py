@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import json
 import time
 from dataclasses import dataclass
 from typing import Any
@@ -217,3 +218,22 @@ def test_options_force_the_tiers_to_run(lab: Lab, options: list[str], reasons: l
     done = site(lab, *options)
     assert done.skipped == ""
     assert all(any(reason in reported for reported in done.reasons) for reason in reasons)
+
+
+def test_check_reports_missing_modified_and_outdated_programs(lab: Lab) -> None:
+    def findings() -> dict[str, str]:
+        text = lab.play("check", check_format="json", check_fail_on="none").stdout
+        report, _end = json.JSONDecoder().raw_decode(text[text.index("{") :])
+        return {entry["where"]: entry["found"] for entry in report["findings"] if entry["rule"] == "program_current"}
+
+    programs = "/usr/local/lib/holdfast/programs"
+    assert findings() == {}
+    lab.hosts["node1"].check_output(f"rm {programs}/valkey-respread")
+    lab.hosts["node2"].check_output(f"echo >> {programs}/patroni-follow/patroni_follow.py")
+    # This looks like an intact build of an earlier release, because VERSION still has the digest of these files.
+    lab.hosts["node3"].check_output(f"sed -i 's/^[^ ]*/0.0.1/' {programs}/patroni-guard/VERSION")
+    found = findings()
+    assert set(found) == {"node1, valkey-respread", "node2, patroni-follow", "node3, patroni-guard"}
+    assert "0.0.1" in found["node3, patroni-guard"]
+    lab.play("site", "--tags", "patroni,valkey")
+    assert findings() == {}

@@ -17,6 +17,7 @@ import object_stores
 import pytest
 from faults.lab import Machine
 from harness import ROOT, packages
+from harness.backups import run as holdfast_backup
 from harness.lab import Lab
 from harness.playbook import seeded_random
 from testinfra.host import Host
@@ -72,11 +73,6 @@ def stores(lab: Lab, tmp_path: Path) -> Iterator[Path]:
         lab.backup.check_output("apt-get -qq update && apt-get install --yes --no-install-recommends rclone")
         lab.play("tiers/schedule", "--limit", "backup1", backup_offsite=destinations(running))
         yield tmp_path
-
-
-def holdfast_backup(lab: Lab, *arguments: str) -> Any:
-    """Run holdfast-backup on the backup host and return its JSON output."""
-    return json.loads(lab.backup.check_output(shlex.join(("holdfast-backup", *arguments))))
 
 
 def copies(lab: Lab, label: str) -> dict[str, bool]:

@@ -52,10 +52,12 @@ def assert_converged(lab: Lab) -> None:
 
 @pytest.mark.ci
 def test_point_in_time_recovery(lab: Lab) -> None:
-    lab.play("restore_postgresql", "--check")
     timeline = lab.wait_for_replicas()
     with Ledger.pooled(lab, clients=1) as ledger:
-        lab.play("restore_postgresql", **create_target(lab, "time"))
+        variables = create_target(lab, "time")
+        lab.play("restore_postgresql", "--check", **variables)
+        assert_rows(lab, "before", "after")
+        lab.play("restore_postgresql", **variables)
     assert_rows(lab, "before")
     assert lab.wait_for_replicas() > timeline
     # The application writes again, and of its earlier writes it has lost only those after the target.

@@ -22,7 +22,8 @@ open(sys.argv[1], "wb").write(data)
 
 def back_up(lab: Lab, engine: str) -> str:
     """Take a full backup of one engine and return its label."""
-    (label,) = backups.run(lab, "now", "--engines", engine, "--type", "full")["labels"][engine]
+    (job,) = backups.run(lab, "now", "--engines", engine, "--type", "full")["made"].values()
+    (label,) = job["labels"][engine]
     return str(label)
 
 

@@ -63,7 +63,6 @@ def test_switchover_under_load_causes_no_errors(lab: Lab, protocol: str) -> None
             time.sleep(1)
             stalls.append(ledger.longest_wait(started))
             latencies.append(pgbench.longest_wait(started))
-            # tests/bench/install.py parses this line.
             print(
                 f"{before} -> {summary['leader']}: stall {stalls[-1]:.2f} s, pgbench {latencies[-1]:.2f} s, "
                 f"pauses {summary['pause_seconds']}, Patroni {summary['switchover_seconds']} s, "

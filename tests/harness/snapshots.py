@@ -32,8 +32,8 @@ SOURCES = (
     *("molecule/default/create.yml", "molecule/default/connection.yml", "molecule/default/templates"),
     "tests/harness/snapshots.py",
 )
-# check.yml reports a cluster whose last backup is 30 hours old.
-MAX_AGE = 12 * 3600
+# check.yml reports a backup job that has not run two hours after it was due.
+MAX_AGE = 2 * 3600
 # The variables that select a kind of lab (docs/lab.md). A test's snapshot sets them, never the caller's shell.
 DEFAULTS = {"HOLDFAST_SUITE": "trixie", "HOLDFAST_LAB_CONNECTION": "docker", "HOLDFAST_MONITORING": ""}
 PRIMARY = "psql -XAtU postgres -c 'SELECT NOT pg_is_in_recovery()'"

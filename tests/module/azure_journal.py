@@ -6,7 +6,7 @@ from __future__ import annotations
 import base64
 import json
 import operator
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -26,7 +26,7 @@ def entities(ids: str) -> Iterator[dict[str, Any]]:
 
 
 def _value(told: Mapping[str, str]) -> bytes | int | str:
-    kinds = {"Edm.Binary": base64.b64decode, "Edm.Int64": int}
+    kinds: dict[str, Callable[[str], bytes | int | str]] = {"Edm.Binary": base64.b64decode, "Edm.Int64": int}
     return kinds.get(told["edm"], str)(told["value"])
 
 

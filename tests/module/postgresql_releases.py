@@ -12,7 +12,10 @@ import os
 import subprocess
 from pathlib import Path
 
+import pytest
+
 ROOT = Path(__file__).parents[2]
+SUITES = ["trixie", *(pytest.param(suite, marks=pytest.mark.full) for suite in ("bookworm", "forky"))]
 # Unpacked together, because most test runs need all of them and each call of tools/servers downloads the package index.
 COMMON = {"trixie": ("etcd-client", "etcd-server", "haproxy", "nftables", "pgbouncer", "valkey-server", "valkey-tools")}
 
@@ -23,7 +26,7 @@ def unpack(suite: str, *packages: str) -> Path:
     if set(packages) <= set(COMMON.get(suite, ())):
         packages = COMMON[suite]
     cache = {"XDG_CACHE_HOME": "/var/tmp"} if os.geteuid() == 0 else {}
-    command = [ROOT / "tools/servers", suite, *packages]
+    command = [str(ROOT / "tools/servers"), suite, *packages]
     done = subprocess.run(command, env={**os.environ, **cache}, stdout=subprocess.PIPE, text=True, check=True)
     return Path(done.stdout.strip())
 

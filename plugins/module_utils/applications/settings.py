@@ -2,7 +2,7 @@
 """Connection settings of an application as its language's drivers take them, each a file. No I/O.
 
 Timeouts and keepalives are those of docs/guarantees.md: who waits for an answer learns by them alone that the virtual address has moved.
-What each driver takes was seen by running it (docs/drivers.md, `make endpoints`).
+What each driver takes was seen by running it (docs/drivers.md, `make e2e-full SELECT=endpoints`).
 """
 
 from __future__ import annotations

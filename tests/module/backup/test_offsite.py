@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Copies in the clear, carried by the real rclone to a folder: only the holder of the key makes one that is fetched.
 
-`make offsite` carries them to S3 and Azure Blob.
+tests/e2e/test_offsite.py uploads them to S3 and Azure Blob.
 """
 
 from __future__ import annotations

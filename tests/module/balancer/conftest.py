@@ -10,7 +10,7 @@ import subprocess
 import sys
 
 import pytest
-from postgresql_releases import unpack
+from postgresql_releases import SUITES, unpack
 
 ROOT = pathlib.Path(__file__).parents[3]
 
@@ -20,7 +20,7 @@ def run(*command: str) -> subprocess.CompletedProcess[str]:
     return subprocess.run(command, cwd=ROOT, env=environment, capture_output=True, text=True, check=False)
 
 
-@pytest.fixture(scope="module", params=["bookworm", "trixie", "forky"])
+@pytest.fixture(scope="module", params=SUITES)
 def suite(request: pytest.FixtureRequest) -> str:
     return request.param
 

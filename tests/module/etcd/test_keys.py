@@ -11,6 +11,8 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.etcd.client i
 from ansible_collections.holdfast.persistence.plugins.module_utils.etcd.keys import Entry, Keys
 from etcd_servers import Etcd
 
+pytestmark = pytest.mark.core
+
 
 def test_a_watch_tells_at_once_and_ends_in_silence(etcd: Etcd) -> None:
     etcd.found(["a"])

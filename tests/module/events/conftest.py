@@ -25,7 +25,7 @@ def server() -> Iterator[Server]:
     folder = Path(tempfile.mkdtemp(prefix="holdfast-events-"))
     if os.geteuid() == 0:
         shutil.chown(folder, USER)
-    database = Database("events", folder / "data", *free_ports(1), programs)
+    database = Database("events", folder / "data", free_ports(1)[0], programs)
     programs.run(
         "initdb",
         "-D",

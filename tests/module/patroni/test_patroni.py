@@ -27,6 +27,8 @@ from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls.certifica
 )
 from run_module import fail_module, run_module
 
+pytestmark = pytest.mark.core
+
 SYSTEM = "7711149091995491723"
 TIMINGS = {"ttl": 20, "loop_wait": 5, "retry_timeout": 5}
 

@@ -13,6 +13,8 @@ from typing import Any
 import pytest
 from run_module import fail_module, finish, run_module, start
 
+pytestmark = pytest.mark.core
+
 
 def look(folder: Path, timeout: int) -> dict[str, Any]:
     """Return the arguments of a look at a host."""

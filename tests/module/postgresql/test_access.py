@@ -27,7 +27,7 @@ def connection(cluster):
         yield found
 
 
-@pytest.fixture(scope="module")
+@pytest.fixture
 def apply(connection):
     """Do what site.yml does for an event store whose application makes no tables; tells whether anything changed."""
     lists = declare({"patroni_event_stores": [STORE], "patroni_parameters": {"wal_level": "logical"}}).lists

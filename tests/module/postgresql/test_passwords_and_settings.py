@@ -17,6 +17,8 @@ from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls.certifica
 )
 from run_module import ModuleFailedError, fail_module, run_module
 
+pytestmark = pytest.mark.core
+
 
 @pytest.fixture
 def server(cluster):

@@ -15,9 +15,9 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.pgbouncer.rem
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 from drivers.tier import DATABASE, ROOT, Bouncer, Tier
 from postgresql.conftest import USER
+from postgresql_releases import SUITES
 
 SESSION = f"{DATABASE}_session"
-SUITES = ["trixie", "forky", "bookworm"]
 
 
 @pytest.fixture(scope="module")
@@ -110,7 +110,7 @@ def test_in_the_mode_clean_no_setting_and_no_lock_reaches_another_client(tier, c
     assert leaks(fast) == ("pg_catalog", 1)
 
 
-@pytest.mark.parametrize("suite", ["trixie", "forky"])
+@pytest.mark.parametrize("suite", ["trixie", pytest.param("forky", marks=pytest.mark.full)])
 def test_parameters_that_are_tracked_stay_private(tier, suite):
     bouncer = tier.bouncer(suite, {"pgbouncer_default_pool_size": 1, "pgbouncer_reserve_pool_size": 0})
     access = tier.access(bouncer.port)
@@ -139,6 +139,7 @@ def test_what_cannot_be_kept_is_refused(tier, checked):
         psycopg.connect(**tier.access(checked.port), options="-c statement_timeout=1000")
 
 
+@pytest.mark.full
 def test_on_debian_14_the_search_path_belongs_to_the_client():
     with Tier(("forky", 18)) as tier:
         bouncer = tier.bouncer("forky", {"pgbouncer_default_pool_size": 1, "pgbouncer_reserve_pool_size": 0})

@@ -12,6 +12,8 @@ from ansible_collections.holdfast.persistence.plugins.modules import postgresql_
 
 from .conftest import PASSWORD, patroni
 
+pytestmark = pytest.mark.core
+
 
 @pytest.fixture(name="run")
 def _run(cluster, replica, capsys):

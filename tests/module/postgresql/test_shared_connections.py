@@ -18,7 +18,7 @@ from drivers.tier import DATABASE, OTHER, OWNER, ROOT, Bouncer, Tier
 from postgresql.conftest import USER, load_program
 from run_module import run_module
 
-# Two drivers for the shared pool and one for sessions; `make drivers` has them all.
+# Two drivers for the shared pool and one for sessions; tests/e2e/test_drivers.py tests them all.
 DRIVERS = {"psycopg3.py": DATABASE, "asyncpg_.py": DATABASE, "pg8000_.py": f"{DATABASE}_session"}
 CHECKS = ["read", "write", "freed", "altered_new"]
 RENEW = "SELECT holdfast.renew_pools()"
@@ -154,14 +154,15 @@ def test_who_asks_a_pool_without_a_server_does_not_wait_for_one(tier, bouncer):
     assert answer["seconds"] < 60
 
 
-# The last one: another server leads after it.
-def test_drivers_go_through_a_switchover_and_the_loss_of_the_primary(tier, bouncer):
+def test_drivers_go_through_a_switchover_and_the_loss_of_the_primary():
     install_python()
     chosen = [
         Driver(name, (str(PYTHON), name), TRANSACTION if database == DATABASE else SESSION, "")
         for name, database in DRIVERS.items()
     ]
-    found = through(tier, bouncer, chosen, 400)
+    # The test replaces the primary, so it cannot use the shared servers.
+    with Tier() as tier:
+        found = through(tier, tier.bouncer("trixie", {}), chosen, 400)
     assert problems(found) == []
     # The one try that was under way may be lost with the primary, and the next one is right.
     assert {name: entry["lost"] for name, entry in found.items() if entry["lost"]["errors"] > 1} == {}

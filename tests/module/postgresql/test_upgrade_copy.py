@@ -18,7 +18,8 @@ import pytest
 from patroni_members import STREAMING, Cluster, members, until
 from run_module import ModuleFailedError, run_module, start
 
-pytestmark = pytest.mark.full
+# The tests are the consecutive steps of one upgrade.
+pytestmark = [pytest.mark.full, pytest.mark.random_order(disabled=True)]
 
 MODULE = "postgresql_upgrade_copy"
 PRIMARY, REPLICA = "n1", "n2"

@@ -7,10 +7,13 @@ import json
 from pathlib import Path
 from typing import Any
 
+import pytest
 from etcd_servers import Etcd
 from ports import free_ports
 from run_module import fail_module, run_module
 from valkey_servers import ValkeyServers
+
+pytestmark = pytest.mark.core
 
 
 def ask(**questions: dict[str, Any]) -> dict[str, Any]:

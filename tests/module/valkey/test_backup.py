@@ -26,7 +26,7 @@ from valkey_servers import ValkeyServers
 
 KEYS = 5000
 HASHES = 10
-# `make backup-kills` kills ten times each.
+# Set HOLDFAST_KILLS=10 for a more thorough run.
 KILLS = int(os.environ.get("HOLDFAST_KILLS", "3"))
 SETTINGS = {"maxmemory": "0", "repl-diskless-sync-delay": "0"}
 DAY = 86_400_000

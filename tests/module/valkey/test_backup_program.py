@@ -17,6 +17,8 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.saving
 from run_module import ROOT, run_module
 from valkey_servers import PASSWORD, ValkeyServers
 
+pytestmark = pytest.mark.core
+
 KEYS = 2000
 
 

@@ -7,6 +7,7 @@ import re
 import time
 from pathlib import Path
 
+import pytest
 from run_module import run_module, start_play
 from valkey_servers import ValkeyServers
 
@@ -19,6 +20,8 @@ LINE = re.compile(
 )
 
 
+# host_status reports all work on this machine, so the test cannot run in parallel with others.
+@pytest.mark.full
 def test_a_reshard_of_a_million_keys_says_how_far_it_is(tmp_path: Path) -> None:
     settings = {"maxmemory": "1gb", "enable-debug-command": "yes"}
     with ValkeyServers("8.1", 2, settings=settings) as servers:

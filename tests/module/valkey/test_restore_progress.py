@@ -7,10 +7,14 @@ import os
 import re
 from pathlib import Path
 
+import pytest
 from run_module import run_module, start_play
 from valkey_servers import ValkeyServers
 
-KEYS = int(os.environ["HOLDFAST_SLOW_KEYS"])
+pytestmark = pytest.mark.full
+
+# Five million keys of 1,000 bytes are 5 GB, and the test needs three times that much memory.
+KEYS = int(os.environ.get("HOLDFAST_SLOW_KEYS", "5000000"))
 LINE = re.compile(
     r"^  localhost: Restoring keys: ([\d,]+) of ([\d,]+) keys \(\d+ %\), [\d,]+ keys/s, (.+) left", re.MULTILINE
 )

@@ -11,6 +11,8 @@ from run_module import fail_module, run_module
 from valkey_load import Load, fill, missing
 from valkey_servers import ValkeyServers
 
+pytestmark = pytest.mark.core
+
 STRINGS, HASHES = 6_000, 5
 # A drained primary stays one, as the role sets it.
 SETTINGS = {"maxmemory": "0", "cluster-allow-replica-migration": "no"}

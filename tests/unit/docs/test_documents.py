@@ -38,14 +38,13 @@ def test_links_lead_somewhere(document: Path) -> None:
 
 @pytest.mark.parametrize("document", NAMED)
 def test_make_targets_and_playbooks_exist(document: Path) -> None:
-    makefiles = "".join(path.read_text(encoding="utf-8") for path in (ROOT / "Makefile", ROOT / "tools/test.mk"))
-    targets = set(re.findall(r"^([a-z-]+):", makefiles, re.MULTILINE))
+    targets = set(re.findall(r"^([a-z0-9-]+):", (ROOT / "Makefile").read_text(encoding="utf-8"), re.MULTILINE))
     playbooks = {path.stem for path in (ROOT / "playbooks").glob("*.yml")}
     others = {
         path.stem for folder in ("roles", "plugins/modules", "plugins/lookup") for path in (ROOT / folder).iterdir()
     }
     text = document.read_text(encoding="utf-8")
-    assert set(re.findall(r"\bmake ([a-z][a-z-]*)\b(?=[`\s#])", code(text))) <= targets
+    assert set(re.findall(r"\bmake ([a-z][a-z0-9-]*)\b(?=[`\s#])", code(text))) <= targets
     assert set(re.findall(r"holdfast\.persistence\.([a-z_]+)", text)) <= playbooks | others
     assert set(re.findall(r"`(?:playbooks/)?([a-z_]+)\.yml`", text)) <= playbooks
 
@@ -120,14 +119,19 @@ def test_every_rule_of_the_preflight_is_explained() -> None:
     assert {name for name in explained if not name.startswith("preflight_")} == set(RULE_NAMES)
 
 
-@pytest.mark.parametrize("document", NAMED)
-def test_variables_in_documents_exist(document: Path) -> None:
+@pytest.fixture(scope="module")
+def known() -> set[str]:
+    """The identifiers in the collection's sources."""
     sources = [
         path for folder in ("roles", "plugins", "playbooks") for path in (ROOT / folder).rglob("*") if path.is_file()
     ]
-    known = {word for path in sources if path.suffix in {".yml", ".py"} for word in words(path)}
+    found = {word for path in sources if path.suffix in {".yml", ".py"} for word in words(path)}
     # The check puts the names of these rules together.
-    known |= {"pgbouncer_answers", "haproxy_answers", "host_holds_majority"}
+    return found | {"pgbouncer_answers", "haproxy_answers", "host_holds_majority"}
+
+
+@pytest.mark.parametrize("document", NAMED)
+def test_variables_in_documents_exist(document: Path, known: set[str]) -> None:
     roles = "|".join(path.name for path in (ROOT / "roles").iterdir())
     # What is shown as output may name what is wrong on purpose.
     text = re.sub(r"```text\n.*?```", "", document.read_text(encoding="utf-8"), flags=re.DOTALL)

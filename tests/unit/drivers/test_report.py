@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The page of drivers is what the last run of `make drivers` saw."""
+"""The page of drivers matches the recorded results of tests/drivers/report.py."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What an ansible.cfg of somebody else may say without a consequence. The rest is tried on hosts (`make foreign`)."""
+"""What an ansible.cfg of somebody else may say without a consequence. tests/e2e/test_ssh.py tests the rest."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
 # What makes these hosts a lab; a real inventory has nothing of this. ../../environment gives what depends on the environment.
-# node4 and old1 are there for the journeys only.
+# Only end-to-end tests use node4 and old1.
 lab_last_octet: {node1: 11, node2: 12, node3: 13, backup1: 14, node4: 15, old1: 16}
 
 lab_container: "{{ lab_name }}-{{ inventory_hostname }}"
