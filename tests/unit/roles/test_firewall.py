@@ -71,3 +71,10 @@ def test_rules_that_shut_the_run_out_are_refused(
         host_firewall_open=[{"port": 2200, "networks": ["203.0.113.0/24"]}],
     )
     assert (done.returncode != 0, "would admit only" in done.stdout) == (refused, refused), done.stdout
+
+
+def test_rules_do_not_depend_on_the_order_of_hosts() -> None:
+    # Reordering an inventory would otherwise reload the firewall on every host.
+    addresses = dict(zip(ADDRESSES, reversed(ADDRESSES.values()), strict=True))
+    for sources in re.findall(r"saddr \{ (.*?) \}", rules(host_firewall=True, cluster_addresses=addresses)):
+        assert sources.split(", ") == sorted(sources.split(", "))
