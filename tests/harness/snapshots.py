@@ -37,6 +37,21 @@ MAX_AGE = 2 * 3600
 # The variables that select a kind of lab (docs/lab.md). A test's snapshot sets them, never the caller's shell.
 DEFAULTS = {"HOLDFAST_SUITE": "trixie", "HOLDFAST_LAB_CONNECTION": "docker", "HOLDFAST_MONITORING": ""}
 PRIMARY = "psql -XAtU postgres -c 'SELECT NOT pg_is_in_recovery()'"
+# OverlayFS cannot rename a directory that comes from an image (EXDEV), as restores and upgrades do with data directories.
+# The first boot from a snapshot therefore copies them into the container's own layer.
+MARKER = "/var/lib/lab-snapshot"
+BOOT = f"""
+if [ -e {MARKER} ]; then
+  for directory in /var/lib/postgresql /var/lib/pgbackrest /var/lib/holdfast /var/lib/valkey; do
+    [ -d $directory ] || continue
+    cp --archive $directory $directory.new
+    rm -r $directory
+    mv $directory.new $directory
+  done
+  rm {MARKER}
+fi
+exec /sbin/lab-init
+"""
 
 
 def create_hosts(lab: Lab) -> None:
@@ -224,7 +239,7 @@ class LabManager:
         stop = "! systemctl is-active --quiet patroni || systemctl stop patroni"
         _parallel(lambda host: shell(host, f'[ "$({PRIMARY} 2>/dev/null)" = t ] || {{ {stop}; }}'), hosts)
         # Without their time stamps, persistent timers do not run the backup jobs that they missed while the snapshot was stored.
-        _parallel(lambda host: shell(host, f"{stop}; rm -f /var/lib/systemd/timers/stamp-*"), hosts)
+        _parallel(lambda host: shell(host, f"{stop}; rm -f /var/lib/systemd/timers/stamp-*; touch {MARKER}"), hosts)
         _parallel(lambda host: self._docker.stop(host["Id"], timeout=120), hosts)
 
     def _restore(self, snapshot: Snapshot) -> None:
@@ -241,6 +256,7 @@ class LabManager:
             config = {
                 **host["Config"],
                 "Image": host["Image"],
+                "Cmd": ["sh", "-ec", BOOT],
                 "HostConfig": host["HostConfig"],
                 "NetworkingConfig": {"EndpointsConfig": {self.name: {"IPAMConfig": address}}},
             }

@@ -121,11 +121,12 @@ def test_every_rule_of_the_preflight_is_explained() -> None:
 
 @pytest.fixture(scope="module")
 def known() -> set[str]:
-    """The identifiers in the collection's sources."""
+    """The identifiers in the collection's sources, and the names of the benchmarks."""
     sources = [
         path for folder in ("roles", "plugins", "playbooks") for path in (ROOT / folder).rglob("*") if path.is_file()
     ]
     found = {word for path in sources if path.suffix in {".yml", ".py"} for word in words(path)}
+    found |= {path.stem for path in (ROOT / "tests/bench").glob("*.py")}
     # The check puts the names of these rules together.
     return found | {"pgbouncer_answers", "haproxy_answers", "host_holds_majority"}
 
