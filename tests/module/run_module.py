@@ -100,7 +100,7 @@ _lock = threading.Lock()
 
 def _acquire(name: str) -> _Server:
     with _lock:
-        for server in _idle:
+        for server in tuple(_idle):
             if server.name == name:
                 _idle.remove(server)
                 return server

@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import os
 import random
 import re
 import shutil
@@ -62,6 +63,9 @@ class Host:
         return self.folder / f"valkey-{self.port}.conf"
 
     def start(self) -> None:
+        # The module reloads files that were written just before the server started, because it cannot tell which came first.
+        for path in self.folder.rglob("*"):
+            os.utime(path, (time.time() - 60,) * 2)
         log = (self.folder / "log").open("ab")
         self.process = subprocess.Popen([self.programs / "valkey-server", self.config_file], stdout=log, stderr=log)
         deadline = time.monotonic() + 20
