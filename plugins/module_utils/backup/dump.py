@@ -23,7 +23,7 @@ _LIST_SETTINGS = frozenset(
 )
 _TOC = re.compile(r"^\d+; \d+ \d+ (?P<kind>[A-Z][A-Z ]*[A-Z]) (?P<schema>\S+) (?P<rest>.+) (?P<owner>\S+)$")
 _ROLE_STATEMENT = re.compile(r'^(CREATE ROLE|ALTER ROLE|COMMENT ON ROLE|GRANT) ("(?:[^"]|"")+"|\S+?)[ ;]')
-_GRANT_TO = re.compile(r'^GRANT ("(?:[^"]|"")+"|\S+) TO ("(?:[^"]|"")+"|[^\s;]+)')
+_GRANT_TO = re.compile(r'^GRANT ([A-Z ]+ ON PARAMETER \S+|"(?:[^"]|"")+"|\S+) TO ("(?:[^"]|"")+"|[^\s;]+)')
 
 
 @dataclass(frozen=True)
@@ -73,18 +73,37 @@ def create_statement(name: str, properties: Mapping[str, Any]) -> str:
     provider = {"i": "icu", "b": "builtin"}.get(properties.get("provider", ""))
     if provider and properties.get("locale"):
         parts.append(f"LOCALE_PROVIDER {provider} {provider.upper()}_LOCALE {literal(properties['locale'])}")
+    if properties.get("tablespace", "pg_default") != "pg_default":
+        parts.append(f"TABLESPACE {identifier(properties['tablespace'])}")
     return " ".join(parts)
+
+
+def required_roles(dump: Dump) -> set[str]:
+    """Return the roles that own objects of a dump, or have settings or privileges in its database."""
+    names = [role for role, _setting in dump.properties.get("role_settings") or []]
+    names += [grant["to"] for grant in dump.properties.get("grants") or []]
+    return {*dump.toc.owners, *names, dump.properties.get("owner") or ""} - {""}
 
 
 def property_statements(name: str, properties: Mapping[str, Any]) -> list[str]:
     """Return the SQL that gives a database the settings and the rights of the one that was dumped."""
     statements = []
-    for setting in properties.get("settings") or []:
+    database = f"DATABASE {identifier(name)}"
+    settings = [(database, setting) for setting in properties.get("settings") or []]
+    settings += [
+        (f"ROLE {identifier(role)} IN {database}", text) for role, text in properties.get("role_settings") or []
+    ]
+    for subject, setting in settings:
         key, _equals, value = setting.partition("=")
         shown = value if key in _LIST_SETTINGS else literal(value)
-        statements.append(f"ALTER DATABASE {identifier(name)} SET {identifier(key)} TO {shown}")
+        statements.append(f"ALTER {subject} SET {identifier(key)} TO {shown}")
+    if properties.get("connection_limit", -1) >= 0:
+        statements.append(f"ALTER {database} CONNECTION LIMIT {int(properties['connection_limit'])}")
+    if properties.get("comment"):
+        statements.append(f"COMMENT ON {database} IS {literal(properties['comment'])}")
     if properties.get("grants") is not None:
-        statements.append(f"REVOKE ALL ON DATABASE {identifier(name)} FROM PUBLIC")
+        owner = f", {identifier(properties['owner'])}" if properties.get("owner") else ""
+        statements.append(f"REVOKE ALL ON {database} FROM PUBLIC{owner}")
         for grant in properties["grants"]:
             grantee = identifier(grant["to"]) if grant["to"] else "PUBLIC"
             option = " WITH GRANT OPTION" if grant["option"] else ""

@@ -21,6 +21,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.backup.dump i
     data_tables,
     parse_toc,
     property_statements,
+    required_roles,
     role_statements,
 )
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.wish import Wish
@@ -75,10 +76,12 @@ def load(server: Server, wish: Wish, folder: str, properties: Mapping[str, Any],
 
     properties: what the database is beside its content. Raises Refusal before anything changes, or with all as it was.
     """
-    dump = Dump(folder, properties, parse_toc(_list(server.context, folder)))
     into = wish.into or wish.database
-    _require_roles(server, dump)
     exists = bool(server.query(f"SELECT 1 FROM pg_database WHERE datname = {literal(into)}"))
+    # Dumps of earlier releases lack some properties, which are then taken from the database that is replaced.
+    current = logical.read_properties(server.query, into) if exists else {}
+    dump = Dump(folder, {**current, **properties}, parse_toc(_list(server.context, folder)))
+    _require_roles(server, dump)
     if wish.kind == "data":
         return _load_data(server, dump, into, exists, check)
     if wish.tables:
@@ -109,11 +112,10 @@ def _list(context: Context, folder: str) -> str:
 
 def _require_roles(server: Server, dump: Dump) -> None:
     known = set(server.query("SELECT rolname FROM pg_roles").splitlines())
-    owner = dump.properties.get("owner")
-    missing = sorted((dump.toc.owners | ({owner} if owner else set())) - known)
+    missing = sorted(required_roles(dump) - known)
     if missing:
         raise Refusal(
-            f"the cluster has no role {', '.join(missing)}, which owns a part of it; nothing was changed. Restore the roles first "
+            f"the cluster has no role {', '.join(missing)}, which the dump refers to; nothing was changed. Restore the roles first "
             "(restore_kind: globals), or declare them in patroni_users"
         )
 

@@ -52,15 +52,21 @@ def dump(context: Context, *, sections: Sequence[str], databases: Sequence[str],
     names = _databases(context, candidates, databases)
     wanted = [(section, "") for section in sections if section == "globals"]
     wanted += [(section, name) for name in names for section in sections if section != "globals"]
-    labels, size = [], 0
+    labels, size, errors = [], 0, []
     for section, name in wanted:
         needed = _last_size(known, section, name) * 6 // 5 + _LEAST_SPACE
-        contexts.require_space(
-            os.path.join(context.backup_dir, ENGINE), needed, f"the {section} dump of {name or 'roles'}"
-        )
-        made = _from_any(context, candidates, section, name, parallel)
+        try:
+            contexts.require_space(
+                os.path.join(context.backup_dir, ENGINE), needed, f"the {section} dump of {name or 'roles'}"
+            )
+            made = _from_any(context, candidates, section, name, parallel)
+        except Refusal as error:
+            errors.append(str(error))
+            continue
         labels.append(made.label)
         size += made.bytes
+    if errors:
+        raise Refusal("; ".join(errors) + (f" (created: {', '.join(labels)})" if labels else ""))
     swept = f"; removed {len(removed)} unfinished" if removed else ""
     return Result(f"{len(labels)} dumps of {len(names)} databases{swept}", {ENGINE: labels}, size)
 
@@ -116,6 +122,9 @@ def _dump(context: Context, member: Member, section: str, name: str, parallel: i
     label = manifests.new_label(started, section, store.names(context.backup_dir, ENGINE))
     lsn, version, replica = query(context, member.host, _POSITION).split()
     properties = read_properties(lambda sql: query(context, member.host, sql), name) if name else {}
+    # pg_dump silently skips the rows of unlogged tables on a replica.
+    lacks_rows = name and section != "schema" and replica in ("t", "true")
+    unlogged = query(context, member.host, UNLOGGED, name).splitlines() if lacks_rows else []
     with store.unfinished(context.backup_dir, ENGINE, label) as folder:
         if section == "globals":
             _dump_globals(context, member, folder)
@@ -138,18 +147,26 @@ def _dump(context: Context, member: Member, section: str, name: str, parallel: i
             },
             versions={"postgresql": f"{int(version) // 10000}.{int(version) % 10000}"},
             files=store.describe(folder),
-            extras={"database": name, "properties": properties} if name else {},
+            extras={"database": name, "properties": properties, "unlogged": unlogged} if name else {},
         )
         store.finish(folder, made)
     return made
 
 
+UNLOGGED = """
+SELECT nspname || '.' || relname FROM pg_class JOIN pg_namespace n ON n.oid = relnamespace
+WHERE relpersistence = 'u' AND relkind = 'r' ORDER BY 1
+"""
 _PROPERTIES = """
 SELECT json_build_object(
   'owner', pg_get_userbyid(datdba), 'encoding', pg_encoding_to_char(encoding), 'collate', datcollate, 'ctype', datctype,
   'provider', to_jsonb(d) ->> 'datlocprovider', 'locale', coalesce(to_jsonb(d) ->> 'datlocale', to_jsonb(d) ->> 'daticulocale'),
   'settings', (SELECT coalesce(json_agg(s), '[]') FROM pg_db_role_setting r, unnest(setconfig) s
                WHERE r.setdatabase = d.oid AND r.setrole = 0),
+  'role_settings', (SELECT coalesce(json_agg(json_build_array(pg_get_userbyid(setrole), s)), '[]')
+                    FROM pg_db_role_setting r, unnest(setconfig) s WHERE r.setdatabase = d.oid AND r.setrole <> 0),
+  'connection_limit', datconnlimit, 'comment', shobj_description(d.oid, 'pg_database'),
+  'tablespace', (SELECT spcname FROM pg_tablespace t WHERE t.oid = dattablespace),
   'grants', CASE WHEN datacl IS NOT NULL THEN (
     SELECT json_agg(json_build_object('to', CASE WHEN grantee <> 0 THEN pg_get_userbyid(grantee) ELSE '' END,
                                       'right', privilege_type, 'option', is_grantable))
