@@ -60,6 +60,8 @@ SELECT json_build_object(
       'enabled', current_setting('archive_mode') <> 'off', 'failed', failed_count,
       'last_failed', extract(epoch FROM last_failed_time)::float8, 'last_failed_wal', last_failed_wal,
       'last_archived', extract(epoch FROM last_archived_time)::float8,
+      'overridden', coalesce((SELECT string_agg(name, ', ' ORDER BY name) FROM pg_settings
+        WHERE name IN ('archive_command', 'archive_library', 'archive_mode') AND sourcefile LIKE '%/postgresql.auto.conf'), ''),
       'backlog', (SELECT count(*) FROM pg_ls_archive_statusdir() WHERE name LIKE '%.ready'))
     FROM pg_stat_archiver),
   'receiver', (SELECT json_build_object(

@@ -75,6 +75,7 @@ REMEDIES = {
     "slot_retained_wal": "Bring its consumer up to date or drop the slot; max_slot_wal_keep_size bounds it.",
     "archiving_off": "Configure backups: without archived WAL no restore to a point in time is possible.",
     "archiving": "Run archive_command by hand and read PostgreSQL's log: WAL piles up until the disk is full.",
+    "archive_override": "Run ALTER SYSTEM RESET for it on that member and reload: as the primary, it would not archive to the repository.",
     "archive_backlog": "Look at the speed and the errors of archive_command.",
     "xid_age": "VACUUM FREEZE that database; look for old or prepared transactions and slots that hold xmin back.",
     "multixact_age": "VACUUM FREEZE that database; look for old transactions that hold row locks.",
@@ -368,6 +369,9 @@ def _waiting_for_restart(server: Server) -> list[str]:
 
 
 def _each_server(server: Server) -> Iterator[Finding]:
+    if server.archiver.overridden:
+        found = f"ALTER SYSTEM has set {server.archiver.overridden}"
+        yield _broken("archive_override", "critical", server.name, found, "the value of Patroni's configuration")
     if server.replay_paused:
         yield _broken("replay_paused", "warning", server.name, "replay is paused", "replay runs")
     waiting = _waiting_for_restart(server)

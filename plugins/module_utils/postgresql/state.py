@@ -43,7 +43,10 @@ class Slot:
 
 @dataclass(frozen=True)
 class Archiver:
-    """pg_stat_archiver with its settings; times are seconds since the epoch, backlog counts WAL files that wait."""
+    """pg_stat_archiver with its settings; times are seconds since the epoch, backlog counts WAL files that wait.
+
+    overridden names the archiving parameters that ALTER SYSTEM has set.
+    """
 
     enabled: bool
     failed: int = 0
@@ -51,6 +54,7 @@ class Archiver:
     last_failed_wal: str | None = None
     last_archived: float | None = None
     backlog: int = 0
+    overridden: str = ""
 
 
 @dataclass(frozen=True)

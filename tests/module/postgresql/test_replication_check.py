@@ -168,7 +168,7 @@ def test_a_failing_archiver_is_found_and_its_recovery_too(run, cluster):
     primary = cluster.primary
     primary.query("ALTER SYSTEM SET archive_command = 'false'")
     primary.query("SELECT pg_reload_conf()")
-    primary.query("SELECT pg_switch_wal()")
+    primary.query("SELECT pg_switch_wal() FROM pg_create_restore_point('something to archive')")
     primary.wait(
         "failed_count > 0 AND last_failed_time > coalesce(last_archived_time, '-infinity') FROM pg_stat_archiver"
     )
@@ -177,7 +177,11 @@ def test_a_failing_archiver_is_found_and_its_recovery_too(run, cluster):
     primary.query("SELECT pg_reload_conf()")
     primary.query("SELECT pg_switch_wal()")
     primary.wait("last_archived_time > last_failed_time FROM pg_stat_archiver")
-    assert rules(result) == [("archiving", "critical", "node1"), ("archive_backlog", "warning", "node1")]
+    assert rules(result) == [
+        ("archiving", "critical", "node1"),
+        ("archive_override", "critical", "node1"),
+        ("archive_backlog", "warning", "node1"),
+    ]
     assert result["failed"]
     assert rules(run(fail_on="warning")) == []
 

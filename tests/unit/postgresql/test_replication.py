@@ -194,6 +194,10 @@ SERVERS = {
         [primary(archiver=Archiver(True, last_archived=1.0, backlog=16)), *HEALTHY[1:]],
         [("archive_backlog", "warning", "node1")],
     ),
+    "an overridden archive_command on a replica": (
+        [*HEALTHY[:2], replica("node3", archiver=Archiver(True, overridden="archive_command"))],
+        [("archive_override", "critical", "node3")],
+    ),
     "no archiver": ([primary(archiver=Archiver(False)), *HEALTHY[1:]], [("archiving_off", "info", "node1")]),
     "old transactions": (
         [primary(xid_ages={"orderdb": 1_500_000_000}, multixact_ages={"orderdb": 500_000_000}), *HEALTHY[1:]],
