@@ -54,7 +54,8 @@
         module: ansible.builtin.command
         options:
           argv: "{{ ['holdfast-backup', 'now', '--set', __backup_now_id, '--type', __options.backup_type, '--engines', __backup_now_engines | join(',')]
-            + (['--upload'] if __options.backup_upload and __backup_keeps else []) }}"
+            + (['--upload'] if __options.backup_upload and __backup_keeps else [])
+            + (['--expire-protected'] if __options.confirm_expire == cluster_name else []) }}"
       register: __backup_now
       changed_when: not (__backup_now.stdout | from_json).skipped
       when:

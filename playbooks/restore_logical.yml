@@ -34,6 +34,8 @@
       type: "{{ __options.restore_type }}"
       target: "{{ __options.restore_target }}"
       exclusive: "{{ __options.restore_exclusive }}"
+      timeline: "{{ __options.restore_timeline }}"
+      system_identifier: "{{ __options.restore_system_identifier }}"
       parallel: "{{ __options.restore_parallel }}"
       timeout: "{{ __options.restore_timeout }}"
   tasks:

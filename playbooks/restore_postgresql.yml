@@ -1,318 +1,269 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# Takes the whole PostgreSQL cluster to an earlier state: `-e confirm_restore=<cluster_name>`, and
-# `-e restore_type=` latest, time, lsn, xid, name or backup, `-e restore_target=…`. With --check it only says what it would do.
-# Run it again with the same target after an interruption. `-e restore_action=back` puts the old data back,
-# `-e restore_action=cleanup` deletes what was kept. `-e restore_flush_valkey=true` empties Valkey before the restored database is open.
-- name: Know what is asked for
+# Restores the whole PostgreSQL cluster from its backups; see docs/restore_postgresql.md.
+# The state machine in pgbackrest/steps.py decides which host runs which step. The tasks below follow its order.
+- name: Validate playbook variables
   ansible.builtin.import_playbook: parts/contract.yml
   vars:
     __playbook: restore_postgresql
 
-- name: Refuse while etcd takes no writes
-  ansible.builtin.import_playbook: parts/refuse_etcd_full.yml
+- name: Leave out the hosts that are down
+  hosts: all
+  gather_facts: false
+  strategy: ansible.builtin.linear
+  tasks:
+    - name: Group the hosts in cluster_hosts_down
+      ansible.builtin.group_by:
+        key: __down
+      changed_when: false
+      when: inventory_hostname in cluster_hosts_down | default([])
 
-- name: One run at a time
+- name: Check that etcd accepts writes
+  ansible.builtin.import_playbook: parts/refuse_etcd_full.yml
+  vars:
+    __left_out: &down "{{ ':!__down' if '__down' in groups else '' }}"
+
+- name: Take the cluster lock
   ansible.builtin.import_playbook: parts/lock.yml
+  vars:
+    __left_out: *down
 
 - name: Restore PostgreSQL
-  hosts: postgresql
+  hosts: "postgresql{{ __left_out }}"
   gather_facts: false
   strategy: ansible.builtin.linear
   become: true
   any_errors_fatal: true
-  roles:
-    - role: holdfast.persistence.cluster
   module_defaults:
-    holdfast.persistence.pgbackrest_restore: &where
-      stanza: "{{ cluster_name }}"
-      data_dir: "{{ patroni_data_dir | default('/var/lib/postgresql/' ~ cluster_platform.postgresql.version ~ '/' ~ cluster_name) }}"
-      wal_dir: "{{ cluster_wal_dir }}"
-      bin_dir: "{{ cluster_platform.postgresql.bin_dir }}"
-      port: "{{ cluster_ports.postgresql }}"
-      spool_dir: "{{ pgbackrest_spool_dir | default('/var/spool/pgbackrest') }}"
+    holdfast.persistence.pgbackrest_restore: &restore >-
+      {{ __patroni_restore_options | combine({'timeout': __options.restore_timeout, 'restore': __restore_state | default({})}) }}
     group/holdfast.persistence.valkey: "{{ cluster_valkey_connection }}"
   vars:
-    __restore_action: "{{ __options.restore_action }}"
-    __restore_hosts: "{{ ansible_play_hosts_all | map('extract', hostvars) }}"
-    # The host that a restore began on, else the primary, else the first.
-    __restore_begun: "{{ __restore_hosts | selectattr('__restore_look.state.id', 'defined') | rejectattr('__restore_look.state.reached', 'equalto', 'done')
-      | map(attribute='inventory_hostname') }}"
-    __restore_primaries: "{{ __restore_hosts | selectattr('__restore_look.primary') | map(attribute='inventory_hostname') }}"
-    __restore_host: "{{ (__restore_begun + __restore_primaries + ansible_play_hosts_all) | first }}"
-    __restore_state: "{{ hostvars[__restore_host].__restore_plan.state | default(hostvars[__restore_host].__restore_look.state) }}"
-    __restore_here: "{{ inventory_hostname == __restore_host }}"
-    __restore_before_start: "{{ __restore_state.reached | default('planned') in ['planned', 'restored', 'proved', 'dropped'] }}"
+    __left_out: *down
+    __restore_absent: "{{ groups['postgresql'] | difference(ansible_play_hosts_all) }}"
     __restore_valkey: "{{ groups['valkey'] | default([]) | holdfast.persistence.valkey_nodes(hostvars, [{'port': 7001}, {'port': 7002}]) }}"
     __restore_caches: "{{ __restore_valkey | map(attribute='address') | map('holdfast.persistence.uri_host')
       | zip(__restore_valkey | map(attribute='port')) | map('join', ':') }}"
-  pre_tasks:
-    - name: Refuse without a confirmation, and what can't be restored
-      ansible.builtin.assert:
-        that:
-          - __options.confirm_restore == cluster_name or ansible_check_mode
-          - __restore_action in ['restore', 'back', 'cleanup']
-          - cluster_archiving
-          - ansible_play_hosts_all | sort == groups['postgresql'] | sort
-        fail_msg: >-
-          Nothing was changed. This playbook replaces all data of PostgreSQL of the cluster '{{ cluster_name }}'
-          (confirm_restore is '{{ __options.confirm_restore }}', restore_action '{{ __restore_action }}'; allowed are restore, back
-          and cleanup; repositories are {{ 'declared' if cluster_archiving else 'not declared' }}; it needs every host of the group
-          postgresql). To replace the data, run the playbook again with: -e confirm_restore={{ cluster_name }}
-        quiet: true
-      run_once: true
-
-    - name: Refuse to empty a cache that is not there
-      ansible.builtin.assert:
-        that: groups['valkey'] | default([]) | length > 0
-        fail_msg: "Nothing was changed. restore_flush_valkey is true, but the group valkey has no host. Leave it out."
-        quiet: true
-      run_once: true
-      when: __options.restore_flush_valkey
   tasks:
-    - name: See what is there
-      holdfast.persistence.pgbackrest_restore:
-        step: look
-      register: __restore_look
+    - name: Load Patroni's variables
+      ansible.builtin.import_role:
+        name: holdfast.persistence.patroni
+        tasks_from: variables.yml
 
-    - name: Restore
-      when: __restore_action == 'restore'
+    - name: Validate the request
+      ansible.builtin.assert:
+        that: __restore_checks | rejectattr('valid') | length == 0
+        fail_msg: "{{ __restore_checks | rejectattr('valid') | map(attribute='message') | join(' ') }} Nothing was changed."
+        quiet: true
+      run_once: true
+      vars:
+        __restore_checks:
+          - valid: "{{ cluster_archiving }}"
+            message: The cluster has no backup repository. Set pgbackrest_repositories, or add a host to the group backup.
+          - valid: "{{ __options.confirm_restore == cluster_name or ansible_check_mode }}"
+            message: "This playbook replaces all PostgreSQL data of the cluster. To continue, add -e confirm_restore={{ cluster_name }}."
+          - valid: "{{ not __options.restore_delta or __options.confirm_no_rollback == cluster_name or ansible_check_mode }}"
+            message: "A delta restore overwrites the data, so there is no rollback. To continue, add -e confirm_no_rollback={{ cluster_name }}."
+          - valid: "{{ cluster_hosts_down | difference(groups['all']) | length == 0 }}"
+            message: "Unknown host in cluster_hosts_down: {{ cluster_hosts_down | difference(groups['all']) | join(', ') }}."
+          - valid: "{{ __restore_absent | difference(cluster_hosts_down) | length == 0 }}"
+            message: "A restore needs {{ __restore_absent | join(', ') }}. Remove --limit, or list hosts that are powered off in cluster_hosts_down."
+          - valid: "{{ not __options.restore_flush_valkey or __restore_valkey | length > 0 }}"
+            message: restore_flush_valkey is true, but the group valkey has no host. Remove the option.
+
+    - name: Check that the cache can be flushed
+      when: __options.restore_flush_valkey and __options.restore_action == 'restore'
       block:
-        - name: Find a host that can empty the cache
+        - name: Find a reachable Valkey host
           ansible.builtin.include_tasks: tasks/find_host.yml
           vars:
             __find_among: "{{ groups['valkey'] }}"
-          when: __options.restore_flush_valkey
 
-        # Ansible evaluates delegate_to also for a task that is skipped.
-        - name: Refuse a cache that can't be emptied
+        # Ansible also evaluates delegate_to for a skipped task.
+        - name: Check that every Valkey primary answers
           holdfast.persistence.valkey_flush:
             nodes: "{{ __restore_caches }}"
           delegate_to: "{{ __found_host | default(inventory_hostname) }}"
           run_once: true
           check_mode: true
           changed_when: false
-          when: __options.restore_flush_valkey
 
-        # On all hosts and while the cluster runs: the replicas' data has to go aside as well.
-        - name: Refuse data directories that can't be moved aside
-          ansible.builtin.assert:
-            that: __restore_look.obstacle == ''
-            fail_msg: "Nothing was changed. {{ inventory_hostname }}: {{ __restore_look.obstacle }}"
-            quiet: true
+    - name: Inspect the data directories
+      holdfast.persistence.pgbackrest_restore:
+        step: inspect
+        promotable: "{{ not patroni_tags.nofailover | default(false) }}"
+      register: __restore_inspected
 
-        - name: Find backup and timeline for the target
-          holdfast.persistence.pgbackrest_restore:
-            step: plan
-            type: "{{ __options.restore_type }}"
-            target: "{{ __options.restore_target }}"
-            label: "{{ __options.restore_label }}"
-            timeline: "{{ __options.restore_timeline }}"
-            exclusive: "{{ __options.restore_exclusive }}"
-          register: __restore_plan
-          when: __restore_here
+    - name: Plan the remaining steps
+      holdfast.persistence.pgbackrest_restore:
+        step: plan
+        action: "{{ __options.restore_action }}"
+        hosts: "{{ ansible_play_hosts_all | map('extract', hostvars, ['__restore_inspected', 'host']) }}"
+        absent: "{{ __restore_absent }}"
+        delta: "{{ __options.restore_delta }}"
+        request:
+          type: "{{ __options.restore_type }}"
+          target: "{{ __options.restore_target }}"
+          exclusive: "{{ __options.restore_exclusive }}"
+          label: "{{ __options.restore_label }}"
+          timeline: "{{ __options.restore_timeline }}"
+          system_identifier: "{{ __options.restore_system_identifier }}"
+      register: __restore_plan
 
-        - name: Show what is missing in the archive
-          ansible.builtin.debug:
-            msg: >-
-              WARNING: WAL is missing after {{ __restore_state.backup }}: {{ __restore_state.gaps | join('; ') }}. Recovery ends there: transactions committed
-              later are not restored, and a later target is not reached. To have them, restore a backup made after the gap (restore_label).
-          run_once: true
-          when: __restore_state.gaps | default([]) | length > 0
+    - name: Take the plan from the restore host
+      ansible.builtin.set_fact:
+        __restore_state: "{{ (hostvars[__restore_plan.restore.host].__restore_plan | default(__restore_plan)).restore }}"
+        __restore_steps: "{{ __restore_plan.steps }}"
 
-        - name: Show what will be restored
-          ansible.builtin.debug:
-            msg: >-
-              {{ __restore_host }} is restored from {{ __restore_state.backup }} along timeline {{ __restore_state.timeline }} to
-              {{ __restore_state.wish.type }} {{ __restore_state.wish.target }} (reached so far: {{ __restore_state.reached }});
-              the other hosts are copied from it. The old data is kept as *.before-{{ __restore_state.id }}.
-          run_once: true
+    - name: Show the plan
+      ansible.builtin.debug:
+        msg: "{{ __restore_plan.summary }}"
+      when: __restore_plan.summary | length > 0
 
-        - name: Stop the replicas
-          holdfast.persistence.unit:
-            name: patroni.service
-            state: stopped
-            # A host that boots in the middle must not bring the old cluster up.
-            enabled: false
-          when:
-            - __restore_before_start
-            - inventory_hostname not in (__restore_primaries + [__restore_host])
+    - name: Check directories and disk space
+      holdfast.persistence.pgbackrest_restore:
+        step: validate
+      when: "'validate' in __restore_steps"
 
-        - name: Stop the primary
-          holdfast.persistence.unit:
-            name: patroni.service
-            state: stopped
-            enabled: false
-          when:
-            - __restore_before_start
-            - inventory_hostname in (__restore_primaries + [__restore_host])
-            - __restore_state.reached != 'dropped' or not __restore_here
+    - name: Record the plan
+      holdfast.persistence.pgbackrest_restore:
+        step: begin
+      when: "'begin' in __restore_steps"
 
-        - name: Move the old data aside
-          holdfast.persistence.pgbackrest_restore:
-            step: aside
-            id: "{{ __restore_state.id }}"
-          when: __restore_here
+    - name: Stop Patroni on the replicas
+      holdfast.persistence.unit: &stop
+        name: patroni.service
+        state: stopped
+        # A host that reboots during the restore must not start the old cluster.
+        enabled: false
+      when: "'stop_replica' in __restore_steps"
 
-        - name: Restore the data
+    - name: Stop Patroni on the primary
+      holdfast.persistence.unit: *stop
+      when: "'stop_primary' in __restore_steps"
+
+    - name: Replace the data
+      when: not ansible_check_mode
+      block:
+        - name: Configure Patroni on new hosts
+          ansible.builtin.include_role:
+            name: holdfast.persistence.patroni
+            tasks_from: configure.yml
+          when: "'configure' in __restore_steps"
+
+        - name: Restore the backup
           holdfast.persistence.pgbackrest_restore:
             step: restore
-            id: "{{ __restore_state.id }}"
-          when: __restore_here and not ansible_check_mode
+          when: "'restore' in __restore_steps"
 
-        - name: Recover to the target and prove the result
+        - name: Recover to the target and run the probes
           holdfast.persistence.pgbackrest_restore:
-            step: prove
+            step: verify
             probes: "{{ __options.restore_probes }}"
-            timeout: "{{ __options.restore_timeout }}"
-          register: __restore_proof
-          when: __restore_here and not ansible_check_mode
+            users: "{{ __patroni_passwords }}"
+          when: "'verify' in __restore_steps"
 
-        - name: Continue with the proven result
-          when: not ansible_check_mode
-          block:
-            - name: Forget the old cluster in etcd
-              ansible.builtin.include_tasks: tasks/forget_cluster.yml
-              when: __restore_here and __restore_proof.state.reached == 'proved'
-
-            - name: Record that the old cluster is forgotten
-              holdfast.persistence.pgbackrest_restore:
-                step: mark
-                reached: dropped
-              when: __restore_here and __restore_proof.state.reached == 'proved'
-
-            # Anew, since the restore may have taken hours.
-            - name: Find a host that can empty the cache
-              ansible.builtin.include_tasks: tasks/find_host.yml
-              vars:
-                __find_among: "{{ groups['valkey'] }}"
-              when: __options.restore_flush_valkey and __restore_before_start
-
-            # Nobody can read the database now, so nothing newer than it gets into the cache again.
-            - name: Empty the cache
-              holdfast.persistence.valkey_flush:
-                nodes: "{{ __restore_caches }}"
-              delegate_to: "{{ __found_host | default(inventory_hostname) }}"
-              when: __options.restore_flush_valkey and __restore_here and __restore_before_start
-
-            - name: Run the restored host
-              ansible.builtin.include_tasks: tasks/run_member.yml
-              when: __restore_here
-
-            - name: Record that the restored host leads
-              holdfast.persistence.pgbackrest_restore:
-                step: mark
-                reached: leading
-              when: __restore_here and __restore_before_start
-
-            - name: Move the replicas' old data aside
-              holdfast.persistence.pgbackrest_restore:
-                step: aside
-                id: "{{ __restore_state.id }}"
-              when: not __restore_here
-
-            - name: Copy the replicas from the new primary
-              ansible.builtin.include_tasks: tasks/run_member.yml
-              when: not __restore_here
-
-            - name: Write down that all follow
-              holdfast.persistence.pgbackrest_restore:
-                step: mark
-                reached: copied
-              when: __restore_here and __restore_state.reached != 'copied'
-
-        - name: Show that the cache is newer than the database
-          ansible.builtin.debug:
-            msg: >-
-              Valkey was left as it is: what it holds of this database is newer than {{ __restore_state.wish.type }}
-              {{ __restore_state.wish.target }}. If it is a cache, empty it (restore_flush_valkey=true does, before the database is open);
-              if it is more, restore it to the same time (restore_valkey.yml).
-          run_once: true
-          when: groups['valkey'] | default([]) | length > 0 and not __options.restore_flush_valkey and __restore_state.wish.type != 'latest'
-
-    - name: Go back
-      when: __restore_action == 'back'
-      block:
-        - name: Refuse where nothing was begun
-          ansible.builtin.assert:
-            that: __restore_begun | length > 0
-            fail_msg: "Nothing was changed. No restore is unfinished on {{ ansible_play_hosts_all | join(', ') }}."
-            quiet: true
-          run_once: true
-
-        - name: Stop every member
-          holdfast.persistence.unit:
-            name: patroni.service
-            state: stopped
-            enabled: false
-
-        - name: Put the old data back
+        - name: Remove the old cluster from etcd
           holdfast.persistence.pgbackrest_restore:
-            step: back
-            id: "{{ __restore_state.id }}"
+            step: reset_dcs
+          when: "'reset_dcs' in __restore_steps"
 
-        - name: See whose data was the primary's
+        - name: Put the original data back
           holdfast.persistence.pgbackrest_restore:
-            step: look
-          register: __restore_look
+            step: roll_back
+          when: "'roll_back' in __restore_steps"
 
-        - name: Forget what the restore left in etcd
-          ansible.builtin.include_tasks: tasks/forget_cluster.yml
-          when: inventory_hostname == __restore_primaries | first and not ansible_check_mode
+        # Nobody can read the database now, so nothing newer than it can enter the cache again.
+        - name: Flush the cache
+          when: "'flush_cache' in __restore_steps and __options.restore_flush_valkey"
+          holdfast.persistence.valkey_flush:
+            nodes: "{{ __restore_caches }}"
+          delegate_to: "{{ __found_host | default(inventory_hostname) }}"
 
-        - name: Run the old primary
+        - name: Start the primary
           ansible.builtin.include_tasks: tasks/run_member.yml
-          when: inventory_hostname == __restore_primaries | first and not ansible_check_mode
+          when: "'start_primary' in __restore_steps"
 
-        - name: Run the others
-          ansible.builtin.include_tasks: tasks/run_member.yml
-          when: inventory_hostname != __restore_primaries | first and not ansible_check_mode
-
-        - name: End the restore
+        - name: Set the data of the replicas aside
           holdfast.persistence.pgbackrest_restore:
-            step: forget
+            step: set_aside
+          when: "'set_aside' in __restore_steps"
 
-    - name: Delete what was kept
-      holdfast.persistence.pgbackrest_restore:
-        step: cleanup
-      when: __restore_action == 'cleanup'
+        - name: Start the other members
+          ansible.builtin.include_tasks: tasks/run_member.yml
+          when: "'start_replica' in __restore_steps"
 
-- name: Declare what the inventory says, in case the restored state is older than that
+        - name: Record that all members run
+          holdfast.persistence.pgbackrest_restore:
+            step: serve
+          when: "'serve' in __restore_steps"
+
+- name: Apply the inventory to the restored cluster
   ansible.builtin.import_playbook: tiers/patroni.yml
-  when: not ansible_check_mode and __options.restore_action != 'cleanup'
+  vars:
+    __left_out: *down
+  when: "'converge' in __restore_steps and not ansible_check_mode"
 
-- name: Prove that WAL of the new timeline is archived
+- name: Verify that the new timeline is archived
   ansible.builtin.import_playbook: tiers/archiving.yml
-  when: not ansible_check_mode and __options.restore_action != 'cleanup'
+  vars:
+    __left_out: *down
+  when: __options.restore_action == 'restore' and not ansible_check_mode
 
-- name: Begin a new chain of backups
-  hosts: backup:postgresql
+- name: Back up the restored cluster
+  hosts: "backup:postgresql{{ __left_out }}"
   gather_facts: false
   strategy: ansible.builtin.linear
   become: true
+  any_errors_fatal: true
+  vars:
+    __left_out: *down
   tasks:
-    - name: Make full backups where that is done
+    - name: Take a full backup
       ansible.builtin.import_role:
         name: holdfast.persistence.pgbackrest
         tasks_from: full_backup.yml
-      when:
-        - not ansible_check_mode
-        - __options.restore_action == 'restore'
+      when: __options.restore_action == 'restore' and not ansible_check_mode
 
-- name: End the restore
-  hosts: postgresql
+- name: Finish the restore
+  hosts: "postgresql{{ __left_out }}"
   gather_facts: false
   strategy: ansible.builtin.linear
   become: true
+  module_defaults:
+    holdfast.persistence.pgbackrest_restore: *restore
+  vars:
+    __left_out: *down
   tasks:
-    - name: Know the cluster's variables
+    - name: Load Patroni's variables
       ansible.builtin.import_role:
-        name: holdfast.persistence.cluster
+        name: holdfast.persistence.patroni
         tasks_from: variables.yml
 
-    - name: Record that the restore is done
+    - name: Record that the restore is finished
       holdfast.persistence.pgbackrest_restore:
-        <<: *where
-        step: mark
-        reached: done
-      when: not ansible_check_mode and __options.restore_action == 'restore'
+        step: finish
+      when: "'finish' in __restore_steps"
+
+    - name: Delete the data that restores have kept
+      holdfast.persistence.pgbackrest_restore:
+        step: cleanup
+      when: "'cleanup' in __restore_steps"
+
+    # A replica that crashed can replay its old WAL beyond the recovery target before Patroni notices that it has diverged.
+    - name: Warn that hosts that were down still have the old data
+      ansible.builtin.debug:
+        msg: "When {{ item }} is back, replace its data: patronictl -c /etc/patroni/config.yml reinit {{ cluster_name }} {{ item }}"
+      loop: "{{ groups['postgresql'] | intersect(cluster_hosts_down) }}"
+      run_once: true
+      when: __options.restore_action == 'restore'
+
+    - name: Warn that the cache is newer than the database
+      ansible.builtin.debug:
+        msg: >-
+          Valkey was not changed, so its data is newer than the restored database. Flush it if it is a cache (restore_flush_valkey=true
+          does so before the database opens), or restore it to the same time with restore_valkey.yml.
+      run_once: true
+      when:
+        - __options.restore_action == 'restore' and __options.restore_type != 'latest'
+        - groups['valkey'] | default([]) | length > 0 and not __options.restore_flush_valkey

@@ -154,10 +154,6 @@
   ansible.builtin.import_playbook: tiers/archiving.yml
   when: hostvars[groups['postgresql'] | first].__upgrade_turned
 
-- name: Configure backup jobs for the new version
-  ansible.builtin.import_playbook: tiers/schedule.yml
-  when: hostvars[groups['postgresql'] | first].__upgrade_turned
-
 - name: Begin a new chain of backups
   hosts: backup:postgresql
   gather_facts: false
@@ -169,6 +165,10 @@
         name: holdfast.persistence.pgbackrest
         tasks_from: full_backup.yml
       when: hostvars[groups['postgresql'] | first].__upgrade_turned
+
+- name: Configure backup jobs for the new version
+  ansible.builtin.import_playbook: tiers/schedule.yml
+  when: hostvars[groups['postgresql'] | first].__upgrade_turned
 
 - name: End the upgrade
   hosts: postgresql

@@ -10,6 +10,9 @@
 - name: Where backups and WAL go
   ansible.builtin.import_playbook: ../tiers/backup_host.yml
 
+- name: Protect backups and unfinished restores
+  ansible.builtin.import_playbook: ../tiers/guard.yml
+
 - name: PostgreSQL under Patroni
   ansible.builtin.import_playbook: ../tiers/patroni.yml
 

@@ -21,6 +21,12 @@ argument_specs:
         description: Whether the set is carried off site as well.
         type: bool
         default: false
+      confirm_expire:
+        description: >-
+          The cluster's name, to let retention also expire the last backup of an earlier cluster and the last one without page checksum
+          errors.
+        type: str
+        default: ""
 # Names of earlier releases.
 renamed:
   set_type: backup_type

@@ -51,6 +51,14 @@ argument_specs:
         description: Whether recovery ends just before the target.
         type: bool
         default: false
+      restore_timeline:
+        description: The timeline to follow. Required if more than one history is plausible.
+        type: int
+        default: 0
+      restore_system_identifier:
+        description: The cluster to restore, if the repositories hold backups of several with this name.
+        type: int
+        default: 0
       restore_parallel:
         description: How many processes restore at once.
         type: int

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 argument_specs:
   main:
-    short_description: Take the whole PostgreSQL cluster to an earlier state
+    short_description: Restore the whole PostgreSQL cluster from a backup
     description:
       - Old data is kept aside until you delete it.
       - With --check it only says what it would do. Run it again with the same target after an interruption.
@@ -34,9 +34,21 @@ argument_specs:
         type: str
         default: ""
       restore_timeline:
-        description: The number of the timeline that is followed; 0 is the present one.
+        description: The timeline to follow. Required if more than one history is plausible.
         type: int
         default: 0
+      restore_system_identifier:
+        description: The cluster to restore, if the repositories hold backups of several with this name.
+        type: int
+        default: 0
+      restore_delta:
+        description: Whether the current data is overwritten instead of kept. This needs no additional disk space, but has no rollback.
+        type: bool
+        default: false
+      confirm_no_rollback:
+        description: The cluster's name, to confirm a delta restore.
+        type: str
+        default: ""
       restore_probes:
         description: Queries that must return true before the old cluster is given up.
         type: list

@@ -14,6 +14,10 @@ argument_specs:
           it they are only named.
         type: str
         default: ""
+      confirm_new_cluster:
+        description: The cluster's name, to start a new cluster although a repository holds backups of an earlier one. Those backups are kept.
+        type: str
+        default: ""
       site_all_tiers:
         description: Whether all tiers are gone through even if nothing differs.
         type: bool

@@ -1,6 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# What backs up while no controller is there: the program, its jobs as timers. Nothing is backed up now: that is backup.yml.
+# What backs up while no controller is there: the program, its jobs as timers. It starts the first backup of PostgreSQL.
 - name: Backup jobs
   hosts: "backup:postgresql{{ __left_out | default('') }}"
   gather_facts: false

@@ -90,6 +90,13 @@ options:
     description: Path of the file that tells the program of its jobs.
     type: path
     default: /etc/holdfast/backup-jobs.json
+  first_backup:
+    description:
+      - Whether a C(pgbackrest) job is started at once if the current state could not be restored from a repository.
+      - The module waits up to a minute for its result.
+    type: bool
+    default: false
+    version_added: 0.3.0
   writable:
     description: Folder that O(jobs[].rate) is about. Empty where there is none.
     type: str
@@ -140,6 +147,12 @@ changed_jobs:
   elements: str
   returned: success
   sample: [full]
+first_backups:
+  description: Jobs that were started because of O(first_backup).
+  type: list
+  elements: str
+  returned: success
+  sample: [physical-full]
 removed:
   description: Jobs whose units were removed.
   type: list
@@ -154,6 +167,7 @@ import time
 
 from ansible.module_utils.basic import AnsibleModule
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup import collect, jobs
+from ansible_collections.holdfast.persistence.plugins.module_utils.backup import context as contexts
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.jobs import Job
 from ansible_collections.holdfast.persistence.plugins.module_utils.files.content import (
     make_folders,
@@ -162,6 +176,11 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.files.content
 )
 from ansible_collections.holdfast.persistence.plugins.module_utils.programs.layout import path_of
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+
+FIRST_BACKUP_SECONDS = 60
+SOLVED_BY_A_BACKUP = ("backup_missing", "backup_history_missing", "backup_archive_gap")
+# The exit status of timeout(1).
+TIMED_OUT = 124
 
 
 def judge(module: AnsibleModule) -> list[Job]:
@@ -245,6 +264,36 @@ def act(module: AnsibleModule, wishes: dict[str, str], removed: list[str], start
         systemctl(module, "restart", f"{jobs.PREFIX}{name}.timer")
 
 
+def first_backups(wanted: list[Job]) -> list[str]:
+    """Return the jobs to start so that every repository of this host can restore the current state. Raises Refusal."""
+    candidates = [job for job in wanted if job.kind == "pgbackrest"]
+    if not candidates:
+        return []
+    context, names = contexts.load(), []
+    for problem in collect.pgbackrest(context).problems:
+        covering = [job for job in candidates if problem.where in job.options.get("repositories", [problem.where])]
+        if not covering or problem.severity != "critical" or problem.rule not in SOLVED_BY_A_BACKUP:
+            continue
+        job, member = covering[0], context.section("patroni")["member"]
+        running = any((collect.last_result(context, one.name) or {}).get("state") == "running" for one in covering)
+        if not running and (
+            job.where == "here" or not contexts.reason_to_skip(contexts.look(context), member, job.where)
+        ):
+            names.append(job.name)
+    return list(dict.fromkeys(names))
+
+
+def start(module: AnsibleModule, name: str) -> None:
+    """Start a job and wait a short time for its result. The backup of a large database continues in the background."""
+    unit = f"{jobs.PREFIX}{name}.service"
+    code, _out, _err = module.run_command(["timeout", str(FIRST_BACKUP_SECONDS), "systemctl", "start", unit])
+    if code == TIMED_OUT:
+        module.warn(f"The first backup is still running as {unit}. status.yml shows its result.")
+    elif code:
+        message = (collect.last_result(contexts.load(), name) or {}).get("message", f"see journalctl --unit={unit}")
+        module.fail_json(msg=f"The first backup failed: {message}")
+
+
 def run(module: AnsibleModule) -> dict[str, object]:
     """Compare, act where not in check mode, return the result of the module."""
     params = module.params
@@ -265,9 +314,14 @@ def run(module: AnsibleModule) -> dict[str, object]:
     changed = bool(differing or removed or started)
     if changed and not module.check_mode:
         act(module, wishes, removed, started)
+    # In check mode, the program and the stanza may not exist yet.
+    first = first_backups(wanted) if params["first_backup"] and not (module.check_mode and changed) else []
+    for name in [] if module.check_mode else first:
+        start(module, name)
     gone = [path for path in found if path not in wishes]
     return {
-        "changed": changed,
+        "changed": changed or bool(first),
+        "first_backups": first,
         "added": sorted(set(names) - known),
         "changed_jobs": [name for name in started if name in known],
         "removed": removed,
@@ -300,6 +354,7 @@ def main() -> None:
             "jobs": {"type": "list", "elements": "dict", "required": True, "options": options},
             "program": {"type": "path", "default": path_of("holdfast-backup")},
             "jobs_file": {"type": "path", "default": "/etc/holdfast/backup-jobs.json"},
+            "first_backup": {"type": "bool", "default": False},
             "writable": {"type": "str", "default": ""},
             "unit_dir": {"type": "path", "default": "/etc/systemd/system"},
         },
@@ -307,7 +362,7 @@ def main() -> None:
     )
     try:
         module.exit_json(**run(module))
-    except OSError as error:
+    except (OSError, Refusal) as error:
         module.fail_json(msg=str(error))
 
 

@@ -16,7 +16,7 @@ author:
 description:
   - Creates the stanza where a repository does not know it, and upgrades it where the repository knows an older major version of
     the cluster. Where all is as it should be nothing is changed.
-  - A repository that holds another cluster of the same name is refused, unless O(adopt) says otherwise.
+  - A repository that holds another cluster of the same name is rejected, unless O(new_cluster) is set.
   - Runs pgBackRest as the user C(postgres), on a host that C(/etc/pgbackrest.conf) makes one on which backups are made.
 options:
   stanza:
@@ -32,8 +32,8 @@ options:
     description: Major version of PostgreSQL that the cluster has.
     type: str
     required: true
-  adopt:
-    description: Whether a repository that holds another cluster of the same name is used further.
+  new_cluster:
+    description: Whether this cluster replaces another one of the same name in the stanza. The backups of the other one are kept.
     type: bool
     default: false
   primary_only:
@@ -136,11 +136,11 @@ def create(module: AnsibleModule, stanza: Stanza) -> list[str]:
         return []
     if MISMATCH not in text:
         module.fail_json(msg=f"The stanza could not be created: {text}")
-    if not (is_older(stanza, module.params["postgresql_version"]) or module.params["adopt"]):
+    if not (is_older(stanza, module.params["postgresql_version"]) or module.params["new_cluster"]):
         module.fail_json(
-            msg=f"The repository holds another cluster under the name {module.params['stanza']}; nothing was changed. Give this "
-            "cluster another cluster_name or the repository another path, or use it further with pgbackrest_adopt: true "
-            f"(its backups stay until they expire). pgBackRest said: {text}"
+            msg=f"The repository holds backups of another cluster named {module.params['stanza']}, and was not changed. Restore them "
+            "with restore_postgresql.yml, choose another cluster_name or repository path, or keep this cluster with "
+            f"site.yml -e confirm_new_cluster={module.params['stanza']}. pgBackRest reported: {text}"
         )
     code, out, err = pgbackrest(module, "--log-level-console=warn", "stanza-upgrade")
     if code:
@@ -155,7 +155,7 @@ def main() -> None:
             "stanza": {"type": "str", "required": True},
             "repositories": {"type": "list", "elements": "int", "required": True},
             "postgresql_version": {"type": "str", "required": True},
-            "adopt": {"type": "bool", "default": False},
+            "new_cluster": {"type": "bool", "default": False},
             "primary_only": {"type": "bool", "default": False},
             "port": {"type": "int", "default": 5432},
         },

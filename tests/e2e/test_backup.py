@@ -63,6 +63,7 @@ def labels(lab: Lab, engine: str) -> set[str]:
 @pytest.mark.ci
 @pytest.mark.nondestructive
 def test_playbook_backs_up_every_engine_as_one_set(lab: Lab) -> None:
+    assert physical_backups(lab), "site.yml takes the first backup"
     before = {entry["label"] for entry in backups.run(lab, "catalogue")["backups"]}
     lab.play("backup")
     catalog = backups.run(lab, "catalogue", "--deep")
@@ -75,6 +76,7 @@ def test_playbook_backs_up_every_engine_as_one_set(lab: Lab) -> None:
     assert [finding for finding in catalog["findings"] if finding["severity"] == "critical"] == []
     status = lab.play("status").stdout
     assert "BACKUPS  backup1" in status
+    assert "PostgreSQL can be restored to any time from" in status
     assert "NOT SCHEDULED" not in status
 
 
@@ -319,3 +321,51 @@ def test_schedule_is_validated_and_then_replaced(lab: Lab) -> None:
     lab.play(*SCHEDULE)
     assert timers() == before
     assert lab.play(*SCHEDULE).changes == {}
+
+
+def critical_rules(lab: Lab) -> set[str]:
+    """Return the critical findings of the backup host."""
+    return {
+        finding["rule"] for finding in backups.run(lab, "catalogue")["findings"] if finding["severity"] == "critical"
+    }
+
+
+def test_missing_backup_and_missing_wal_are_reported(lab: Lab) -> None:
+    switch = "SELECT pg_walfile_name(pg_switch_wal()) FROM pg_logical_emit_message(false, 'test', '')"
+    segment = lab.sql(switch)
+    pgbackrest(lab, "check")
+    lab.backup.check_output(f"find {REPOSITORY}/archive -name '{segment}-*' -delete")
+    assert critical_rules(lab) == {"backup_archive_gap"}
+    assert "accept the loss" in lab.play("restore_postgresql", "--check", expect="failure").failures
+    lab.backup.check_output(f"rm -r {REPOSITORY}/*")
+    pgbackrest(lab, "stanza-create")
+    assert "[backup_missing]" in lab.play("check", expect="failure").stdout
+    assert lab.play(*SCHEDULE).changes == {"backup1": 1}
+    assert critical_rules(lab) == set()
+
+
+def test_last_backup_without_checksum_errors_is_kept(lab: Lab) -> None:
+    (clean,) = (backup["label"] for backup in physical_backups(lab))
+    path = lab.sql("CREATE TABLE damaged AS SELECT 1 AS number; SELECT pg_relation_filepath('damaged')", "orderdb")
+    lab.sql("VACUUM FREEZE damaged; CHECKPOINT", "orderdb")
+    lab.wait_for_replicas()
+    for name, host in lab.hosts.items():
+        lab.sql("CHECKPOINT", host=name)
+        host.check_output(f"echo x | dd of=/var/lib/postgresql/17/lab/{path} bs=1 seek=4000 conv=notrunc")
+    for _backup in range(3):
+        assert "page checksum errors" in backups.error(lab, *job("pgbackrest", type="full"))
+    assert [backup["error"] for backup in physical_backups(lab)] == [False, True, True]
+    assert physical_backups(lab)[0]["label"] == clean
+    assert critical_rules(lab) == {"backup_checksum_errors"}
+
+
+def test_failing_repository_does_not_stop_the_next_one(lab: Lab) -> None:
+    second = {"name": "second", "type": "host", "path": "/srv/second", "encrypt": False}
+    repositories = [{"name": "main", "type": "host"}, second]
+    for tier in ("backup_host", "archiving", "schedule"):
+        lab.play(f"tiers/{tier}", pgbackrest_repositories=repositories)
+    before = len(physical_backups(lab))
+    lab.backup.check_output(f"chmod 500 {REPOSITORY}/backup/{lab.cluster}")
+    assert "repository main" in backups.error(lab, *job("pgbackrest", type="diff"))
+    after = physical_backups(lab)
+    assert (len(after), after[-1]["database"]["repo-key"]) == (before + 1, 2)

@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import re
+from typing import Any
 
 import pytest
 import valkey_load
@@ -64,3 +65,20 @@ def test_corrupt_backup_is_reported(lab: Lab, engine: str, files: str, message: 
     back_up(lab, engine)
     lab.play("restore_drill", restore_drill_engines=[engine])
     assert f"{metric} 0" in lab.backup.file(METRICS).content_string
+
+
+def test_extension_that_the_backup_host_lacks_fails_the_drill(lab: Lab) -> None:
+    install = "apt-get install --yes --no-install-recommends postgresql-17-pgvector"
+    restore: dict[str, Any] = {"restore_database": "orderdb", "restore_into": "copy", "restore_source": "physical"}
+    for host in lab.hosts.values():
+        host.check_output(install)
+    lab.sql("CREATE EXTENSION vector; CREATE TABLE embeddings AS SELECT '[1,2]'::vector AS value", "orderdb")
+    back_up(lab, "postgresql")
+    assert (
+        "extension vector" in lab.play("restore_drill", expect="failure", restore_drill_engines=["postgresql"]).stdout
+    )
+    assert "host_packages_extra" in lab.play("restore_logical", expect="failure", **restore).failures
+    lab.backup.check_output(install)
+    lab.play("restore_drill", restore_drill_engines=["postgresql"])
+    lab.play("restore_logical", **restore)
+    assert lab.sql("SELECT value FROM embeddings", "copy") == "[1,2]"

@@ -15,7 +15,12 @@ ROWS = 20000
 CREATE = f"""
 CREATE DATABASE shop OWNER orderuser;
 ALTER DATABASE shop SET work_mem = '5MB';
+ALTER DATABASE shop CONNECTION LIMIT 7;
+ALTER ROLE orderuser IN DATABASE shop SET search_path = sales, "Other";
+REVOKE CONNECT ON DATABASE shop FROM PUBLIC;
+GRANT CONNECT ON DATABASE shop TO dumper;
 \\connect shop
+CREATE UNLOGGED TABLE scratch AS SELECT 1 AS number;
 CREATE SCHEMA sales AUTHORIZATION orderuser;
 SET ROLE orderuser;
 CREATE TABLE sales.items (id serial PRIMARY KEY, name text UNIQUE, quantity int CHECK (quantity >= 0));
@@ -30,7 +35,9 @@ SELECT (SELECT count(*) || '/' || sum(quantity) FROM sales.items), (SELECT count
 (SELECT string_agg(indexdef, ';' ORDER BY indexname) FROM pg_indexes WHERE schemaname = 'sales'),
 (SELECT string_agg(tableowner || pg_get_constraintdef(c.oid), ';' ORDER BY conname)
  FROM pg_constraint c JOIN pg_class r ON r.oid = c.conrelid JOIN pg_tables t ON t.tablename = r.relname WHERE schemaname = 'sales'),
-(SELECT last_value FROM sales.items_id_seq) - {ROWS} BETWEEN 0 AND 32, current_setting('work_mem')
+(SELECT last_value FROM sales.items_id_seq) - {ROWS} BETWEEN 0 AND 32, current_setting('work_mem'),
+(SELECT (datconnlimit, datacl, setconfig) FROM pg_database d JOIN pg_db_role_setting ON setdatabase = d.oid
+ WHERE datname = current_database() AND setrole = 'orderuser'::regrole)
 """
 TEMPORARY_SUPERUSERS = "SELECT count(*) FROM pg_roles WHERE rolname = 'restorer'"
 
@@ -49,8 +56,9 @@ def test_database_is_replaced_only_on_request(lab: Lab, original: str) -> None:
     assert "is not empty" in lab.play("restore_logical", expect="failure", restore_database="shop").stdout
     assert lab.sql("SELECT count(*) FROM sales.lines", "shop") == "0"
     assert lab.sql(TEMPORARY_SUPERUSERS) == "0"
-    lab.play("restore_logical", restore_database="shop", restore_replace=True)
+    done = lab.play("restore_logical", restore_database="shop", restore_replace=True)
     assert lab.sql(DESCRIBE, "shop") == original
+    assert "public.scratch" in done.summary["warnings"][0]
     assert lab.sql(TEMPORARY_SUPERUSERS) == "0"
 
 
@@ -91,7 +99,7 @@ def test_database_is_restored_to_a_time_from_a_physical_backup(lab: Lab) -> None
     restore(f"{moment}:00")
     assert lab.sql("SELECT array_agg(id) FROM sales.lines WHERE id > 5000", "earlier") == "{5001}"
     assert "is in the future" in restore("2100-01-01 00:00:00+00:00", expect="failure")
-    assert "no backup lies" in restore("2001-01-01 00:00:00+00:00", expect="failure")
+    assert "No backup ended before" in restore("2001-01-01 00:00:00+00:00", expect="failure")
 
 
 def test_modified_dump_is_rejected(lab: Lab) -> None:

@@ -38,7 +38,6 @@ NOBODY_LAYS_A_LINK = {
     f"{UTILS}/valkey/saving/restore_source.py: Source._start": RUN,
     "plugins/modules/kernel_settings.py: write": "/proc/sys and /sys are the kernel's",
     "plugins/modules/package_probe.py: Apt.prepare": "a temporary folder of its own",
-    "plugins/modules/pgbackrest_restore.py: Postgresql.history": "a temporary folder of its own, given away while empty",
     "plugins/modules/pgbouncer_pool.py: pause": RUN,
     "plugins/modules/program_folders.py: install": "/usr/local/lib/holdfast is root's",
     "plugins/modules/program_folders.py: write_files": "/etc and /usr/local are root's",

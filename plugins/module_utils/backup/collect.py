@@ -7,8 +7,9 @@ import datetime
 import json
 import os
 import re
+import time
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, replace
 from typing import Any
 
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup import (
@@ -16,6 +17,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.backup import
     clock,
     offsite,
     physical,
+    recoverability,
     retention,
     store,
 )
@@ -27,37 +29,34 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.backup.contex
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.jobs import PREFIX
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.proofs import Proof
 from ansible_collections.holdfast.persistence.plugins.module_utils.findings import Finding, to_dict
-from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest.gaps import Gap
+from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest import recovery
+from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest.repository import Stanza
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 
 LOCAL = "local"
 TIMER_SECONDS = 15
 # A run may begin this much after its time: the random delay of a job, and one that waits for another one.
 LATE_SECONDS = 2 * 3600.0
+# Segments are archived in parallel, and a history file just after the promotion, so a listing can miss files that are on their way.
+CONFIRM_SECONDS = 3
+_TRANSIENT = ("backup_archive_gap", "backup_history_missing", "backup_foreign_timeline")
 
 
 @dataclass(frozen=True)
 class Collected:
-    """What all stores hold, and by name why one could not be read."""
+    """What all stores hold, and by name why one could not be read. problems and window describe what PostgreSQL can be restored to."""
 
     entries: Sequence[Entry]
     repositories: Mapping[str, str]
     faults: Sequence[str] = ()
-    gaps: Mapping[str, Sequence[Gap]] = field(default_factory=dict)
+    problems: Sequence[Finding] = ()
+    window: recovery.Window | None = None
 
 
 def collect(context: Context, deep: bool = False) -> Collected:
     """Return the backups of all engines in all places. deep: contents of local files are compared with their digests."""
-    entries: list[Entry] = []
-    repositories: dict[str, str] = {}
-    gaps: Mapping[str, Sequence[Gap]] = {}
-    if context.config.get("pgbackrest"):
-        found, broken = _physical(context)
-        entries += found
-        repositories.update(broken)
-        # Only there may pgBackRest drop WAL, and only the names of files tell.
-        if context.section("pgbackrest").get("drops_wal") and not any(broken.values()):
-            gaps = physical.gaps(context)
+    base = pgbackrest(context) if context.config.get("pgbackrest") else Collected([], {})
+    entries, repositories = list(base.entries), dict(base.repositories)
     proofs: list[Proof] = []
     faults: list[str] = []
     if context.backup_dir:
@@ -70,23 +69,37 @@ def collect(context: Context, deep: bool = False) -> Collected:
                 repositories[target.name] = ""
             except Refusal as error:
                 repositories[target.name] = str(error)
-    return Collected(catalogue.with_proofs(entries, proofs), repositories, faults, gaps)
+    return replace(base, entries=catalogue.with_proofs(entries, proofs), repositories=repositories, faults=faults)
 
 
-def _physical(context: Context) -> tuple[list[Entry], dict[str, str]]:
-    own = [item for item in context.section("pgbackrest")["repositories"] if item["own"]]
-    answers = physical.answers(context)
-    found = (
-        catalogue.from_stanza(
-            answers.stanza,
-            {item["number"]: item["name"] for item in own},
-            {item["number"]: item["path"] for item in own},
-            {item["number"]: item["retention_days"] for item in own if item.get("retention_days")},
-        )
-        if answers.stanza
-        else []
+def pgbackrest(context: Context) -> Collected:
+    """Return the contents and the problems of this host's pgBackRest repositories."""
+    found = _physical(context)
+    if any(problem.rule in _TRANSIENT and problem.severity == "critical" for problem in found.problems):
+        time.sleep(CONFIRM_SECONDS)
+        return _physical(context)
+    return found
+
+
+def _physical(context: Context) -> Collected:
+    own, timeline = physical.own(context), physical.primary_timeline(context)
+    found = physical.read(context)
+    entries = catalogue.from_stanza(
+        Stanza(context.section("pgbackrest")["stanza"], {}, (), found.backups, ()),
+        {item["number"]: item["name"] for item in own},
+        {item["number"]: item["path"] for item in own},
+        {item["number"]: item["retention_days"] for item in own if item.get("retention_days")},
     )
-    return found, {item["name"]: answers.broken.get(item["name"], "") for item in own}
+    problems = [
+        problem
+        for item in own
+        if item["number"] in found.current
+        for problem in recoverability.check(found, item["number"], item["name"], timeline)
+    ]
+    system = next(iter(found.current.values()), 0)
+    window = recovery.window(found, system, recoverability.current_timeline(found, system, timeline))
+    errors = {item["name"]: found.errors.get(item["number"], "") for item in own}
+    return Collected(entries, errors, problems=problems, window=window)
 
 
 def _local(context: Context, deep: bool) -> list[Entry]:
@@ -261,19 +274,12 @@ def findings(context: Context, collected: Collected, found_jobs: Sequence[Mappin
         result.append(
             Finding("backup_proof_unreadable", "warning", fault, "no verdict", "JSON", "Run restore_drill.yml.")
         )
-    for name, gaps in sorted(collected.gaps.items()):
-        if gaps:
-            missing = "; ".join(gap.text for gap in gaps)
-            result.append(
-                Finding(
-                    "backup_archive_gap",
-                    "critical",
-                    name,
-                    f"WAL is missing: {missing}",
-                    "every segment between the first and the last",
-                    "Make a full backup now: a restore of an earlier one ends at the gap. pgBackRest itself reports ok.",
-                )
-            )
+    running = any(
+        job.get("kind") == "pgbackrest" and (job["last"] or {}).get("state") == "running" for job in found_jobs
+    )
+    for finding in collected.problems:
+        pending = running and finding.rule == "backup_missing"
+        result.append(replace(finding, severity="warning", remedy="A backup is running.") if pending else finding)
     for job in found_jobs:
         result += _judge_job(job, moment)
     return result

@@ -56,7 +56,7 @@ def run(drills: Mapping[str, Drill], context: Context, job: Job) -> Result:
             missing.append(f"{engine}: {error}")
     if not seen and not missing:
         missing = [f"{engine}: nothing was restored" for engine in engines]
-    for item in seen:
+    for item in (item for item in seen if item.label):
         store.write_proof(context.backup_dir, proof_of(item, job.name, clock.stamp()))
     failed = [f"{item.engine} {item.label}: {_failures(item)}" for item in seen if not _passed(item)]
     if failed or missing:

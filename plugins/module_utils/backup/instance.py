@@ -19,6 +19,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.backup import
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.context import Context
 from ansible_collections.holdfast.persistence.plugins.module_utils.files.content import replace_file
 from ansible_collections.holdfast.persistence.plugins.module_utils.files.rights import rights_of_user
+from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.sql import conninfo
 from ansible_collections.holdfast.persistence.plugins.module_utils.progress.work import TELLING
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 
@@ -71,7 +72,7 @@ class Instance:
                 f"--host={self.folder}",
                 f"--port={self.port}",
                 f"--username={USER}",
-                f"--dbname={database}",
+                f"--dbname={conninfo(database)}",
             ],
             user=USER,
             seconds=seconds,
@@ -152,6 +153,7 @@ def _restore(context: Context, arguments: Sequence[str], folder: str, data_dir: 
             f"--stanza={stanza}",
             TELLING,
             "--archive-mode=off",
+            f"--tablespace-map-all={folder}/tablespaces",
             *arguments,
             "restore",
         ],
@@ -193,6 +195,8 @@ def _configure(folder: str, data_dir: str, bin_dir: str, port: int, hot_standby:
 def _start(folder: str, data_dir: str, bin_dir: str, timeout: float) -> None:
     """Start the server. Raises Refusal with the end of its log."""
     options = f"-c config_file={folder}/postgresql.conf -c data_directory={data_dir}"
+    # Only the command line overrides the backup's postgresql.auto.conf. A subscription would consume the cluster's changes.
+    options += " -c listen_addresses= -c max_logical_replication_workers=0 -c synchronous_standby_names="
     command = [f"{bin_dir}/pg_ctl", f"--pgdata={data_dir}", f"--log={folder}/log", "-o", options, "--wait"]
     try:
         contexts.run([*command, f"--timeout={timeout:.0f}", "start"], user=USER, seconds=timeout + STOP_SECONDS)

@@ -7,6 +7,7 @@ from typing import Any
 
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup import catalogue, clock, collect
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.context import Context
+from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest import recovery
 
 
 def report(context: Context, deep: bool = False) -> dict[str, Any]:
@@ -36,7 +37,13 @@ def summary(context: Context, collected: collect.Collected) -> list[dict[str, An
                 "engine": engine,
                 "good": catalogue.to_dict(good) if good else None,
                 "proved": catalogue.to_dict(proved) if proved else None,
+                "window": _window(collected) if engine == catalogue.POSTGRESQL else None,
                 "count": sum(entry.good for entry in collected.entries if entry.engine == engine),
             }
         )
     return result
+
+
+def _window(collected: collect.Collected) -> list[str] | None:
+    window = collected.window
+    return [recovery.stamp(window.start), recovery.stamp(window.end)] if window else None

@@ -3,22 +3,19 @@
 
 from __future__ import annotations
 
+import functools
 import os
 import time
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
 from typing import Any
 
+from ansible_collections.holdfast.persistence.plugins.module_utils.backup import clock, expiry
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup import context as contexts
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.context import Context, Result
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.jobs import Job
 from ansible_collections.holdfast.persistence.plugins.module_utils.files.rights import rights_of_user
-from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest.gaps import Gap, find, in_the_way
-from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest.repository import (
-    Stanza,
-    newest,
-    parse,
-)
+from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest import catalog, recovery
+from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest.repository import Backup, Stanza
 from ansible_collections.holdfast.persistence.plugins.module_utils.progress.work import TELLING
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 
@@ -28,31 +25,52 @@ SETTLE_SECONDS = 120
 ATTEMPTS = 3
 
 
-@dataclass(frozen=True)
-class Answers:
-    """What pgBackRest's repositories hold, and by name which of them can't be used and why."""
-
-    stanza: Stanza | None
-    broken: Mapping[str, str]
+def own(context: Context) -> list[Mapping[str, Any]]:
+    """Return the repositories whose backups this host takes."""
+    return [item for item in context.section("pgbackrest")["repositories"] if item["own"]]
 
 
 def run(context: Context, job: Job) -> Result:
-    """Make a backup in each repository whose backups this host makes. Raises Refusal."""
-    pgbackrest = context.section("pgbackrest")
-    wanted = job.options.get("repositories") or [item["name"] for item in pgbackrest["repositories"] if item["own"]]
-    unknown = set(wanted) - {item["name"] for item in pgbackrest["repositories"] if item["own"]}
-    if unknown:
+    """Take a backup in each repository, and expire old ones. Raises Refusal after it has tried all repositories."""
+    repositories = {item["name"]: item for item in own(context)}
+    wanted = job.options.get("repositories") or list(repositories)
+    if unknown := set(wanted) - set(repositories):
         raise Refusal(f"{', '.join(sorted(unknown))}: this host makes no backups in a repository of that name")
-    labels, stored = [], 0
-    for item in pgbackrest["repositories"]:
-        if item["name"] in wanted:
-            label, size = _backup(context, item, job.options["type"])
-            labels.append(label)
-            stored += size
-    return Result(f"{job.options['type']} backup {', '.join(labels)}", {"postgresql": labels}, stored)
+    labels, stored, errors = [], 0, []
+    protected: list[str] = []
+    for name in wanted:
+        try:
+            backup = _backup(context, repositories[name], job.options["type"])
+            labels.append(backup.label)
+            stored += backup.stored
+            protected += _expire(context, repositories[name], bool(job.options.get("expire_protected")))
+            if backup.faulty:
+                raise Refusal(f"backup {backup.label} has page checksum errors")
+        except Refusal as error:
+            errors.append(f"repository {name}: {error}")
+    if errors:
+        raise Refusal("; ".join(errors) + (f" (created: {', '.join(labels)})" if labels else ""))
+    note = f"; kept beyond retention until confirm_expire is given: {', '.join(protected)}" if protected else ""
+    return Result(f"{job.options['type']} backup {', '.join(labels)}{note}", {"postgresql": labels}, stored)
 
 
-def _backup(context: Context, repository: Mapping[str, Any], kind: str) -> tuple[str, int]:
+def plan_expiry(repository: Mapping[str, Any], backups: Sequence[Backup]) -> expiry.Expiry:
+    """Return the expiry of one repository's backups."""
+    count, days = int(repository.get("retention_full", 2)), int(repository.get("retention_days", 0))
+    return expiry.plan(backups, repository["number"], count=count, days=days, now=clock.now().timestamp())
+
+
+def _expire(context: Context, repository: Mapping[str, Any], confirmed: bool) -> Sequence[str]:
+    number = repository["number"]
+    plan = (
+        expiry.Expiry(((f"--repo={number}",),)) if confirmed else plan_expiry(repository, look(context, number).backups)
+    )
+    for options in plan.commands:
+        command(context, [*options, "expire"])
+    return plan.protected
+
+
+def _backup(context: Context, repository: Mapping[str, Any], kind: str) -> Backup:
     number = repository["number"]
     if repository.get("local"):
         with rights_of_user("postgres"):
@@ -68,16 +86,15 @@ def _backup(context: Context, repository: Mapping[str, Any], kind: str) -> tuple
         try:
             command(context, [*options, TELLING, "backup"], progress=f"Backing up to {repository['name']}")
             break
-        except Refusal as error:
+        except Refusal:
             # A failover in between ends a backup. Where the cluster has another leader now, it begins anew there.
             time.sleep(1)
             if attempt == ATTEMPTS or not _has_moved(context, leader):
-                raise Refusal(f"repository {repository['name']}: {error}") from error
+                raise
     made = [item for item in look(context, number).backups if item.repository == number and item.label not in before]
-    found = newest(made)
-    if found is None:
-        raise Refusal(f"pgBackRest succeeded, but repository {repository['name']} has no new backup that is whole")
-    return found.label, found.stored
+    if not made:
+        raise Refusal("pgBackRest succeeded, but lists no new backup")
+    return made[-1]
 
 
 def _leader(context: Context) -> tuple[str, int | None]:
@@ -104,53 +121,34 @@ def command(context: Context, arguments: Sequence[str], seconds: float | None = 
     return contexts.run(whole, user="postgres", seconds=seconds, progress=progress)
 
 
-def look(context: Context, number: int = 0) -> Stanza:
-    """Return what the repositories hold, or one of them by its number. Raises Refusal."""
-    stanza = context.section("pgbackrest")["stanza"]
-    options = [f"--repo={number}"] if number else []
-    text = command(context, [*options, "--log-level-console=error", "--output=json", "info"], INFO_SECONDS)
-    return parse(text, stanza)
+def look(context: Context, number: int) -> Stanza:
+    """Return the backups in one repository. Raises Refusal."""
+    return catalog.info(_reader(context), context.section("pgbackrest")["stanza"], number)
 
 
-def gaps(context: Context) -> dict[str, list[Gap]]:
-    """Return the WAL that restores would miss in each repository that this host reads, by its name. Raises Refusal."""
-    stanza = context.section("pgbackrest")["stanza"]
-    found = {}
-    for item in context.section("pgbackrest")["repositories"]:
-        if item["own"]:
-            options = [f"--repo={item['number']}", "--log-level-console=error", "--recurse"]
-            listing = command(context, [*options, "repo-ls", f"archive/{stanza}"], INFO_SECONDS)
-            starts = [backup.start_lsn for backup in look(context, item["number"]).backups]
-            found[item["name"]] = in_the_way(find(listing.splitlines()), starts)
-    return found
+def read(context: Context) -> catalog.Catalog:
+    """Return the backups and archives in this host's repositories."""
+    numbers = [item["number"] for item in own(context)]
+    return catalog.read(_reader(context), context.section("pgbackrest")["stanza"], numbers)
 
 
-def answers(context: Context) -> Answers:
-    """Return what every repository that this host reads holds; one that can't be read does not hide the others."""
-    repositories = [item for item in context.section("pgbackrest")["repositories"] if item["own"]]
-    names = {item["number"]: item["name"] for item in repositories}
-    broken: dict[str, str] = {}
-    stanzas = []
-    for number, name in names.items():
-        try:
-            found = look(context, number)
-        except Refusal as error:
-            broken[name] = str(error)
-            continue
-        stanzas.append(found)
-        broken.update({names.get(key, str(key)): text for key, text in found.broken.items()})
-        if number in found.missing:
-            broken[name] = "it does not know this cluster (no stanza)"
-    return Answers(_merged(stanzas), broken)
+def _reader(context: Context) -> catalog.Run:
+    return functools.partial(command, context, seconds=INFO_SECONDS)
 
 
-def _merged(stanzas: Sequence[Stanza]) -> Stanza | None:
-    if not stanzas:
-        return None
-    return Stanza(
-        name=stanzas[0].name,
-        statuses={number: status for stanza in stanzas for number, status in stanza.statuses.items()},
-        versions=stanzas[0].versions,
-        backups=tuple(item for stanza in stanzas for item in stanza.backups),
-        archives=tuple(item for stanza in stanzas for item in stanza.archives),
-    )
+def primary_timeline(context: Context) -> int:
+    """Return the timeline of the running primary, or 0 if there is none or Patroni does not answer."""
+    try:
+        members = contexts.look(context).members
+    except Refusal:
+        return 0
+    return next((member.timeline or 0 for member in members if member.is_leader and member.is_healthy), 0)
+
+
+def plan(context: Context, found: catalog.Catalog, request: recovery.Request, pending: int = 0) -> recovery.Plan:
+    """Plan a restore on this host, with the running primary as evidence. pending is as in recovery.Member. Raises Refusal."""
+    timeline, system = primary_timeline(context), next(iter(found.current.values()), 0)
+    members = [recovery.Member("the primary", system, timeline, primary=True, pending=pending)] if timeline else []
+    # Debian installs the programs in /usr/lib/postgresql/VERSION/bin.
+    version = os.path.basename(os.path.dirname(context.section("postgresql")["bin_dir"]))
+    return recovery.plan(found, request, version=version, now=clock.now().timestamp(), members=members)

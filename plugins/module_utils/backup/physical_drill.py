@@ -6,12 +6,20 @@ from __future__ import annotations
 import os
 from collections.abc import Sequence
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import account, clock, instance, physical
+from ansible_collections.holdfast.persistence.plugins.module_utils.backup import (
+    account,
+    clock,
+    extensions,
+    instance,
+    physical,
+    recoverability,
+)
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup import context as contexts
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.context import Context
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.drill import Seen
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.jobs import Job
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.proofs import Check
+from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest import recovery
 from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest.repository import newest
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 
@@ -22,36 +30,37 @@ CHECK_SECONDS = 12 * 3600.0
 
 
 def drill(context: Context, job: Job) -> list[Seen]:
-    """Drill the newest backup in each repository that this host restores from. Raises Refusal where there is none."""
+    """Drill the newest backup in each repository that this host restores from. One that fails does not stop the others."""
+    repositories, contents = physical.own(context), physical.read(context)
+    if not repositories:
+        raise Refusal("this host restores from no repository")
     found = []
-    for repository in context.section("pgbackrest")["repositories"]:
-        if not repository["own"]:
-            continue
-        stanza = physical.look(context, repository["number"])
-        item = newest([entry for entry in stanza.backups if entry.repository == repository["number"]])
-        if item is None:
-            raise Refusal(f"repository {repository['name']} has no backup")
-        begin = clock.now().timestamp()
+    for repository in repositories:
+        number, begin = repository["number"], clock.now().timestamp()
+        own = recoverability.only(contents, number)
+        item = newest(one for one in own.backups if one.system_identifier == contents.current[number])
         try:
-            checks, rto, rpo = _recovered(context, job, repository["number"], item.label, begin)
+            if item is None:
+                raise Refusal(f"repository {repository['name']}: {contents.errors.get(number, 'it has no backup')}")
+            plan = physical.plan(context, own, recovery.Request(recovery.Target("latest"), label=item.label))
+            checks, rto, rpo = _recovered(context, job, plan.arguments, begin)
         except Refusal as error:
             checks, rto, rpo = (Check("restore", False, str(error)[:400]),), None, None
-        found.append(Seen(ENGINE, item.label, repository["name"], checks, rto, rpo))
-    if not found:
-        raise Refusal("this host restores from no repository")
+        found.append(Seen(ENGINE, item.label if item else "", repository["name"], checks, rto, rpo))
     return found
 
 
 def _recovered(
-    context: Context, job: Job, number: int, label: str, begin: float
+    context: Context, job: Job, arguments: Sequence[str], begin: float
 ) -> tuple[tuple[Check, ...], float, float | None]:
     """Restore a backup, recover to the end of the archive, look at all of it. Returns checks, RTO and RPO."""
-    arguments = [f"--repo={number}", f"--set={label}", "--type=default"]
     parent = os.path.join(context.backup_dir, account.SERVERS)
     with instance.restored(context, arguments, parent=parent, port=PORT, timeout=RECOVERY_SECONDS) as server:
         checks = [Check("recovery", server.query("SELECT NOT pg_is_in_recovery()") == "t", "to the end of the archive")]
         # What was committed last, by the clock of the primary. An idle cluster has nothing newer.
         last = server.query("SELECT extract(epoch FROM pg_last_xact_replay_timestamp())")
+        for database in server.query("SELECT datname FROM pg_database WHERE datallowconn").splitlines():
+            checks += extensions.check(server, database)
         checks.append(
             _program("pg_amcheck", server, ["--all", "--install-missing", "--heapallindexed", "--no-strict-names"])
         )

@@ -3,17 +3,16 @@
 
 from __future__ import annotations
 
-import contextlib
 import glob
 import os
-import re
 import shutil
 import tempfile
+from collections.abc import Sequence
 from typing import Any
 
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup import (
     account,
-    clock,
+    extensions,
     instance,
     logical,
     physical,
@@ -28,13 +27,13 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.backup.load i
     load_roles,
 )
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.wish import Wish
-from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest import recovery
-from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest.repository import Stanza, newest
+from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest import archiver, recovery
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.sql import conninfo, literal
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 
 SCRATCH = "scratch"
 _PREFIX = "restore-"
+_WRITTEN = "SELECT pg_current_wal_lsn() - '0/0'"
 
 
 def run(context: Context, wish: Wish, check: bool = False) -> dict[str, Any]:
@@ -52,7 +51,9 @@ def run(context: Context, wish: Wish, check: bool = False) -> dict[str, Any]:
     if wish.kind == "globals":
         return {**done, **load_roles(server, os.path.join(found.path, logical.GLOBALS), check)}
     folder = os.path.join(found.path, logical.DUMP)
-    return {**done, **load(server, wish, folder, found.manifest.extras.get("properties") or {}, check)}
+    loaded = load(server, wish, folder, found.manifest.extras.get("properties") or {}, check)
+    unlogged = found.manifest.extras.get("unlogged") or []
+    return {**done, **loaded, "warnings": _omissions(wish, unlogged, "a dump from a replica")}
 
 
 def _find(context: Context, wish: Wish) -> store.Found:
@@ -87,7 +88,7 @@ def _problem_of(context: Context, label: str) -> str:
 
 def _physical(context: Context, wish: Wish, server: Server, check: bool) -> dict[str, Any]:
     """Restore from a physical backup: into a temporary server, dump what is wanted there, and load that."""
-    plan = plan_physical(context, wish)
+    plan = plan_physical(context, wish, server, check)
     done = {"label": plan.backup.label, "from": f"repository {plan.backup.repository}", "check": check}
     parent = os.path.join(context.backup_dir, SCRATCH)
     if not check:
@@ -97,11 +98,17 @@ def _physical(context: Context, wish: Wish, server: Server, check: bool) -> dict
     if check:
         exists = bool(server.query(f"SELECT 1 FROM pg_database WHERE datname = {literal(into)}"))
         return {**done, "database": into, "replaces": exists and bool(server.query(USER_RELATIONS, into))}
-    arguments = [*plan.arguments(wish.exclusive), f"--db-include={wish.database}"]
+    arguments = [*plan.arguments, f"--db-include={wish.database}"]
     with tempfile.TemporaryDirectory(prefix=_PREFIX, dir=parent) as scratch:
         servers = os.path.join(context.backup_dir, account.SERVERS)
         folder = os.path.join(scratch, logical.DUMP)
         with instance.restored(context, arguments, parent=servers, timeout=wish.timeout) as found:
+            failed = [one for one in extensions.check(found, wish.database) if not one.ok]
+            if failed:
+                raise Refusal(
+                    "; ".join(f"Cannot read {one.name}. {one.detail}" for one in failed), "Nothing was changed"
+                )
+            unlogged = found.query(logical.UNLOGGED, wish.database).splitlines()
             properties = logical.read_properties(found.query, wish.database)
             contexts.run(
                 [
@@ -117,7 +124,19 @@ def _physical(context: Context, wish: Wish, server: Server, check: bool) -> dict
                 what=f"pg_dump of {plan.backup.label}",
             )
             seconds = found.restore_seconds + found.start_seconds
-        return {**done, **load(server, wish, folder, properties, check), "seconds": round(seconds, 1)}
+        loaded = load(server, wish, folder, properties, check)
+        warnings = [*plan.warnings, *_omissions(wish, unlogged, "a physical backup")]
+        return {**done, **loaded, "seconds": round(seconds, 1), "warnings": warnings}
+
+
+def _omissions(wish: Wish, unlogged: Sequence[str], source: str) -> list[str]:
+    """Return a warning that names the unlogged tables whose rows the source lacks, if there are any."""
+    tables = ", ".join(table for table in unlogged if not wish.tables or table in wish.tables)
+    return (
+        [f"These unlogged tables are restored empty, because {source} cannot hold their rows: {tables}"]
+        if tables
+        else []
+    )
 
 
 def _sweep(parent: str) -> None:
@@ -126,35 +145,11 @@ def _sweep(parent: str) -> None:
         shutil.rmtree(path)
 
 
-def plan_physical(context: Context, wish: Wish) -> recovery.Plan:
+def plan_physical(context: Context, wish: Wish, server: Server, check: bool) -> recovery.Plan:
     """Return backup and target. Raises Refusal for a target that can't be reached, and says what can."""
-    answers = physical.answers(context)
-    if answers.stanza is None:
-        raise Refusal(f"no repository can be read: {'; '.join(f'{k}: {v}' for k, v in answers.broken.items())}")
-    last = newest(answers.stanza.backups)
-    if last is None:
-        raise Refusal("there is no physical backup that is whole: make one first (backup.yml)")
     target = recovery.parse_target(wish.type, wish.target)
-    timeline = recovery.newest_timeline(answers.stanza, last.system_identifier)
-    return recovery.plan(
-        answers.stanza,
-        target,
-        system_identifier=last.system_identifier,
-        timeline=timeline,
-        history=history(context, answers.stanza, timeline),
-        now=clock.now().timestamp(),
-        label=wish.label,
-    )
-
-
-def history(context: Context, stanza: Stanza, timeline: int) -> dict[int, int]:
-    """Return where a timeline left its ancestors, from the archive."""
-    if timeline == 1:
-        return {}
-    for number in sorted(stanza.statuses):
-        folders = physical.command(context, [f"--repo={number}", "repo-ls", f"archive/{stanza.name}"]).splitlines()
-        for folder in sorted((name for name in folders if re.match(r"^[\d.]+-\d+$", name)), reverse=True):
-            path = f"archive/{stanza.name}/{folder}/{timeline:08X}.history"
-            with contextlib.suppress(Refusal):
-                return recovery.parse_history(physical.command(context, [f"--repo={number}", "repo-get", path]))
-    return {}
+    request = recovery.Request(target, wish.exclusive, wish.label, wish.timeline, wish.system_identifier)
+    if check:
+        return physical.plan(context, physical.read(context), request, int(server.query(_WRITTEN)))
+    archiver.flush(server.query)
+    return physical.plan(context, physical.read(context), request)

@@ -128,10 +128,10 @@ def where(context: Context) -> str:
     return "primary" if (context.config.get("patroni") or {}).get("member") else "here"
 
 
-def jobs_for_now(engines: list[str], kind: str, upload: bool, place: str) -> list[Job]:
+def jobs_for_now(engines: list[str], kind: str, upload: bool, place: str, expire_protected: bool = False) -> list[Job]:
     """Return a job for each engine, and one for the copies. Raises Refusal for an unknown engine."""
     kinds: dict[str, tuple[str, dict[str, Any]]] = {
-        "postgresql": ("pgbackrest", {"type": kind}),
+        "postgresql": ("pgbackrest", {"type": kind, "expire_protected": expire_protected}),
         "logical": ("logical", {}),
         "valkey": ("valkey", {}),
     }

@@ -22,7 +22,8 @@ class Wish:
 
     source: a dump or a physical backup; label: of which, empty for the newest; database: what is restored, empty for the roles;
     into: the database it becomes; tables: only these (schema.table), empty for all; replace: whether what is there gives way;
-    type and target: of a physical restore, as for restore_postgresql.yml; password: of the role that restores.
+    type, target, timeline and system_identifier: of a physical restore, as for restore_postgresql.yml;
+    password: of the role that restores.
     """
 
     source: str
@@ -35,6 +36,8 @@ class Wish:
     type: str = "latest"
     target: str = ""
     exclusive: bool = False
+    timeline: int = 0
+    system_identifier: int = 0
     parallel: int = 2
     timeout: int = 3600
     password: str = field(default="", repr=False)

@@ -1,21 +1,26 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""How far back a cluster can be taken, and from which backup. No I/O."""
+"""Plans a restore: chooses the system identifier, timeline and backup for a recovery target. No I/O.
+
+The repositories decide. Data directories only add evidence, so a plan also works when all of them are lost.
+"""
 
 from __future__ import annotations
 
 import datetime
+import math
 import re
-from collections.abc import Iterable
-from dataclasses import dataclass
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
 
+from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest import timelines
+from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest.catalog import UNREADABLE, Catalog
 from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest.repository import (
     Backup,
-    Stanza,
     end_of,
     format_lsn,
     parse_lsn,
-    timeline_of,
 )
+from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest.timelines import SEGMENT_BYTES, Replay
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 
 KINDS = ("latest", "time", "lsn", "xid", "name", "backup")
@@ -24,7 +29,11 @@ _LARGEST_XID = 2**32 - 1
 _FIRST_XID = 3
 _LONGEST_NAME = 63
 _LABEL = re.compile(r"^\d{8}-\d{6}F(_\d{8}-\d{6}[DI])?$")
-_HISTORY_LINE = re.compile(r"^\s*(\d+)\s+([0-9A-Fa-f]+/[0-9A-Fa-f]+)")
+_RESTORED_SEGMENT = re.compile(r'restored log file "([0-9A-F]{24})" from archive')
+# Repositories record times in whole seconds.
+_RESOLUTION = 1
+# A clean shutdown writes its checkpoint to the first page of a segment that it does not archive.
+_PAGE_BYTES = 8192
 
 
 @dataclass(frozen=True)
@@ -38,25 +47,58 @@ class Target:
 
 
 @dataclass(frozen=True)
+class Request:
+    """What the operator asks for. label, timeline and system_identifier narrow the choice; empty or 0 leaves it to the planner."""
+
+    target: Target
+    exclusive: bool = False
+    label: str = ""
+    timeline: int = 0
+    system_identifier: int = 0
+
+
+@dataclass(frozen=True)
+class Member:
+    """Evidence from one data directory.
+
+    primary is true for a running primary. position is how far its WAL reaches. pending is the position up to which it will archive WAL
+    before the restore reads any.
+    """
+
+    name: str
+    system_identifier: int
+    timeline: int
+    primary: bool = False
+    pending: int = 0
+    position: int = 0
+
+
+@dataclass(frozen=True)
 class Plan:
-    """A restore: backup, its repository, timeline to follow, target."""
+    """A restore.
+
+    arguments are those of `pgbackrest restore`. end is the position at which recovery will end, or 0 if only the server can know.
+    last_timeline is the highest timeline that any repository or member has used.
+    """
 
     backup: Backup
     timeline: int
-    target: Target
+    arguments: tuple[str, ...]
+    end: int = 0
+    last_timeline: int = 0
+    warnings: tuple[str, ...] = ()
 
-    def arguments(self, exclusive: bool) -> list[str]:
-        """Return the options of `pgbackrest restore`; with exclusive, recovery ends just before the target."""
-        options = [f"--repo={self.backup.repository}", f"--set={self.backup.label}"]
-        if self.target.kind == "backup":
-            # The moment at which the backup is consistent, in the history it was made in.
-            return [*options, "--type=immediate", "--target-action=promote", f"--target-timeline={self.timeline}"]
-        if self.target.kind == "latest":
-            return [*options, "--type=default", f"--target-timeline={self.timeline}"]
-        options += [f"--type={self.target.kind}", f"--target={self.target.value}", "--target-action=promote"]
-        options += [f"--target-timeline={self.timeline}"]
-        # A named restore point has no before.
-        return [*options, "--target-exclusive"] if exclusive and self.target.kind != "name" else options
+
+@dataclass(frozen=True)
+class Window:
+    """A period, in Unix times, to any point of which the cluster can be restored."""
+
+    start: float
+    end: float
+
+
+class ChoiceRequired(Refusal):
+    """More than one history fits the request."""
 
 
 def parse_target(kind: str, value: str) -> Target:
@@ -67,7 +109,7 @@ def parse_target(kind: str, value: str) -> Target:
     """
     text = value.strip()
     if kind not in KINDS:
-        raise Refusal(f"restore_type {kind!r}: allowed are {', '.join(KINDS)}")
+        raise Refusal(f"Unknown restore_type {kind!r}", f"Choose from {', '.join(KINDS)}")
     if kind == "latest":
         if text:
             raise Refusal(f"restore_target {text!r} does not go with restore_type latest: leave it out")
@@ -102,151 +144,276 @@ def _time(text: str) -> Target:
     return Target("time", moment.strftime("%Y-%m-%d %H:%M:%S.%f+00"), moment=moment.timestamp())
 
 
-def parse_history(text: str) -> dict[int, int]:
-    """Return, by timeline, the position in bytes at which the next one left it, from a timeline history file."""
-    matches = (_HISTORY_LINE.match(line) for line in text.splitlines())
-    return {int(match[1]): parse_lsn(match[2]) for match in matches if match}
+def plan(catalog: Catalog, request: Request, *, version: str, now: float, members: Sequence[Member] = ()) -> Plan:
+    """Return the restore that reaches the target with the least WAL to replay.
 
-
-def newest_timeline(stanza: Stanza, system_identifier: int) -> int:
-    """Return the highest timeline of which the archive has WAL. Raises Refusal where there is none."""
-    found = [
-        timeline_of(archive.last)
-        for archive in stanza.archives
-        if archive.last and archive.system_identifier == system_identifier
-    ]
-    if not found:
-        raise Refusal(
-            f"no repository has WAL of the cluster {system_identifier}: check that this is the right repository"
-        )
-    return max(found)
-
-
-def in_history(backup: Backup, timeline: int, history: dict[int, int]) -> bool:
-    """Whether a backup lies on the way to a timeline: on it, or on an ancestor before that was left."""
-    if backup.stop_timeline == timeline:
-        return True
-    return backup.stop_timeline in history and backup.stop_lsn <= history[backup.stop_timeline]
-
-
-def usable(backups: Iterable[Backup], system_identifier: int, timeline: int, history: dict[int, int]) -> list[Backup]:
-    """Return whole backups of the cluster from which a timeline can be reached, oldest first."""
-    found = [
-        backup
-        for backup in backups
-        if not backup.faulty and backup.system_identifier == system_identifier and in_history(backup, timeline, history)
-    ]
-    return sorted(found, key=lambda backup: (backup.stop, backup.repository))
-
-
-def plan(
-    stanza: Stanza,
-    target: Target,
-    *,
-    system_identifier: int,
-    timeline: int,
-    history: dict[int, int],
-    now: float,
-    label: str = "",
-    written: int = 0,
-) -> Plan:
-    """Return the restore that reaches a target with the least WAL to replay.
-
-    Parameters: timeline, the history to follow, and history, where it left its ancestors; now, seconds since 1970;
-    label, the backup to begin with, or empty for the newest before the target. Where the position of a target is not known
-    before recovery (a transaction, a name), the newest backup is taken.
-    written, the position of a primary that stops before the restore, and so archives all of its WAL.
-    Raises Refusal for a target in the future or before the oldest backup, and says what is possible.
+    version is the installed major version of PostgreSQL. The position of a transaction or restore point is unknown before recovery,
+    so those start from the newest backup. Raises ChoiceRequired, which lists the histories, or Refusal, which says what can be restored.
     """
-    if target.kind == "backup":
-        named = [item for item in stanza.backups if item.label == target.value and not item.faulty]
-        if not named:
-            raise Refusal(f"there is no backup {target.value}. {possible(_listed(stanza, system_identifier), now)}")
-        return Plan(named[0], named[0].stop_timeline, target)
-    candidates = usable(stanza.backups, system_identifier, timeline, history)
-    if not candidates:
-        raise Refusal(f"no backup leads to timeline {timeline}. {possible(_listed(stanza, system_identifier), now)}")
-    if target.kind == "time" and target.moment > now:
-        raise Refusal(f"{target.value} is in the future. {possible(candidates, now)}")
-    if target.position > written:
-        _refuse_future_position(stanza, target, system_identifier, candidates, now)
-    before = [item for item in candidates if _is_before(item, target)]
-    if label:
-        before = [item for item in before if item.label == label]
+    backups = _eligible(catalog, request, version)
+    if request.target.kind == "time" and request.target.moment > now:
+        raise Refusal(f"restore_target {request.target.value} is in the future", _range(backups))
+    plans, errors = [], []
+    # Newest first, so that an error describes the cluster that ran last.
+    for system in dict.fromkeys(backup.system_identifier for backup in reversed(backups)):
+        own = [backup for backup in backups if backup.system_identifier == system]
+        try:
+            plans.append(_plan(catalog, request, own, [one for one in members if one.system_identifier == system]))
+        except ChoiceRequired:
+            raise
+        except Refusal as error:
+            errors.append(error)
+    if not plans:
+        raise errors[0]
+    if len(plans) > 1:
+        raise ChoiceRequired(
+            f"The repositories hold backups of {len(plans)} different clusters with this name: "
+            + "; ".join(_describe_system(one.backup, members) for one in plans),
+            "Choose one with restore_system_identifier",
+        )
+    (chosen,) = plans
+    warnings = [f"Repository {number} was not considered: {error}" for number, error in catalog.errors.items()]
+    others = [one.name for one in members if one.system_identifier != chosen.backup.system_identifier]
+    if others:
+        warnings.append(f"The data on {', '.join(others)} has another system identifier than the backup.")
+    return replace(chosen, warnings=(*chosen.warnings, *warnings))
+
+
+def _eligible(catalog: Catalog, request: Request, version: str) -> list[Backup]:
+    """Return the backups that the request allows, oldest first."""
+    if not catalog.backups:
+        if catalog.errors:
+            reasons = "; ".join(f"Cannot read repository {number}: {text}" for number, text in catalog.errors.items())
+            raise Refusal(reasons, f"{UNREADABLE}. The stanza is named after cluster_name")
+        raise Refusal(
+            "The repositories hold no backup of this cluster", "Check cluster_name and pgbackrest_repositories"
+        )
+    backups = sorted(catalog.backups, key=lambda backup: (backup.stop, -backup.repository))
+    label = request.target.value if request.target.kind == "backup" else request.label
+    system = request.system_identifier
+    if system and system not in catalog.versions:
+        known = ", ".join(map(str, catalog.versions))
+        raise Refusal(f"Unknown restore_system_identifier {system}", f"Choose from {known}")
+    named = [one for one in backups if label in ("", one.label) and system in (0, one.system_identifier)]
+    if not named:
+        wanted = " ".join(filter(None, ["backup", label, f"of system identifier {system}" if system else ""]))
+        raise Refusal(f"The repositories hold no {wanted}", _range(backups))
+    matching = [backup for backup in named if catalog.versions[backup.system_identifier] == version]
+    if not matching:
+        needed = catalog.versions[named[-1].system_identifier]
+        raise Refusal(
+            f"Backup {named[-1].label} needs PostgreSQL {needed}, but the hosts have PostgreSQL {version}",
+            f"Restore it on hosts with PostgreSQL {needed}",
+        )
+    clean = [backup for backup in matching if label or not backup.faulty]
+    if not clean:
+        raise Refusal(
+            "All backups have page checksum errors",
+            f"To restore one anyway, name it: restore_label={matching[-1].label}",
+        )
+    return clean
+
+
+def _plan(catalog: Catalog, request: Request, backups: Sequence[Backup], members: Sequence[Member]) -> Plan:
+    """Plan within one system identifier."""
+    target, system = request.target, backups[0].system_identifier
+    before = [backup for backup in backups if _precedes(backup, target)]
     if not before:
-        subject = f"the backup {label} does not lie" if label else "no backup lies"
-        raise Refusal(f"{subject} before {target.kind} {target.value}. {possible(candidates, now)}")
-    newest = max(item.stop for item in before)
-    return Plan(next(item for item in before if item.stop == newest), timeline, target)
-
-
-def _listed(stanza: Stanza, system_identifier: int) -> list[Backup]:
-    found = [item for item in stanza.backups if not item.faulty and item.system_identifier == system_identifier]
-    return sorted(found, key=lambda item: item.stop)
-
-
-def _is_before(backup: Backup, target: Target) -> bool:
-    if target.kind == "time":
-        return backup.stop <= target.moment
-    if target.kind == "lsn":
-        return backup.stop_lsn <= target.position
-    return True
-
-
-def _refuse_future_position(
-    stanza: Stanza, target: Target, system_identifier: int, candidates: list[Backup], now: float
-) -> None:
-    if target.kind != "lsn":
-        return
-    last = max(
-        (
-            archive.last
-            for archive in stanza.archives
-            if archive.last and archive.system_identifier == system_identifier
-        ),
-        key=lambda name: name[8:],
-    )
-    end = end_of(last)
-    if target.position >= end:
+        subject = f"Backup {request.label} did not end" if request.label else "No backup ended"
+        raise Refusal(f"{subject} before restore_target {target.value}", _range(backups))
+    archive = catalog.archive(system)
+    number = before[-1].stop_timeline if target.kind == "backup" else _timeline(archive, request, before[-1], members)
+    pending = max((member.pending for member in members if member.timeline == number), default=0)
+    usable = [(backup, route) for backup in before if (route := _route(catalog, backup, number))]
+    if not usable:
+        raise Refusal(*_no_route(archive, number, before))
+    reaching = [(backup, route) for backup, route in usable if _reaches(route, target, pending)]
+    if not reaching:
+        route = max((route for _backup, route in usable), key=lambda route: route.end)
+        cause = f"segment {route.gaps[0]} is missing" if route.gaps else "the archive ends"
         raise Refusal(
-            f"{target.value} is not in the archive, which ends before {format_lsn(end)}. {possible(candidates, now)}"
+            f"restore_target {target.value} is outside the archive: on timeline {number}, {cause} "
+            f"at LSN {format_lsn(route.end)}, archived {stamp(route.time)}",
+            "Choose an earlier target, or restore_type=latest",
         )
 
+    def rank(pair: tuple[Backup, Replay]) -> tuple[float, int, int]:
+        # A repository that has fallen behind must not cost transactions that another one has.
+        complete = target.kind in ("time", "lsn", "backup") or (pending and not pair[1].gaps)
+        return math.inf if complete else pair[1].end, pair[0].stop, -pair[0].repository
 
-def way(stanza: Stanza, plan: Plan) -> tuple[int, int]:
-    """Return from which position to which WAL is replayed, in bytes; the second is 0 where only the server will know.
+    backup, route = max(reaching, key=rank)
+    warnings = []
+    loss = _loss(route, [one for one in members if one.timeline == number and not pending])
+    if loss and target.kind == "latest" and not request.timeline:
+        raise ChoiceRequired(loss, f"Repair archiving first, or accept the loss with restore_timeline={number}")
+    if loss and target.kind in ("latest", "xid", "name"):
+        warnings.append(f"{loss}.")
+    if backup.faulty:
+        warnings.append(f"Backup {backup.label} has page checksum errors.")
+    ends = {"latest": route.end, "lsn": target.position, "backup": backup.stop_lsn}
+    return Plan(
+        backup,
+        number,
+        _arguments(request, backup, catalog.archives[backup.repository, system][number]),
+        end=ends.get(target.kind, 0),
+        last_timeline=max([*archive, *(member.timeline for member in members)]),
+        warnings=tuple(warnings),
+    )
 
-    A time, a transaction or a name may be anywhere before the end of the archive.
-    """
-    if plan.target.kind == "lsn":
-        return plan.backup.start_lsn, plan.target.position
-    last = [
-        archive.last for archive in stanza.archives if archive.last and archive.repository == plan.backup.repository
-    ]
-    ends = [end_of(name) for name in last if timeline_of(name) == plan.timeline]
-    return plan.backup.start_lsn, max(ends, default=0) if plan.target.kind == "latest" else 0
+
+def _loss(route: Replay, members: Sequence[Member]) -> str:
+    """Return why recovery to the end of the archive would miss transactions, or an empty string."""
+    ahead = ", ".join(member.name for member in members if member.position > route.end + _PAGE_BYTES)
+    if not route.gaps and not ahead:
+        return ""
+    missing = "; ".join(map(str, route.gaps)) or f"the latest WAL of {ahead}"
+    return f"The archive lacks {missing}, so transactions committed after {stamp(route.time)} cannot be restored"
 
 
-_SEGMENT = re.compile(r'restored log file "([0-9A-F]{24})" from archive')
+def _precedes(backup: Backup, target: Target) -> bool:
+    if target.kind == "time":
+        return backup.stop + _RESOLUTION <= target.moment
+    return target.kind != "lsn" or backup.stop_lsn <= target.position
+
+
+def _timeline(archive: timelines.Archive, request: Request, newest: Backup, members: Sequence[Member]) -> int:
+    """Return the timeline to follow. newest is the last backup before the target."""
+    if request.timeline:
+        if request.timeline not in archive:
+            raise Refusal(f"The archive has no timeline {request.timeline}", f"Choose from {_list(archive, archive)}")
+        return request.timeline
+    current = max((member.timeline for member in members), default=0)
+    if request.target.kind == "time":
+        candidates = timelines.in_use(archive, request.target.moment)
+        # A repository that was copied has lost the times of its files, but its backups still record theirs.
+        if newest.stop_timeline in archive and max(candidates, default=0) < newest.stop_timeline:
+            candidates = [timelines.continuation(archive, newest.stop_timeline)]
+    else:
+        candidates = timelines.in_use(archive)
+        if current and current not in archive:
+            raise ChoiceRequired(
+                f"The cluster is on timeline {current}, of which the archive has nothing, so its latest transactions cannot be restored",
+                f"Repair archiving first, or accept the loss and set restore_timeline to one of {_list(archive, candidates)}",
+            )
+        candidates = sorted({*candidates, current} - {0})
+    if current in candidates and any(member.primary and member.timeline == current for member in members):
+        return current
+    if not candidates:
+        raise Refusal("The archive has no WAL of this cluster", "Check the repository's archive directory")
+    if len(candidates) > 1:
+        raise ChoiceRequired(
+            f"More than one timeline could be the cluster's history: {_list(archive, candidates, members)}",
+            "Choose one with restore_timeline",
+        )
+    return candidates[0]
+
+
+def _route(catalog: Catalog, backup: Backup, number: int) -> Replay | None:
+    """Return how far a backup can be recovered along a timeline in its own repository, or None if it never becomes consistent."""
+    archive = catalog.archives.get((backup.repository, backup.system_identifier), {})
+    if number not in archive or not timelines.leads_to(backup, archive[number]):
+        return None
+    route = timelines.replay(archive, number, backup.start_lsn)
+    return route if route.end >= backup.stop_lsn else None
+
+
+def _reaches(route: Replay, target: Target, pending: int) -> bool:
+    growing = bool(pending) and not route.gaps
+    if target.kind == "time":
+        # PostgreSQL recognizes a time target only by a later commit.
+        return growing or target.moment <= route.time + _RESOLUTION
+    return target.kind != "lsn" or target.position < route.end or (growing and target.position <= pending)
+
+
+def _no_route(archive: timelines.Archive, number: int, backups: Sequence[Backup]) -> tuple[str, str]:
+    others = ", ".join(str(one) for one in sorted({backup.stop_timeline for backup in backups} - {number}))
+    remedy = f"Backups exist on timeline {others}; choose one with restore_timeline" if others else _range(backups)
+    if number in archive and not archive[number].history_archived:
+        name = timelines.history_name(number)
+        return (
+            f"The archive lacks {name}, so no backup can be recovered to timeline {number}",
+            f"If a member still has pg_wal/{name}, add it with `pgbackrest archive-push`. {remedy}",
+        )
+    return f"No backup with complete WAL leads to timeline {number}", remedy
+
+
+def _arguments(request: Request, backup: Backup, timeline: timelines.Timeline) -> tuple[str, ...]:
+    target = request.target
+    options = [f"--repo={backup.repository}", f"--set={backup.label}"]
+    if target.kind == "backup":
+        # pgBackRest rejects --target-timeline here (error 031) and stays on the backup's timeline by itself.
+        return (*options, "--type=immediate", "--target-action=promote")
+    # PostgreSQL accepts a number only if it finds the history file.
+    options.append(f"--target-timeline={timeline.number if timeline.history_archived else 'current'}")
+    if target.kind == "latest":
+        return (*options, "--type=default")
+    options += [f"--type={target.kind}", f"--target={target.value}", "--target-action=promote"]
+    # recovery_target_inclusive does not apply to a restore point.
+    return (*options, "--target-exclusive") if request.exclusive and target.kind != "name" else tuple(options)
+
+
+def routes(catalog: Catalog, system_identifier: int, timeline: int) -> list[tuple[Backup, Replay]]:
+    """Return the backups without checksum errors that lead to a timeline, oldest first, and how far each can be recovered."""
+    own = [one for one in catalog.backups if one.system_identifier == system_identifier and not one.faulty]
+    ordered = sorted(own, key=lambda backup: backup.stop)
+    return [(backup, route) for backup in ordered if (route := _route(catalog, backup, timeline))]
+
+
+def window(catalog: Catalog, system_identifier: int, timeline: int) -> Window | None:
+    """Return the most recent period that can be restored along a timeline, or None if no backup leads to it."""
+    found = routes(catalog, system_identifier, timeline)
+    if not found:
+        return None
+    end = max(route.end for _backup, route in found) - SEGMENT_BYTES
+    reaching = [(backup, route) for backup, route in found if route.end >= end]
+    start = min(backup.stop for backup, _route in reaching) + _RESOLUTION
+    return Window(start, max(start, *(route.time for _backup, route in reaching)))
 
 
 def replayed(log: str) -> int:
-    """Return the position that recovery has reached by the log of its server, in bytes; 0 where it has replayed nothing yet."""
-    found = _SEGMENT.findall(log)
-    return end_of(found[-1]) if found else 0
+    """Return the position that recovery has reached according to the server log, or 0 before the first segment."""
+    return max(map(end_of, _RESTORED_SEGMENT.findall(log)), default=0)
 
 
-def possible(backups: list[Backup], now: float) -> str:
-    """Return a sentence about what can be restored, for backups sorted by their end."""
-    if not backups:
-        return "Nothing can be restored: there is no whole backup of this cluster."
+def explain_failure(log: str, path: str) -> tuple[str, str]:
+    """Return the problem and the remedy for a server that exited during recovery, from the end of its log."""
+    remedy = "Restore to another target, or roll back with restore_action=back"
+    if "before configured recovery target was reached" in log:
+        remedy = f"If the target precedes the backup, choose an older one with restore_label. {remedy}"
+    errors = [line for line in log.splitlines() if re.search("(FATAL|PANIC|ERROR):", line) and "accepting" not in line]
+    return f"PostgreSQL stopped during recovery: {' / '.join((errors or log.splitlines())[-3:])} (see {path})", remedy
+
+
+def stamp(moment: float) -> str:
+    """Return a Unix time in the form that restore_target accepts."""
+    return datetime.datetime.fromtimestamp(moment, datetime.UTC).strftime("%Y-%m-%d %H:%M:%S+00:00")
+
+
+def _range(backups: Sequence[Backup]) -> str:
     first = backups[0]
-    labels = ", ".join(backup.label for backup in backups[-5:])
+    labels = ", ".join(dict.fromkeys(backup.label for backup in backups[-5:]))
     return (
-        f"Possible is any time from {_stamp(first.stop)} (the end of {first.label}) to now, {_stamp(now)}, "
-        f"or an LSN from {format_lsn(first.stop_lsn)}. The newest backups: {labels}."
+        f"The earliest target is {stamp(first.stop + _RESOLUTION)} or LSN {format_lsn(first.stop_lsn)}, "
+        f"the end of backup {first.label}. The newest backups are {labels}"
     )
 
 
-def _stamp(moment: float) -> str:
-    return datetime.datetime.fromtimestamp(moment, datetime.UTC).strftime("%Y-%m-%d %H:%M:%S+00:00")
+def _describe_system(backup: Backup, members: Sequence[Member]) -> str:
+    hosts = ", ".join(member.name for member in members if member.system_identifier == backup.system_identifier)
+    details = f"backup {backup.label}, {backup.size >> 20} MiB" + (f", now on {hosts}" if hosts else "")
+    return f"{backup.system_identifier} ({details})"
+
+
+def _list(
+    archive: timelines.Archive, numbers: Sequence[int] | timelines.Archive, members: Sequence[Member] = ()
+) -> str:
+    described = []
+    for number in sorted(numbers):
+        timeline = archive[number]
+        details = [f"last archived {stamp(max([timeline.created, *timeline.segments.values()]))}"]
+        if timeline.parent:
+            details.append(f"forked from {timeline.parent.timeline} at {format_lsn(timeline.parent.position)}")
+        details += [f"on {member.name}" for member in members if member.timeline == number]
+        described.append(f"{number} ({', '.join(details)})")
+    return "; ".join(described)

@@ -41,12 +41,11 @@ class Backup:
 
 @dataclass(frozen=True)
 class Archive:
-    """WAL that one repository holds of one cluster: names of the first and last segment, empty where there is none."""
+    """The WAL of one system identifier in one repository. directory, such as 17-1, is below archive/STANZA."""
 
     repository: int
     system_identifier: int
-    first: str
-    last: str
+    directory: str
 
 
 @dataclass(frozen=True)
@@ -58,6 +57,10 @@ class Stanza:
     versions: tuple[str, ...]
     backups: tuple[Backup, ...]
     archives: tuple[Archive, ...]
+    # The system identifier whose WAL and backups the stanza accepts now.
+    current: int = 0
+    # The major version of each system identifier.
+    systems: Mapping[int, str] = field(default_factory=dict)
 
     @property
     def missing(self) -> list[int]:
@@ -90,11 +93,12 @@ def parse(text: str, name: str) -> Stanza:
                 Archive(
                     repository=item["database"]["repo-key"],
                     system_identifier=identities.get((item["database"]["repo-key"], item["database"]["id"]), 0),
-                    first=item.get("min") or "",
-                    last=item.get("max") or "",
+                    directory=item["id"],
                 )
                 for item in entry.get("archive", [])
             ),
+            current=identities[max(identities)] if identities else 0,
+            systems={int(item["system-id"]): item["version"] for item in entry.get("db", [])},
         )
     except (ValueError, KeyError, TypeError) as error:
         raise Refusal(

@@ -1,206 +1,367 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""The steps of a restore on one host: what each does next, from what stands there. No I/O.
+"""The state machine of an in-place restore. No I/O.
 
-A step is a tuple of actions, each of which a machine does whole or can be killed in. A killed step is asked for again, sees what
-is there, and gives what is left. The old data is never deleted but by `cleanup`.
+`decide` tells every host which steps remain, given what all hosts report. The playbook runs them in the order of STEPS, and finishes each
+step on all hosts before it starts the next. `perform` carries out the steps that change data. Any step can be interrupted and repeated.
+
+One host, the restore host, is restored and verified while it accepts no clients and archives nothing. Until Patroni starts PostgreSQL
+there, the replicas and the archive are untouched, which is why a rollback is possible up to that point and not after it.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
-from dataclasses import dataclass, field
-from typing import Any
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from typing import Any, Protocol
 
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 
-# How far a restore is. A host reaches the first three by itself, a playbook marks the others.
-PLANNED, RESTORED, PROVED = "planned", "restored", "proved"
-DONE = "done"
-MARKS = ("dropped", "leading", "copied", DONE)
-
-# What actions do: rename path to another; remove a path; make an empty folder for PostgreSQL; let pgBackRest fill it; start
-# PostgreSQL alone; wait for the end of recovery, ask the probes and stop; stop; write the state; delete its file.
-RENAME, REMOVE, MAKE, FILL, START, PROVE, STOP, SAVE, FORGET = (
-    "rename",
-    "remove",
-    "make",
-    "fill",
-    "start",
-    "prove",
-    "stop",
-    "save",
-    "forget",
+STEPS = (
+    "validate",
+    "begin",
+    "stop_replica",
+    "stop_primary",
+    "configure",
+    "restore",
+    "verify",
+    "reset_dcs",
+    "roll_back",
+    "flush_cache",
+    "start_primary",
+    "set_aside",
+    "start_replica",
+    "serve",
+    "converge",
+    "finish",
+    "cleanup",
 )
 
-
-@dataclass(frozen=True)
-class Action:
-    """One thing to do. path: what it is about; to: the new name; changes: of the state."""
-
-    verb: str
-    path: str = ""
-    to: str = ""
-    changes: Mapping[str, Any] = field(default_factory=dict)
-
-
-@dataclass(frozen=True)
-class Places:
-    """Names on the host. id: of the restore, empty where none is known; spool: pgBackRest's WAL that it fetched for the old data."""
-
-    data: str
-    id: str
-    spool: str
-
-    @property
-    def aside(self) -> str:
-        """Where the old data is kept."""
-        return f"{self.data}.before-{self.id}"
-
-    @property
-    def restored(self) -> str:
-        """Where restored data goes that nobody wants."""
-        return f"{self.data}.restored-{self.id}"
+# Phases of the restore host.
+PLANNED, RESTORING, RESTORED, VERIFIED = "planned", "restoring", "restored", "verified"
+# A replica stays PLANNED until its data has been set aside.
+REBUILDING = "rebuilding"
+# All members run. What remains, such as a backup, must not block other playbooks if it fails.
+SERVING = "serving"
+ROLLING_BACK, ROLLED_BACK, DONE = "rolling back", "rolled back", "done"
+# In these phases, the data directory does not hold the original data.
+REPLACED = (RESTORING, RESTORED, VERIFIED, ROLLING_BACK)
 
 
 @dataclass(frozen=True)
-class Seen:
-    """What stands on the host.
+class State:
+    """A restore as one host records it.
 
-    state: how far the restore is, empty where there is none. data, aside, spool: whether these are there. running: whether
-    PostgreSQL runs in the data directory. obstacle: why that can't be moved aside. linked: whether its name is a symbolic link to
-    the place where it is. kept: directories that restores have kept.
+    serial orders restores. id names the kept directories. host is the restore host. request holds the operator's options, and plan what
+    the planner chose for them. locations maps this host's directories to their links in the data directory.
     """
 
-    state: Mapping[str, Any] = field(default_factory=dict)
-    data: bool = False
-    aside: bool = False
-    spool: bool = False
+    serial: int = 0
+    id: str = ""
+    host: str = ""
+    phase: str = DONE
+    delta: bool = False
+    dcs_reset: bool = False
+    request: Mapping[str, Any] = field(default_factory=dict)
+    plan: Mapping[str, Any] = field(default_factory=dict)
+    locations: Mapping[str, str] = field(default_factory=dict)
+
+
+@dataclass(frozen=True)
+class Host:
+    """What one host reports.
+
+    system_identifier, timeline, position (an LSN in bytes) and primary describe the original data, also after it has been set aside;
+    all are zero if there is none. opened is true once Patroni has started PostgreSQL on the verified data. overrides lists the archiving
+    parameters in postgresql.auto.conf.
+    """
+
+    name: str
+    state: State = field(default_factory=State)
+    system_identifier: int = 0
+    timeline: int = 0
+    position: int = 0
+    primary: bool = False
     running: bool = False
-    obstacle: str = ""
-    linked: bool = False
-    kept: tuple[str, ...] = ()
-
-    @property
-    def reached(self) -> str:
-        """How far the restore is, empty where there is none."""
-        return self.state.get("reached", "")
+    opened: bool = False
+    configured: bool = True
+    promotable: bool = True
+    overrides: Sequence[str] = ()
 
 
-def next_actions(step: str, places: Places, seen: Seen, mark: str = "", dry: bool = False) -> tuple[Action, ...]:
-    """Return what is left to do of a step, nothing where it is done.
+@dataclass(frozen=True)
+class Decision:
+    """The restore to work on, the hosts of each step, and whether the restore host has to plan it first."""
 
-    Parameters: step; mark, what the step `mark` writes down; dry, whether the steps before were only looked at, so that nobody can
-    miss what they leave: neither old data aside nor a PostgreSQL that was stopped. Raises Refusal.
-    """
-    if step in ("aside", "back") and not places.id:
-        raise Refusal("id is missing")
-    if step in ("restore", "prove") and not (seen.state or dry):
-        raise Refusal("no restore is planned on this host", "Begin with the step plan")
-    left: dict[str, Callable[[], tuple[Action, ...]]] = {
-        "aside": lambda: _aside(places, seen, dry),
-        "restore": lambda: _restore(places, seen, dry),
-        "prove": lambda: _prove(places, seen),
-        "mark": lambda: (Action(SAVE, changes={"reached": mark}),) if seen.state and seen.reached != mark else (),
-        "back": lambda: _back(places, seen, dry),
-        "forget": lambda: (Action(FORGET),) if seen.state else (),
-        "cleanup": lambda: _cleanup(seen),
+    state: State
+    steps: Mapping[str, Sequence[str]]
+    needs_plan: bool = False
+
+    def steps_of(self, host: str) -> list[str]:
+        """Return the steps of one host, in order."""
+        return [step for step in STEPS if host in self.steps.get(step, ())]
+
+
+def unfinished(hosts: Sequence[Host]) -> State | None:
+    """Return the restore in progress with the phase of the whole cluster, or None."""
+    newest = max((host.state for host in hosts), key=lambda state: (state.serial, state.id))
+    states = {host.name: host.state for host in hosts if host.state.id == newest.id}
+    phases = {state.phase for state in states.values()}
+    # A host that was down when a restore ended still has it on record as unfinished.
+    if DONE in phases:
+        return None
+    for phase in (SERVING, ROLLED_BACK, ROLLING_BACK):
+        if phase in phases:
+            return next(state for state in states.values() if state.phase == phase)
+    return states.get(newest.host, newest)
+
+
+def decide(
+    action: str, hosts: Sequence[Host], request: Mapping[str, Any], *, delta: bool = False, new_id: str = ""
+) -> Decision:
+    """Return what remains of the action `restore`, `back` or `cleanup` on the reachable hosts. Raises Refusal."""
+    state = unfinished(hosts)
+    if action == "restore":
+        _reject_stranded(state, hosts)
+        return _restore(state, hosts, request, delta, new_id)
+    if action == "back":
+        return _back(state, hosts)
+    require_finished(hosts)
+    return Decision(State(), {"cleanup": _names(hosts)})
+
+
+def require_finished(hosts: Sequence[Host]) -> None:
+    """Raise Refusal if a restore is in progress."""
+    state = unfinished(hosts)
+    _reject_stranded(state, hosts)
+    if state and state.phase != SERVING:
+        raise Refusal(
+            f"The restore {state.id} to {describe(state.request)} is not finished (phase: {state.phase})",
+            "Run restore_postgresql.yml again with the same target, or with restore_action=back",
+        )
+
+
+def _stranded(hosts: Sequence[Host]) -> Host | None:
+    """Return a restore host that was down when its restore was rolled back, and still has the restored data."""
+    return next((host for host in hosts if host.state.phase in REPLACED and not host.opened), None)
+
+
+def _reject_stranded(state: State | None, hosts: Sequence[Host]) -> None:
+    if state is None and (host := _stranded(hosts)):
+        raise Refusal(
+            f"{host.name} missed the rollback of the restore {host.state.id} and still has the restored data",
+            "Run restore_postgresql.yml with restore_action=back",
+        )
+
+
+def describe(request: Mapping[str, Any]) -> str:
+    """Return the recovery target of a request for a message."""
+    options = [f"restore_{key}={value}" for key, value in request.items() if value and key not in ("type", "target")]
+    return " ".join(filter(None, [request["type"], request["target"], *options]))
+
+
+def _names(hosts: Sequence[Host]) -> list[str]:
+    return [host.name for host in hosts]
+
+
+def _opened(state: State, hosts: Sequence[Host]) -> bool:
+    return any(host.opened or host.state.phase in (REBUILDING, SERVING) for host in hosts if host.state.id == state.id)
+
+
+def _most_advanced(hosts: Sequence[Host]) -> Host:
+    return max(hosts, key=lambda h: (h.running and h.primary, h.promotable, h.timeline, h.primary, h.position))
+
+
+def _stop(hosts: Sequence[Host]) -> dict[str, list[str]]:
+    # Replicas stop first, so that stopping the primary causes no failover.
+    return {
+        "stop_replica": [host.name for host in hosts if not host.primary],
+        "stop_primary": [host.name for host in hosts if host.primary],
     }
-    return left[step]()
 
 
-def is_own_wal(wal: str, wal_dir: str) -> bool:
-    """Return whether a folder is the one that the inventory asks for, or stands beside it with the data that was moved aside."""
-    return bool(wal_dir) and (wal == wal_dir or wal.startswith(f"{wal_dir}."))
-
-
-def obstacle(data: str, *, mount: bool, tablespaces: bool, wal: str, wal_dir: str) -> str:
-    """Return why a data directory can't be moved aside, an empty string where it can.
-
-    Parameters: mount, whether it is a file system's own folder; tablespaces, whether it has any; wal, the folder behind its link
-    pg_wal; wal_dir, the one that the inventory asks for.
-    """
-    if mount:
-        return (
-            f"{data} is a mount point, which can't be renamed: stop Patroni, move its content into a folder below it, and let "
-            "patroni_data_dir and Patroni's data_dir be that folder, on one host after the other"
-        )
-    if tablespaces:
-        return f"{data} has tablespaces, which this kind of restore cannot move aside"
-    if wal and not is_own_wal(wal, wal_dir):
-        return f"pg_wal in {data} is a link to {wal}: let patroni_wal_dir lead there, so that the WAL is kept with its data"
-    return ""
-
-
-def _aside(places: Places, seen: Seen, dry: bool) -> tuple[Action, ...]:
-    # Where the name is a link, whoever fills the directory anew must find one behind it.
-    if seen.aside or not seen.data:
-        return (Action(MAKE, places.data),) if seen.linked and seen.aside and not seen.data else ()
-    if not dry:
-        _refuse_running(places, seen)
-    if seen.obstacle:
-        raise Refusal(seen.obstacle)
-    made = (Action(MAKE, places.data),) if seen.linked else ()
-    return (Action(RENAME, places.data, places.aside), *made)
-
-
-def _restore(places: Places, seen: Seen, dry: bool) -> tuple[Action, ...]:
-    if seen.reached != PLANNED:
-        return ()
-    if not places.id or not (seen.aside or dry):
+def _restore(
+    state: State | None, hosts: Sequence[Host], request: Mapping[str, Any], delta: bool, new_id: str
+) -> Decision:
+    names = _names(hosts)
+    if state and state.phase in (ROLLING_BACK, ROLLED_BACK):
+        raise Refusal(f"The rollback of restore {state.id} is not finished", "Finish it with restore_action=back")
+    if state and _opened(state, hosts):
+        if resumed := _resume_opened(state, hosts, request):
+            return resumed
+        state = None
+    if state and state.host not in names:
         raise Refusal(
-            f"{places.aside} is not there: the old data must be moved aside first" if places.id else "id is missing"
+            f"The restore {state.id} was started on {state.host}, which is down",
+            "Start that host, or roll back with restore_action=back and restore again",
         )
-    # What an interrupted restore left. The old data is aside, and PostgreSQL was never started in here.
-    left = [path for path, there in ((places.data, seen.data), (places.spool, seen.spool)) if there]
-    fresh = (Action(MAKE, places.data), Action(FILL, places.data), Action(SAVE, changes={"reached": RESTORED}))
-    return (*(Action(REMOVE, path) for path in left), *fresh)
+    # Until data is touched the cluster may still run and fail over, so an earlier plan is not reused.
+    if state is None or state.phase == PLANNED:
+        serial = max(host.state.serial for host in hosts) + 1
+        state = State(serial, new_id, _most_advanced(hosts).name, PLANNED, delta)
+    if state.delta != delta:
+        raise Refusal(f"The restore {state.id} was started with restore_delta={state.delta}", "Use the same value")
+    needs_plan = state.request != request
+    joining = [host.name for host in hosts if needs_plan or host.state.id != state.id]
+    steps = {
+        "validate": joining,
+        "begin": joining,
+        **_stop(hosts),
+        "configure": [host.name for host in hosts if not host.configured],
+        **{step: [state.host] for step in ("restore", "verify", "reset_dcs", "flush_cache")},
+        **_open(state, names, [name for name in names if name != state.host]),
+    }
+    return Decision(replace(state, request=request), steps, needs_plan)
 
 
-def _prove(places: Places, seen: Seen) -> tuple[Action, ...]:
-    if seen.reached != RESTORED:
-        return ()
-    start = () if seen.running else (Action(START, places.data),)
-    return (*start, Action(PROVE, places.data), Action(SAVE, changes={"reached": PROVED}))
+def _resume_opened(state: State, hosts: Sequence[Host], request: Mapping[str, Any]) -> Decision | None:
+    """Return the rest of a restore that clients can use already, or None if a new restore is to replace it."""
+    names, own = _names(hosts), [host for host in hosts if host.state.id == state.id]
+    serving = any(host.running and host.primary for host in hosts)
+    if state.request != request:
+        if serving:
+            require_finished(hosts)
+        return None
+    if not any(host.system_identifier and host.state.phase != PLANNED for host in own):
+        # The restored data has been lost again.
+        return None
+    old = [host.name for host in own if host.state.phase == PLANNED and not (host.running and host.primary)]
+    steps = {"stop_replica": old, **_open(state, names, old)}
+    if state.host not in _names(own):
+        steps |= {"start_primary": [], "start_replica": [host.name for host in hosts if host.configured]}
+    return Decision(state, steps)
 
 
-def _back(places: Places, seen: Seen, dry: bool) -> tuple[Action, ...]:
-    if not seen.aside:
-        return ()
-    # What a killed `prove` left running is ended here; anything else is not ours.
-    if seen.reached != RESTORED and not dry:
-        _refuse_running(places, seen)
-    away = (Action(RENAME, places.data, places.restored),) if seen.data else ()
-    stop = (Action(STOP, places.data),) if seen.data and seen.running else ()
-    return (*stop, *away, Action(RENAME, places.aside, places.data))
+def _open(state: State, names: Sequence[str], old: Sequence[str]) -> dict[str, Sequence[str]]:
+    return {
+        "start_primary": [state.host],
+        "set_aside": old,
+        "start_replica": [name for name in names if name != state.host],
+        **dict.fromkeys(("serve", "converge", "finish"), names),
+    }
 
 
-def _cleanup(seen: Seen) -> tuple[Action, ...]:
-    if seen.state and seen.reached != DONE:
-        raise Refusal(f"a restore is not finished (reached: {seen.reached}): finish it, or undo it first")
-    return tuple(Action(REMOVE, path) for path in seen.kept)
-
-
-def _refuse_running(places: Places, seen: Seen) -> None:
-    if seen.data and seen.running:
-        raise Refusal(f"PostgreSQL runs in {places.data}: stop Patroni first")
-
-
-def goes_on(state: Mapping[str, Any], wish: Mapping[str, Any]) -> bool:
-    """Whether a restore with this wish is under way already. Raises Refusal where another one is."""
-    if not state or state["reached"] == DONE:
-        return False
-    if state["wish"] != wish:
+def _back(state: State | None, hosts: Sequence[Host]) -> Decision:
+    if state is None and (stranded := _stranded(hosts)):
+        alone = dict.fromkeys(("stop_replica", "roll_back", "start_replica", "finish"), (stranded.name,))
+        return Decision(replace(stranded.state, dcs_reset=False), alone)
+    if state is None:
+        raise Refusal("No restore is in progress, so there is nothing to roll back", _EARLIER)
+    if _opened(state, hosts):
+        raise _too_late(state)
+    if state.delta and state.phase != PLANNED:
         raise Refusal(
-            f"a restore to {state['wish']['type']} {state['wish']['target']} is not finished (reached: {state['reached']}): "
-            "continue with the same target, or go back with restore_action=back"
+            f"The restore {state.id} is a delta restore, which has overwritten the data on {state.host}",
+            "Run the restore again, with the same or another target",
         )
+    names, best = _names(hosts), _most_advanced(hosts).name
+    steps: dict[str, Sequence[str]] = {"finish": names}
+    if state.host not in names:
+        # Whether that host had reset the DCS is unknown.
+        state = replace(state, dcs_reset=True)
+    if state.phase != ROLLED_BACK and (state.phase != PLANNED or state.dcs_reset):
+        steps |= {**_stop(hosts), "roll_back": [state.host if state.host in names else best]}
+    # On empty hosts, Patroni could initialize a new cluster.
+    if any(host.system_identifier for host in hosts):
+        # With its state intact, Patroni elects the right leader. Without it, the first member to start wins.
+        first = [best] if state.dcs_reset else []
+        steps |= {"start_primary": first, "start_replica": [name for name in names if name not in first]}
+    return Decision(state, steps)
+
+
+_EARLIER = "To return to the state before a restore, restore to a time just before it was started"
+
+
+def _too_late(state: State) -> Refusal:
+    return Refusal(
+        f"The restore {state.id} cannot be rolled back, because the restored cluster has been open to clients",
+        f"Run the restore again to finish it. {_EARLIER}",
+    )
+
+
+class IncompleteRecovery(Refusal):
+    """Recovery ended before the end of the archive. The data has been promoted, so it must be restored again."""
+
+
+class Machine(Protocol):
+    """One host. Every method can be interrupted and called again, and raises Refusal if it fails."""
+
+    def load(self) -> State:
+        """Return the recorded state."""
+
+    def save(self, state: State) -> None:
+        """Record a state atomically."""
+
+    def opened(self) -> bool:
+        """Return whether Patroni has started PostgreSQL on the verified data."""
+
+    def locations(self, state: State) -> Mapping[str, str]:
+        """Return the directories that the restore replaces."""
+
+    def set_aside(self, state: State) -> None:
+        """Stop PostgreSQL, keep the original data unless this is a delta restore, and prepare the directories for new data."""
+
+    def restore(self, state: State) -> None:
+        """Copy the backup into the directories."""
+
+    def verify(self, state: State) -> None:
+        """Recover to the target in isolation, and run the probes."""
+
+    def reset_dcs(self) -> None:
+        """Remove the cluster's state from the DCS."""
+
+    def put_back(self, state: State) -> None:
+        """Replace the restored data with the original data."""
+
+
+def perform(step: str, machine: Machine, decided: State) -> bool:
+    """Carry out a step of the decided restore on one host, and return whether anything changed. Raises Refusal."""
+    state = machine.load()
+    known = state.id == decided.id
+    if step in ("begin", "roll_back") and known and machine.opened():
+        raise _too_late(state)
+    if step == "begin":
+        kept = state if known else replace(decided, phase=PLANNED, dcs_reset=False, locations={})
+        phase = PLANNED if kept.phase == PLANNED else RESTORING
+        state = replace(kept, phase=phase, request=decided.request, plan=decided.plan)
+        machine.save(replace(state, locations=machine.locations(state)))
+    elif step == "roll_back":
+        state = replace(
+            state if known else replace(decided, locations={}), phase=ROLLING_BACK, dcs_reset=decided.dcs_reset
+        )
+        machine.save(state)
+        machine.put_back(state)
+        if state.dcs_reset:
+            machine.reset_dcs()
+        machine.save(replace(state, phase=ROLLED_BACK))
+    elif step in ("serve", "finish"):
+        phase = SERVING if step == "serve" else DONE
+        machine.save(replace(state if known else replace(decided, locations={}), phase=phase))
+    elif not known:
+        raise Refusal(f"This host has no record of the restore {decided.id}", "Run the playbook again")
+    else:
+        return _advance(step, machine, state)
     return True
 
 
-def why_stopped(log: str, lines: int = 15) -> str:
-    """Return what to do after a recovery that failed, and the last lines of the server's log."""
-    told = log.splitlines()
-    remedy = "Go back with restore_action=back, then restore to another target"
-    if any("recovery ended before configured recovery target was reached" in line for line in told):
-        remedy += ", or begin with an older backup (restore_label) where the target lies before the one chosen"
-    return f"{remedy}. It said: " + " / ".join(told[-lines:])
+def _advance(step: str, machine: Machine, state: State) -> bool:
+    if step == "restore" and state.phase in (PLANNED, RESTORING):
+        machine.save(replace(state, phase=RESTORING))
+        machine.set_aside(state)
+        machine.restore(state)
+        machine.save(replace(state, phase=RESTORED))
+    elif step == "verify" and state.phase == RESTORED:
+        try:
+            machine.verify(state)
+        except IncompleteRecovery:
+            machine.save(replace(state, phase=RESTORING))
+            raise
+        machine.save(replace(state, phase=VERIFIED))
+    elif step == "reset_dcs" and state.phase == VERIFIED:
+        machine.save(replace(state, dcs_reset=True))
+        machine.reset_dcs()
+    elif step == "set_aside" and state.phase == PLANNED:
+        machine.set_aside(state)
+        machine.save(replace(state, phase=REBUILDING))
+    else:
+        return False
+    return True

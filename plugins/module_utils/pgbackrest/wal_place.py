@@ -10,7 +10,6 @@ import os
 import shutil
 
 from ansible_collections.holdfast.persistence.plugins.module_utils.files.rights import rights_of
-from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest.steps import is_own_wal
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 
 # What PostgreSQL (17: summaries) and pgBackRest make in a pg_wal that holds no WAL yet.
@@ -23,11 +22,9 @@ def target(data: str) -> str:
     return os.path.normpath(os.path.join(data, os.readlink(path))) if os.path.islink(path) else ""
 
 
-def rename(data: str, to: str, wal_dir: str, suffix: str) -> None:
-    """Rename a data directory, and before it the folder of its WAL, to wal_dir with the suffix. Raises Refusal, OSError."""
-    move(data, f"{wal_dir}{suffix}", wal_dir)
-    with rights_of(os.path.dirname(data)):
-        os.rename(data, to)
+def is_own_wal(wal: str, wal_dir: str) -> bool:
+    """Return whether a directory is the WAL directory of the inventory, or a kept copy of it."""
+    return bool(wal_dir) and (wal == wal_dir or wal.startswith(f"{wal_dir}."))
 
 
 def move(data: str, new: str, wal_dir: str) -> None:
@@ -68,8 +65,9 @@ def place(data: str, wal_dir: str, uid: int = -1, gid: int = -1) -> None:
     with rights_of(os.path.dirname(wal_dir)):
         if os.path.isdir(wal_dir):
             _refuse_full(wal_dir)
-            shutil.rmtree(wal_dir)
-        os.mkdir(wal_dir, mode=0o700)
+            for name in os.listdir(wal_dir):
+                os.rmdir(os.path.join(wal_dir, name))
+        os.makedirs(wal_dir, mode=0o700, exist_ok=True)
         os.chown(wal_dir, uid, gid)
     with rights_of(data):
         if os.path.isdir(path) and not os.path.islink(path):

@@ -234,8 +234,10 @@ def _backup(answers: Sequence[Model]) -> list[str]:
         lines += [f"BACKUPS  {answer['host']}" + ("  NO ANSWER" if answer["errors"] else "")]
         lines += _errors(answer)
         if answer["summary"]:
-            header = ("engine", "good", "last good", "size", "where", "last proved")
+            header = ("engine", "good", "last good", "size", "where", "last proved", "restore time")
             lines += table(header, map(_engine, answer["summary"]))
+        windows = [summary["window"] for summary in answer["summary"] if summary.get("window")]
+        lines += [f"  PostgreSQL can be restored to any time from {start} to {end}" for start, end in windows]
         if answer["jobs"]:
             lines += table(("job", "last run", "result", "next run"), (job(item) for item in answer["jobs"]))
         lines += [f"  ! {name}: {one_line(text)}" for name, text in sorted(answer["repositories"].items()) if text]
@@ -245,7 +247,7 @@ def _backup(answers: Sequence[Model]) -> list[str]:
 def _engine(summary: Model) -> tuple[object, ...]:
     good, proved = summary["good"], summary["proved"]
     if good is None:
-        return summary["engine"], summary["count"], "NONE", "", "", ""
+        return summary["engine"], summary["count"], "NONE", "", "", "", ""
     last_proved = f"{_minute(proved['proved'])} ({proved['label']})" if proved else "NEVER"
     return (
         summary["engine"],
@@ -254,6 +256,7 @@ def _engine(summary: Model) -> tuple[object, ...]:
         size(good["bytes"]),
         good["repository"],
         last_proved,
+        f"{proved['rto_seconds']:.1f} s" if proved and proved.get("rto_seconds") is not None else "",
     )
 
 

@@ -179,7 +179,7 @@ def _postgresql(timing: Timing) -> list[Alert]:
         ),
         Alert(
             "PostgreSQLArchivingFails",
-            found("archiving|archive_backlog", "critical"),
+            found("archiving|archive_backlog|archive_override", "critical"),
             2 * MINUTE,
             "critical",
             FOUND,
@@ -383,7 +383,11 @@ def _backups() -> list[Alert]:
         ),
         Alert(
             "BackupBad",
-            found("backup_overdue|backup_unproved|backup_drill_failed|backup_archive_gap|backup_job_off", "critical"),
+            found(
+                "backup_overdue|backup_unproved|backup_drill_failed|backup_archive_gap|backup_job_off"
+                "|backup_missing|backup_history_missing|backup_foreign_timeline|backup_checksum_errors",
+                "critical",
+            ),
             5 * MINUTE,
             "critical",
             FOUND,

@@ -72,7 +72,8 @@ def now(host: Context, options: argparse.Namespace) -> object:
     shared = Context(host.config, options.set or clock.now().strftime("%Y%m%dT%H%M%SZ"))
     made: dict[str, dict] = {}
     errors = []
-    for job in runner.jobs_for_now(options.engines.split(","), options.type, options.upload, runner.where(host)):
+    engines = options.engines.split(",")
+    for job in runner.jobs_for_now(engines, options.type, options.upload, runner.where(host), options.expire_protected):
         try:
             made[job.kind] = told(runner.run(shared, job, ENGINES))
         except Refusal as error:
@@ -198,6 +199,9 @@ def parser() -> argparse.ArgumentParser:
     everything.add_argument("--type", choices=["full", "diff", "incr"], default="full", help="of the physical backup")
     everything.add_argument("--engines", default="postgresql,logical,valkey")
     everything.add_argument("--upload", action="store_true", help="carry it off site, too")
+    everything.add_argument(
+        "--expire-protected", action="store_true", help="also expire the last usable backup of an earlier cluster"
+    )
     add("status", status)
     add("catalogue", catalogue).add_argument("--deep", action="store_true", help="compare contents with their digests")
     add("prune", prune).add_argument("--dry-run", action="store_true", help="tell what would be deleted")

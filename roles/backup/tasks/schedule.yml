@@ -4,6 +4,7 @@
   holdfast.persistence.backup_schedule:
     jobs: "{{ backup_jobs | selectattr('kind', 'in', __backup_kinds) }}"
     writable: "{{ backup_dir if __backup_keeps else '' }}"
+    first_backup: true
 
 - name: schedule | Delete the program of an earlier release, which no timer starts any more
   holdfast.persistence.teardown:

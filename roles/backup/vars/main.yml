@@ -83,15 +83,12 @@ __backup_postgresql:
 __backup_pgbackrest:
   stanza: "{{ cluster_name }}"
   repositories: "{{ __backup_repositories }}"
-  # Whether a member may drop WAL that waits too long: only then does the archive have to be looked through for gaps.
-  drops_wal: >-
-    {{ groups['postgresql'] | default([]) | map('extract', hostvars) | map(attribute='pgbackrest_archive_push_queue_max', default='')
-       | select | list | length > 0 }}
 __backup_repositories: >-
   {%- set found = [] -%}
   {%- for repository in __pgbackrest_numbered -%}
   {%- set days = repository.retention_full | default(2) if repository.retention_full_type | default('count') == 'time' else 0 -%}
   {%- set _ = found.append({'number': repository.number, 'name': repository.name, 'path': repository.path, 'retention_days': days,
+                            'retention_full': repository.retention_full | default(2),
                             'own': repository.number in __pgbackrest_own, 'local': repository.type in ['host', 'disk']}) -%}
   {%- endfor -%}
   {{ found }}

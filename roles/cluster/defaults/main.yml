@@ -10,6 +10,7 @@ cluster_vip_prefix: 24
 cluster_vip_interface: ""
 cluster_applications: "{{ applications | default([]) }}"
 cluster_postgresql_version: ""
+cluster_hosts_down: []
 
 # Ports of the balancers, of all of them alike.
 cluster_port_pgbouncer: 6432

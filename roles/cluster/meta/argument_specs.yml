@@ -73,6 +73,11 @@ argument_specs:
           - The preflight refuses hosts that have another version, so that a data directory never meets a foreign one.
         type: str
         default: ""
+      cluster_hosts_down:
+        description: Hosts that are powered off. C(restore_postgresql.yml) leaves them out.
+        type: list
+        elements: str
+        default: []
       cluster_port_pgbouncer:
         description: TCP port of PgBouncer, where applications come in. All hosts have the same.
         type: int

@@ -46,7 +46,18 @@ __patroni_folders: >-
 __patroni_removed: >-
   {{ [patroni_data_dir] + ([cluster_wal_dir] if cluster_wal_dir else [])
      + [__patroni_config_file, __patroni_drop_in, __patroni_callback, __patroni_restore, __patroni_archive, __patroni_copy_site,
-        '/run/patroni-guard', '/var/lib/postgresql/.pgpass-patroni'] }}
+        '/run/patroni-guard', '/var/lib/postgresql/.pgpass-patroni', '/var/lib/holdfast/restore'] }}
+
+# What pgbackrest_restore needs to know about this host.
+__patroni_restore_options:
+  name: "{{ inventory_hostname }}"
+  stanza: "{{ cluster_name }}"
+  data_dir: "{{ patroni_data_dir }}"
+  wal_dir: "{{ cluster_wal_dir }}"
+  bin_dir: "{{ cluster_platform.postgresql.bin_dir }}"
+  version: "{{ cluster_platform.postgresql.version | string }}"
+  port: "{{ cluster_ports.postgresql }}"
+  repositories: "{{ pgbackrest_repositories | length if pgbackrest_repositories is defined else 1 }}"
 
 # Programs beside Patroni: each can end at any moment, Patroni then does the same, later.
 __patroni_fencing: "{{ patroni_fencing_command | length > 0 }}"

@@ -2,7 +2,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # Where backups and WAL go. The position in the list is the number pgBackRest knows a repository by: add at the end.
 pgbackrest_repositories: "{{ [{'name': 'main', 'type': 'host'}] if groups['backup'] | default([]) | length > 0 else [] }}"
-pgbackrest_adopt: false
 
 # How backups are made.
 pgbackrest_backup_standby: prefer

@@ -105,12 +105,6 @@ argument_specs:
           options:
             description: More options of pgBackRest for this repository, without the prefix C(repoN-).
             type: dict
-      pgbackrest_adopt:
-        description:
-          - Whether a repository that holds another cluster of the same name is used further. Its backups stay until they expire.
-          - A repository that holds the same cluster in an older major version is always used further.
-        type: bool
-        default: false
       pgbackrest_backup_standby:
         description: Whether files are copied from a standby. V(prefer) takes the primary where no standby is up; pgBackRest 2.45 takes it always then.
         type: str

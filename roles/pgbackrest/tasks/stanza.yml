@@ -6,7 +6,8 @@
     stanza: "{{ cluster_name }}"
     repositories: "{{ __pgbackrest_own }}"
     postgresql_version: "{{ cluster_platform.postgresql.version | string }}"
-    adopt: "{{ pgbackrest_adopt }}"
+    # A restore can bring back a cluster that a newer one had replaced in the stanza.
+    new_cluster: "{{ cluster_name in [__options.confirm_new_cluster | default(''), __options.confirm_restore | default('')] }}"
     port: "{{ cluster_ports.postgresql }}"
     primary_only: "{{ 'postgresql' in group_names }}"
   when:

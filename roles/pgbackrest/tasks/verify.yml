@@ -10,3 +10,5 @@
     - cluster_archiving
     - not ansible_check_mode
     - "'postgresql' in group_names or __pgbackrest_own | length > 0"
+    # A host that takes backups checks every member.
+    - __pgbackrest_own | length == 0 or cluster_hosts_down | intersect(cluster_groups.postgresql) | length == 0

@@ -10,7 +10,6 @@ from typing import Any
 import pytest
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup import clock, collect
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup import context as contexts
-from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest.gaps import Gap
 
 DUE = datetime.datetime(2026, 11, 29, 1, 30, tzinfo=datetime.UTC).timestamp()
 ELAPSE = """  Original form: Sun 01:30
@@ -35,8 +34,7 @@ def job(**changes: Any) -> dict[str, Any]:
 def rules(tmp_path: pathlib.Path, monkeypatch: pytest.MonkeyPatch, now: float, **changes: Any) -> list[tuple[str, str]]:
     monkeypatch.setattr(clock, "now", lambda: datetime.datetime.fromtimestamp(now, datetime.UTC))
     host = contexts.Context({"cluster": "lab", "backup_dir": str(tmp_path), "state_dir": str(tmp_path)})
-    gaps = changes.pop("gaps", {})
-    found = collect.findings(host, collect.Collected([], {}, gaps=gaps), [job(**changes)])
+    found = collect.findings(host, collect.Collected([], {}), [job(**changes)])
     return [(finding.rule, finding.severity) for finding in found]
 
 
@@ -54,10 +52,3 @@ def test_a_job_that_missed_its_first_time_is_named(tmp_path: pathlib.Path, monke
     assert rules(tmp_path, monkeypatch, late - 2) == []
     assert rules(tmp_path, monkeypatch, late, due=None) == []
     assert rules(tmp_path, monkeypatch, late, last={"ok": True, "state": "done"}, due=None) == []
-
-
-def test_wal_that_is_missing_in_a_repository_is_critical(
-    tmp_path: pathlib.Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    found = rules(tmp_path, monkeypatch, DUE, gaps={"main": [Gap(1, 5, 9)], "second": []})
-    assert found == [("backup_archive_gap", "critical")]

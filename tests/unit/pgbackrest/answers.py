@@ -34,7 +34,9 @@ def answer(backups: list[dict[str, Any]], last: str = "00000001000000000000000F"
         [
             {
                 "name": "lab",
-                "archive": [{"database": {"id": 1, "repo-key": 1}, "min": "000000010000000000000001", "max": last}],
+                "archive": [
+                    {"id": "17-1", "database": {"id": 1, "repo-key": 1}, "min": "000000010000000000000001", "max": last}
+                ],
                 "backup": backups,
                 "db": [{"id": 1, "repo-key": 1, "system-id": SYSTEM, "version": "17"}],
                 "repo": [{"cipher": "aes-256-cbc", "key": 1, "status": {"code": 0, "message": "ok"}}],

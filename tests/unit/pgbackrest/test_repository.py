@@ -32,7 +32,7 @@ def test_an_answer_is_read():
     ]
     assert stanza.backups[0].system_identifier == SYSTEM
     assert (stanza.missing, stanza.broken) == ([], {})
-    assert stanza.archives[0].last == "00000001000000000000000F"
+    assert stanza.archives[0].directory == "17-1"
 
 
 def test_a_repository_without_the_stanza_is_missing_and_one_with_another_passphrase_is_broken():

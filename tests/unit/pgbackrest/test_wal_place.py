@@ -41,35 +41,15 @@ def killed_after(monkeypatch: pytest.MonkeyPatch, calls: int) -> None:
 
 
 @pytest.mark.parametrize("calls", range(6))
-def test_a_rename_takes_the_wal_along(data: Path, monkeypatch: pytest.MonkeyPatch, calls: int) -> None:
-    aside, wal = data.with_name("data.before-1"), data.parent / "wal/orders"
-    with monkeypatch.context() as patch:
+def test_an_interrupted_move_is_finished(data: Path, monkeypatch: pytest.MonkeyPatch, calls: int) -> None:
+    wal = data.parent / "wal/orders"
+    with monkeypatch.context() as patch, contextlib.suppress(KilledError):
         killed_after(patch, calls)
-        try:
-            wal_place.rename(str(data), str(aside), str(wal), ".before-1")
-        except KilledError:
-            assert data.exists()
-    if data.exists():
-        wal_place.rename(str(data), str(aside), str(wal), ".before-1")
-    assert (aside / "pg_wal").resolve() == wal.with_name("orders.before-1")
-    assert (aside / "pg_wal/000000010000000000000001").read_text() == "old"
-    assert sorted(path.name for path in wal.parent.iterdir()) == ["orders.before-1"]
-    assert not (aside / "pg_wal.new").is_symlink()
-
-
-def test_it_comes_back_to_its_place(data: Path) -> None:
-    aside, wal = data.with_name("data.before-1"), data.parent / "wal/orders"
-    wal_place.rename(str(data), str(aside), str(wal), ".before-1")
-    wal_place.rename(str(aside), str(data), str(wal), "")
-    assert wal_place.target(str(data)) == str(wal)
+        wal_place.move(str(data), f"{wal}.17", str(wal))
+    wal_place.move(str(data), f"{wal}.17", str(wal))
     assert (data / "pg_wal/000000010000000000000001").read_text() == "old"
-
-
-def test_a_directory_with_its_own_wal_is_only_renamed(tmp_path: Path) -> None:
-    (tmp_path / "data/pg_wal").mkdir(parents=True)
-    wal_place.rename(str(tmp_path / "data"), str(tmp_path / "aside"), str(tmp_path / "wal/orders"), ".before-1")
-    assert (tmp_path / "aside/pg_wal").is_dir()
-    assert wal_place.target(str(tmp_path / "aside")) == ""
+    assert sorted(path.name for path in wal.parent.iterdir()) == ["orders.17"]
+    assert not (data / "pg_wal.new").is_symlink()
 
 
 @pytest.mark.parametrize("calls", range(6))

@@ -21,7 +21,6 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.files.content
 )
 from ansible_collections.holdfast.persistence.plugins.module_utils.files.rights import rights_of
 from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest import wal_place
-from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest.steps import is_own_wal
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade import judge, steps
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.server import Server, empty_folder
 
@@ -132,7 +131,7 @@ class Host:
         if not noted and os.path.exists(new) and os.listdir(new):
             found.append(f"{new} holds other data: move it away")
         wal = wal_place.target(old)
-        if wal and not is_own_wal(wal, self.places.wal_dir):
+        if wal and not wal_place.is_own_wal(wal, self.places.wal_dir):
             found.append(f"pg_wal in {old} leads to {wal}: let patroni_wal_dir lead there")
         above = standing(new)
         if not copy and (os.path.ismount(old) or os.stat(old).st_dev != os.stat(above).st_dev):

@@ -1,0 +1,31 @@
+---
+# SPDX-License-Identifier: Apache-2.0
+# Runs before Patroni is configured, because Patroni initializes a new cluster as soon as it starts on empty hosts.
+- name: Protect backups and unfinished restores
+  hosts: "postgresql{{ __left_out | default('') }}"
+  gather_facts: false
+  strategy: ansible.builtin.linear
+  become: true
+  tags: [patroni]
+  module_defaults:
+    holdfast.persistence.pgbackrest_restore: "{{ __patroni_restore_options | combine({'timeout': 10}) }}"
+  tasks:
+    - name: Load Patroni's variables
+      ansible.builtin.import_role:
+        name: holdfast.persistence.patroni
+        tasks_from: variables.yml
+
+    - name: Inspect the data directories
+      holdfast.persistence.pgbackrest_restore:
+        step: inspect
+      register: __guard_inspected
+      when: cluster_archiving
+
+    - name: Check that Patroni can be started safely
+      holdfast.persistence.pgbackrest_restore:
+        step: guard
+        hosts: "{{ ansible_play_hosts | map('extract', hostvars, ['__guard_inspected', 'host']) }}"
+        absent: "{{ groups['postgresql'] | difference(ansible_play_hosts) }}"
+        new_cluster: "{{ __options.confirm_new_cluster == cluster_name }}"
+      run_once: true
+      when: cluster_archiving

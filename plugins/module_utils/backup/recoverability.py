@@ -1,0 +1,63 @@
+# SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
+"""Checks whether the running cluster could be restored from a pgBackRest repository. No I/O."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import replace
+
+from ansible_collections.holdfast.persistence.plugins.module_utils.findings import Finding
+from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest import recovery, timelines
+from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest.catalog import Catalog
+
+_BACK_UP = "Take a full backup now with backup.yml."
+
+
+def only(catalog: Catalog, number: int) -> Catalog:
+    """Return the part of a catalog that is in one repository."""
+    return replace(
+        catalog,
+        backups=tuple(backup for backup in catalog.backups if backup.repository == number),
+        archives={key: archive for key, archive in catalog.archives.items() if key[0] == number},
+    )
+
+
+def current_timeline(catalog: Catalog, system_identifier: int, reported: int) -> int:
+    """Return the timeline that the primary has reported, or if that is 0, the one that was in use last."""
+    return reported or max(timelines.in_use(catalog.archive(system_identifier)), default=1)
+
+
+def check(catalog: Catalog, number: int, name: str, reported: int) -> Iterator[Finding]:
+    """Yield the problems of the repository with this number and name. reported is the primary's timeline, or 0 if it is unknown."""
+    catalog, system = only(catalog, number), catalog.current[number]
+    backups = sorted((one for one in catalog.backups if one.system_identifier == system), key=lambda one: one.stop)
+    archive, timeline = catalog.archive(system), current_timeline(catalog, system, reported)
+    routes = recovery.routes(catalog, system, timeline)
+    if backups and backups[-1].faulty:
+        remedy = "Find the damaged pages with `pgbackrest info --set`, then repair them or restore an earlier state."
+        found = f"backup {backups[-1].label} has page checksum errors"
+        yield Finding("backup_checksum_errors", "critical", name, found, "none", remedy)
+    lacks_history = timeline not in archive or not archive[timeline].history_archived
+    if lacks_history and any(backup.stop_timeline < timeline for backup in backups):
+        file = timelines.history_name(timeline)
+        found = f"the archive lacks {file}, so earlier backups cannot be recovered to the primary's timeline"
+        remedy = f"Repair archiving, and add pg_wal/{file} of the primary with `pgbackrest archive-push`. {_BACK_UP}"
+        yield Finding("backup_history_missing", "warning" if routes else "critical", name, found, "archived", remedy)
+    elif not routes:
+        found = f"no backup can be recovered to timeline {timeline}" if backups else "the cluster has no backup"
+        yield Finding("backup_missing", "critical", name, found, "a backup that can be restored", _BACK_UP)
+    if routes and (gaps := routes[-1][1].gaps or routes[0][1].gaps):
+        found = f"WAL is missing: {'; '.join(map(str, gaps))}"
+        if routes[-1][1].gaps:
+            yield Finding("backup_archive_gap", "critical", name, found, "no gap after the newest backup", _BACK_UP)
+        else:
+            remedy = (
+                "Times between the gap and the next backup cannot be restored. The gap expires with the older backups."
+            )
+            yield Finding("backup_archive_gap", "info", name, found, "no gap", remedy)
+    if reported and (foreign := timelines.foreign(archive, timeline)):
+        found = f"another server has archived timeline {', '.join(map(str, foreign))}; the primary is on {timeline}"
+        remedy = (
+            "Turn archiving off on that server, then remove its timeline from the archive (docs/runbooks/archiving.md)."
+        )
+        yield Finding("backup_foreign_timeline", "critical", name, found, "only this cluster's timelines", remedy)

@@ -1,0 +1,28 @@
+# SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
+"""Makes a running primary archive its current WAL segment."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable
+
+WAIT_SECONDS = 60
+# Recovery recognizes a time target only by a later commit, which an idle cluster would not have.
+_SWITCH = """
+SET synchronous_commit = local;
+DO 'BEGIN PERFORM pg_current_xact_id(); END';
+SELECT pg_walfile_name(lsn), lsn - '0/0' FROM pg_switch_wal() lsn;
+"""
+_WAITING = "SELECT count(*) FROM pg_ls_archive_statusdir() WHERE name = '{segment}.ready'"
+
+
+def flush(query: Callable[[str], str]) -> int:
+    """Commit a transaction, switch to a new segment, and wait for the archiver. Returns the LSN of the switch in bytes.
+
+    query runs a psql script as a superuser. A return does not prove that the segment was archived; only the repository does.
+    """
+    segment, position = query(_SWITCH).split("|")
+    deadline = time.monotonic() + WAIT_SECONDS
+    while query(_WAITING.format(segment=segment)) != "0" and time.monotonic() < deadline:
+        time.sleep(0.2)
+    return int(position)

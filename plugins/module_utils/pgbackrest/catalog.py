@@ -1,0 +1,100 @@
+# SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
+"""Reads the backups and WAL archives of a stanza from its repositories, through a function that runs pgBackRest. No I/O."""
+
+from __future__ import annotations
+
+import json
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
+
+from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest import repository, timelines
+from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest.repository import Backup, Stanza
+from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+
+# Runs pgBackRest for the stanza with these arguments and returns its output. Raises Refusal.
+Run = Callable[[Sequence[str]], str]
+UNREADABLE = (
+    "Check its passphrase, path or bucket, and credentials in pgbackrest_repositories, and that it is reachable"
+)
+
+
+@dataclass(frozen=True)
+class Catalog:
+    """What the repositories hold.
+
+    archives has the WAL by repository number and system identifier. versions has the major version of each system identifier.
+    errors has the reason for each repository that cannot be used, and current the system identifier that each one accepts, by number.
+    """
+
+    backups: tuple[Backup, ...] = ()
+    archives: Mapping[tuple[int, int], timelines.Archive] = field(default_factory=dict)
+    versions: Mapping[int, str] = field(default_factory=dict)
+    errors: Mapping[int, str] = field(default_factory=dict)
+    current: Mapping[int, int] = field(default_factory=dict)
+
+    def archive(self, system_identifier: int) -> timelines.Archive:
+        """Return the timelines of a system identifier in all repositories together."""
+        return timelines.merge(found for key, found in self.archives.items() if key[1] == system_identifier)
+
+
+def info(run: Run, stanza: str, number: int) -> Stanza:
+    """Return `pgbackrest info` for one repository. Raises Refusal if it is unreadable, for which pgBackRest itself exits 0."""
+    found = repository.parse(run([f"--repo={number}", "--log-level-console=error", "--output=json", "info"]), stanza)
+    if found.broken:
+        # With a wrong passphrase, the message quotes the bytes that decryption produced.
+        lines = "".join(found.broken.values()).splitlines()
+        raise Refusal(" ".join(line.strip() for line in lines if line.isascii() and line.isprintable())[:400])
+    return found
+
+
+def read(run: Run, stanza: str, numbers: Iterable[int]) -> Catalog:
+    """Return the contents of the repositories with these numbers. One that fails does not hide the others."""
+    backups: list[Backup] = []
+    archives: dict[tuple[int, int], timelines.Archive] = {}
+    versions: dict[int, str] = {}
+    errors: dict[int, str] = {}
+    current: dict[int, int] = {}
+    for number in numbers:
+        try:
+            found = info(run, stanza, number)
+            if found.missing:
+                raise Refusal(f"it has no stanza '{stanza}'")
+            archives.update({(number, system): wal for system, wal in _archives(run, found, number).items()})
+        except Refusal as error:
+            errors[number] = str(error)
+            continue
+        backups += found.backups
+        current[number] = found.current
+        versions.update(found.systems)
+    return Catalog(tuple(backups), archives, versions, errors, current)
+
+
+def tablespaces(run: Run, backup: Backup) -> list[str]:
+    """Return the directories of the tablespaces in a backup. Raises Refusal."""
+    options = [f"--repo={backup.repository}", f"--set={backup.label}", "--log-level-console=error", "--output=json"]
+    (stanza,) = json.loads(run([*options, "info"]))
+    return [entry["destination"] for found in stanza["backup"] for entry in found.get("tablespace") or []]
+
+
+def _archives(run: Run, stanza: Stanza, number: int) -> dict[int, timelines.Archive]:
+    options, root = [f"--repo={number}", "--log-level-console=error"], f"archive/{stanza.name}"
+    listing = json.loads(run([*options, "--recurse", "--output=json", "repo-ls", root]))
+    # A system identifier has several directories if the stanza was upgraded away from it and back.
+    systems = {archive.directory: archive.system_identifier for archive in stanza.archives}
+    files: dict[int, dict[str, float]] = {system: {} for system in systems.values()}
+    paths: dict[int, dict[int, str]] = defaultdict(dict)
+    for path, entry in listing.items():
+        system, name = systems.get(path.partition("/")[0]), path.rpartition("/")[2]
+        if system is not None and entry["type"] == "file":
+            files[system][name] = entry["time"]
+            if timeline := timelines.history_number(name):
+                paths[system][timeline] = f"{root}/{path}"
+    archives: dict[int, timelines.Archive] = {}
+    for system, times in files.items():
+        histories: dict[int, tuple[timelines.Fork, ...]] = {}
+        for timeline, path in sorted(paths[system].items(), reverse=True):
+            if not any(fork.timeline == timeline for forks in histories.values() for fork in forks):
+                histories[timeline] = timelines.parse_history(run([*options, "repo-get", path]))
+        archives[system] = timelines.build(times, histories)
+    return archives

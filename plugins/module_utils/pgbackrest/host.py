@@ -1,0 +1,379 @@
+# SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
+"""A PostgreSQL host as the state machine of a restore sees it (steps.Machine)."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import os
+import pwd
+import re
+import secrets
+import shlex
+import subprocess
+import time
+from collections.abc import Mapping, Sequence
+from dataclasses import asdict, dataclass
+
+from ansible_collections.holdfast.persistence.plugins.module_utils.files.content import (
+    make_folders,
+    read_text,
+    replace_file,
+)
+from ansible_collections.holdfast.persistence.plugins.module_utils.files.rights import rights_of_user
+from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest import (
+    recovery,
+    repository,
+    steps,
+    timelines,
+    wal_place,
+)
+from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest.locations import Directories, linked
+from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest.steps import State
+from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql import scram
+from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.sql import conninfo, identifier, literal
+from ansible_collections.holdfast.persistence.plugins.module_utils.progress.note import Note
+from ansible_collections.holdfast.persistence.plugins.module_utils.progress.program import follow
+from ansible_collections.holdfast.persistence.plugins.module_utils.progress.work import BYTES, TELLING
+from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ansible_collections.holdfast.persistence.plugins.module_utils.running import finished
+
+USER = "postgres"
+PATRONI_CONFIG = "/etc/patroni/config.yml"
+# Longer than the leader lock of any timing profile.
+LEADER_SECONDS = 90
+UNKNOWN_POSITION = 2**63
+_AS_USER = ("setpriv", f"--reuid={USER}", f"--regid={USER}", "--init-groups", "--pdeathsig=KILL", "--")
+_ARCHIVING = re.compile(r"^\s*(archive_(?:mode|command|library))\b.*\n?", re.MULTILINE | re.IGNORECASE)
+_RECOVERY = re.compile(r"^(?:restore_command|recovery_target\w*) =.*\n?", re.MULTILINE)
+_POSITION = "SELECT pg_walfile_name(pg_current_wal_lsn()), pg_current_wal_lsn() - '0/0'"
+# On the command line, these override whatever the configuration files in the backup say.
+_ISOLATED = {
+    "listen_addresses": "",
+    "ssl": "off",
+    "synchronous_standby_names": "",
+    # WAL is marked ready but stays here. The cluster archives it if the restore is accepted.
+    "archive_mode": "on",
+    "archive_command": "",
+    "archive_library": "",
+    # Subscriptions and job schedulers would act on the outside world.
+    "max_logical_replication_workers": "0",
+    "max_worker_processes": "0",
+    # Hot standby rejects limits that are lower than those of the server that wrote the WAL.
+    "hot_standby": "off",
+    "logging_collector": "off",
+    "log_destination": "stderr",
+    "log_min_messages": "warning",
+    "lc_messages": "C",
+}
+
+
+@dataclass(frozen=True)
+class Settings:
+    """Paths and options of a host. probes have a database and a query. passwords maps roles to their current passwords."""
+
+    stanza: str
+    data_dir: str
+    wal_dir: str
+    bin_dir: str
+    socket_dir: str
+    port: int
+    state_dir: str
+    timeout: int
+    probes: Sequence[Mapping[str, str]]
+    passwords: Mapping[str, str]
+
+
+def run(*command: str, given: str | None = None) -> str:
+    """Run a program as PostgreSQL's user and return its output. It ends with this process. Raises Refusal."""
+    done = finished([*_AS_USER, "env", "LC_ALL=C.UTF-8", "PGCONNECT_TIMEOUT=10", *command], given, cwd="/")
+    if done.returncode:
+        raise Refusal(f"{os.path.basename(command[0])} failed: {(done.stderr.strip() or done.stdout.strip())[-1000:]}")
+    return done.stdout
+
+
+class Server:
+    """PostgreSQL in the data directory, reached through the socket in a directory."""
+
+    def __init__(self, settings: Settings, socket_dir: str) -> None:
+        self._settings, self._socket_dir = settings, socket_dir
+
+    def query(self, sql: str, database: str = "postgres") -> str:
+        """Return the unaligned output of a psql script. Raises Refusal."""
+        options = ["-XAtq", "-v", "ON_ERROR_STOP=1", f"--host={self._socket_dir}", f"--port={self._settings.port}"]
+        return run(f"{self._settings.bin_dir}/psql", *options, f"--dbname={conninfo(database)}", given=sql).strip()
+
+    def pg_ctl(self, *arguments: str) -> None:
+        """Run pg_ctl. Raises Refusal."""
+        run(f"{self._settings.bin_dir}/pg_ctl", f"--pgdata={self._settings.data_dir}", *arguments)
+
+    def is_running(self) -> bool:
+        """Return whether a postmaster runs in the data directory."""
+        if not os.path.exists(f"{self._settings.data_dir}/postmaster.pid"):
+            return False
+        try:
+            self.pg_ctl("status")
+        except Refusal:
+            return False
+        return True
+
+    def stop(self) -> None:
+        """Stop the server if it runs. Raises Refusal."""
+        if self.is_running():
+            self.pg_ctl("--mode=fast", f"--timeout={self._settings.timeout}", "stop")
+
+
+class Trial:
+    """Recovers restored data on a private socket, without clients and without writing to the archive."""
+
+    def __init__(self, settings: Settings) -> None:
+        self._settings, self._data = settings, settings.data_dir
+        self._directory = f"{settings.state_dir}/trial"
+        self._log = f"{self._directory}/postgresql.log"
+        self._server = Server(settings, self._directory)
+
+    def reset(self) -> None:
+        """Create the directory of the socket and the log, and empty the log."""
+        account = pwd.getpwnam(USER)
+        make_folders(self._directory, 0o700)
+        os.chown(self._directory, account.pw_uid, account.pw_gid, follow_symlinks=False)
+        with rights_of_user(USER):
+            replace_file(self._log, "", mode=0o600)
+            replace_file(f"{self._directory}/pg_hba.conf", f"local all {USER} trust\n", mode=0o600)
+            replace_file(f"{self._directory}/pg_ident.conf", "", mode=0o600)
+
+    def verify(self, state: State) -> None:
+        """Recover to the target, run the probes, set the current passwords, and prepare the data for Patroni. Raises Refusal."""
+        # PostgreSQL takes the first timeline without a history file, and a member may have used one that was never archived.
+        numbers = range(state.plan["timeline"] + 1, state.plan["last_timeline"] + 1)
+        placeholders = [f"{self._data}/pg_wal/{timelines.history_name(number)}" for number in numbers]
+        try:
+            if not self._server.is_running():
+                self._start(placeholders)
+            self._wait(state)
+            self._probe()
+            self._set_passwords()
+        finally:
+            self._server.stop()
+        with rights_of_user(USER):
+            # Without its saved configuration, Patroni starts from the inventory's. A new postmaster.opts shows that it has started.
+            for path in (*placeholders, f"{self._data}/patroni.dynamic.json", f"{self._data}/postmaster.opts"):
+                with contextlib.suppress(FileNotFoundError):
+                    os.unlink(path)
+            path = f"{self._data}/postgresql.auto.conf"
+            replace_file(path, _RECOVERY.sub("", _ARCHIVING.sub("", read_text(path))), mode=0o600)
+
+    def _start(self, placeholders: Sequence[str]) -> None:
+        with rights_of_user(USER):
+            for path in placeholders:
+                replace_file(path, "", mode=0o600)
+        parameters = {
+            **_ISOLATED,
+            "port": str(self._settings.port),
+            "unix_socket_directories": self._directory,
+            "hba_file": f"{self._directory}/pg_hba.conf",
+            "ident_file": f"{self._directory}/pg_ident.conf",
+        }
+        options = shlex.join(f"--{name}={value}" for name, value in parameters.items())
+        # pg_ctl returns once recovery has begun. If the server exits first, _wait reports its log.
+        with contextlib.suppress(Refusal):
+            self._server.pg_ctl(f"--log={self._log}", f"--options={options}", "--timeout=5", "start")
+
+    def _wait(self, state: State) -> None:
+        start, end = state.plan["start"], state.plan["end"]
+        deadline = time.monotonic() + self._settings.timeout
+        with Note("Replaying WAL", unit=BYTES, total=max(0, end - start)) as note:
+            while not self._is_promoted():
+                if not self._server.is_running():
+                    raise Refusal(*recovery.explain_failure(self._read_log(8192), self._log))
+                if time.monotonic() > deadline:
+                    raise Refusal(
+                        f"Recovery did not finish within restore_timeout ({self._settings.timeout} s)",
+                        "Run the playbook again to continue, or roll back with restore_action=back",
+                    )
+                note.tell(max(0, recovery.replayed(self._read_log(8192)) - start))
+                time.sleep(0.3)
+        # PostgreSQL takes a failed restore_command for the end of the archive.
+        if state.request["type"] == "latest" and (reached := recovery.replayed(self._read_log())) < end:
+            raise steps.IncompleteRecovery(
+                f"Recovery ended at LSN {repository.format_lsn(reached)}, but the archive reaches {repository.format_lsn(end)}",
+                f"See {self._log}. Repair the repository and run the playbook again, or roll back with restore_action=back",
+            )
+
+    def _is_promoted(self) -> bool:
+        try:
+            return self._server.query("SELECT pg_is_in_recovery()") == "f"
+        except Refusal:
+            return False
+
+    def _read_log(self, last: int = 0) -> str:
+        with rights_of_user(USER), open(self._log, "rb") as stream:
+            stream.seek(max(0, os.path.getsize(self._log) - last) if last else 0)
+            return stream.read().decode(errors="replace")
+
+    def _probe(self) -> None:
+        failures = []
+        for probe in self._settings.probes:
+            try:
+                answer = self._server.query(probe["query"], probe["database"])
+            except Refusal as error:
+                answer = str(error)
+            if answer != "t":
+                failures.append(
+                    f"{probe['query']!r} in {probe['database']}: expected t, got {answer[:300] or 'no row'}"
+                )
+        if failures:
+            raise Refusal(
+                f"The restored data failed restore_probes: {'; '.join(failures)}",
+                "Restore to another target, or roll back with restore_action=back",
+            )
+
+    def _set_passwords(self) -> None:
+        stored = json.loads(self._server.query("SELECT json_object_agg(rolname, rolpassword) FROM pg_authid"))
+        statements = ["SET log_statement = none", "SET default_transaction_read_only = off"]
+        for name, password in self._settings.passwords.items():
+            if name in stored and not scram.matches(stored[name], password):
+                salt = secrets.token_bytes(scram.SALT_BYTES)
+                verifier = password if scram.is_verifier(password) else scram.verifier(password, salt)
+                statements.append(f"ALTER ROLE {identifier(name)} PASSWORD {literal(verifier)}")
+        self._server.query(";\n".join(statements))
+
+
+class LocalHost:
+    """The host that this process runs on, as root. steps.Machine describes the methods."""
+
+    def __init__(self, settings: Settings) -> None:
+        self.settings, self.server = settings, Server(settings, settings.socket_dir)
+        self._data, self._state_file = settings.data_dir, f"{settings.state_dir}/state.json"
+        self._declared = tuple(filter(None, (settings.data_dir, settings.wal_dir)))
+
+    def pgbackrest(self, arguments: Sequence[str]) -> str:
+        """Run pgBackRest for the stanza and return its output. Raises Refusal."""
+        return run("pgbackrest", f"--stanza={self.settings.stanza}", *arguments)
+
+    def leader(self) -> str:
+        """Return the member that holds the leader lock, if any. Raises Refusal."""
+        output = run("patronictl", f"--config-file={PATRONI_CONFIG}", "list", "--format=json", self.settings.stanza)
+        return next((member["Member"] for member in json.loads(output) if "Leader" in member["Role"]), "")
+
+    def inspect(self, name: str, promotable: bool) -> steps.Host:
+        """Return what this host reports to the state machine. Raises Refusal."""
+        state = self.load()
+        replaced = state.phase in steps.REPLACED and not self.opened()
+        kept = self._data + _suffix(state)
+        original = kept if replaced and os.path.exists(kept) else self._data
+        facts = {} if replaced and state.delta else self._describe(original)
+        configured = os.path.exists(PATRONI_CONFIG)
+        return steps.Host(name, state, opened=self.opened(), configured=configured, promotable=promotable, **facts)
+
+    def _describe(self, data: str) -> dict:
+        if not os.path.exists(f"{data}/global/pg_control"):
+            return {}
+        with rights_of_user(USER):
+            overrides = sorted({name.lower() for name in _ARCHIVING.findall(read_text(f"{data}/postgresql.auto.conf"))})
+        try:
+            lines = run(f"{self.settings.bin_dir}/pg_controldata", data).splitlines()
+        except Refusal:
+            # A damaged control file is a reason to restore, and only costs the evidence.
+            return {}
+        control = {key: value.strip() for key, _colon, value in (line.partition(":") for line in lines)}
+        positions = (control["Latest checkpoint location"], control["Minimum recovery ending location"])
+        numbers = (control["Latest checkpoint's TimeLineID"], control["Min recovery ending loc's timeline"])
+        facts = {
+            "system_identifier": int(control["Database system identifier"]),
+            "timeline": max(map(int, numbers)),
+            "position": max(map(repository.parse_lsn, positions)),
+            "primary": not os.path.exists(f"{data}/standby.signal"),
+            "overrides": overrides,
+        }
+        if control["Database cluster state"] == "in production":
+            # A primary that has crashed has never archived its last segment.
+            facts["position"] = UNKNOWN_POSITION
+        # The control file lags behind a running server. One that does not answer counts as stopped.
+        if data == self._data and self.server.is_running():
+            with contextlib.suppress(Refusal):
+                if facts["primary"]:
+                    segment, position = self.server.query(_POSITION).split("|")
+                    facts["timeline"] = repository.timeline_of(segment)
+                else:
+                    position = self.server.query("SELECT pg_last_wal_replay_lsn() - '0/0'")
+                facts |= {"position": int(position), "running": True}
+        return facts
+
+    def load(self) -> State:
+        text = read_text(self._state_file)
+        try:
+            return State(**json.loads(text)) if text else State()
+        except (ValueError, TypeError) as error:
+            raise Refusal(f"Cannot read {self._state_file}: {error}", "Inspect the file, then delete it") from error
+
+    def save(self, state: State) -> None:
+        make_folders(self.settings.state_dir)
+        replace_file(self._state_file, json.dumps(asdict(state), indent=2), mode=0o600)
+
+    def opened(self) -> bool:
+        return self.load().phase == steps.VERIFIED and os.path.exists(f"{self._data}/postmaster.opts")
+
+    def locations(self, state: State) -> dict[str, str]:
+        wanted = dict.fromkeys([*self._declared, *map(os.path.realpath, state.plan["tablespaces"])], "")
+        # After the first plan, the links in the data directory may be those of the restored data.
+        found = {**wanted, **(state.locations or linked(self._data))}
+        return {path: link for path, link in found.items() if not path.startswith(f"{self._data}/")}
+
+    def directories(self, state: State) -> Directories:
+        """Return the directories that a restore replaces on this host."""
+        return Directories(self._data, state.locations or self.locations(state), _suffix(state))
+
+    def validate(self, state: State) -> None:
+        """Raise Refusal if this host lacks a directory or the disk space for a restore."""
+        self.directories(state).validate(state.plan["size"], keep=not state.delta, declared=self._declared)
+
+    def set_aside(self, state: State) -> None:
+        # PostgreSQL outlives a Patroni that is paused, and a trial that was interrupted.
+        self.server.stop()
+        directories = self.directories(state)
+        if not state.delta:
+            with Note("Setting the current data aside"):
+                directories.set_aside(self._declared)
+            return
+        reusable = self.load().phase == steps.RESTORING and os.path.exists(f"{self._data}/PG_VERSION")
+        for path, link in state.locations.items():
+            directories.create(path, declared=path in self._declared)
+            if not reusable or link == "pg_wal" or path == self.settings.wal_dir:
+                directories.empty(path)
+        with rights_of_user(USER), contextlib.suppress(FileNotFoundError):
+            os.unlink(f"{self._data}/postmaster.pid")
+
+    def restore(self, state: State) -> None:
+        Trial(self.settings).reset()
+        options = [TELLING, *state.plan["arguments"], *(["--delta"] if state.delta else [])]
+        command = [*_AS_USER, "pgbackrest", f"--stanza={self.settings.stanza}", *options, "restore"]
+        status, output = follow(command, f"Restoring {state.plan['backup']}", stdin=subprocess.DEVNULL)
+        if status:
+            raise Refusal(f"pgBackRest could not restore {state.plan['backup']}: {output.strip()}")
+        if self.settings.wal_dir:
+            account = pwd.getpwnam(USER)
+            wal_place.place(self._data, self.settings.wal_dir, account.pw_uid, account.pw_gid)
+
+    def verify(self, state: State) -> None:
+        Trial(self.settings).verify(state)
+
+    def reset_dcs(self) -> None:
+        deadline = time.monotonic() + LEADER_SECONDS
+        while leader := self.leader():
+            if time.monotonic() > deadline:
+                raise Refusal(f"{leader} still holds the leader lock", "Stop Patroni there and run the playbook again")
+            time.sleep(1)
+        # patronictl has no option that answers its two questions.
+        answers = f"{self.settings.stanza}\nYes I am aware\n"
+        run("patronictl", f"--config-file={PATRONI_CONFIG}", "remove", self.settings.stanza, given=answers)
+
+    def put_back(self, state: State) -> None:
+        self.server.stop()
+        if state.locations:
+            with Note("Putting the original data back"):
+                self.directories(state).put_back()
+
+
+def _suffix(state: State) -> str:
+    return f".before-{state.id}"

@@ -1,0 +1,208 @@
+# SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
+"""Sets the directories of a PostgreSQL instance aside and puts them back: the data directory, the WAL directory and tablespaces.
+
+A directory is kept alongside itself under a name with a suffix. It is renamed, or copied if it is a mount point. Every function can be
+interrupted at any point and called again. Locations map each directory to its link in the data directory, such as pg_wal, or to "".
+
+The paths of tablespaces are under the control of PostgreSQL's user. Root therefore only touches directories that this user owns.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import glob
+import os
+import pwd
+import shutil
+from collections import Counter
+from collections.abc import Mapping
+
+from ansible_collections.holdfast.persistence.plugins.module_utils.files import mounts
+from ansible_collections.holdfast.persistence.plugins.module_utils.files.content import sync
+from ansible_collections.holdfast.persistence.plugins.module_utils.files.rights import rights_of, rights_of_user
+from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ansible_collections.holdfast.persistence.plugins.module_utils.running import finished
+
+Locations = Mapping[str, str]
+# Recovery needs space for a few WAL segments in addition to the backup.
+MARGIN_BYTES = 64 << 20
+_PARTIAL = ".partial"
+_LOST = "lost+found"
+
+
+def linked(data: str) -> dict[str, str]:
+    """Return the directories that a data directory links to."""
+    links = [os.path.join(data, "pg_wal"), *glob.glob(os.path.join(glob.escape(data), "pg_tblspc", "*"))]
+    found = {os.path.realpath(link): os.path.relpath(link, data) for link in links if os.path.islink(link)}
+    return {path: link for path, link in found.items() if not path.startswith(f"{data}/")}
+
+
+def is_mount(path: str) -> bool:
+    """Return whether a directory is a mount point. os.path.ismount misses a bind mount within one file system."""
+    return any(mount.path == path for mount in mounts.read())
+
+
+class Directories:
+    """The locations of one instance. data is the data directory, suffix names the kept copies, and owner is PostgreSQL's user."""
+
+    def __init__(self, data: str, locations: Locations, suffix: str, owner: str = "postgres") -> None:
+        self._data, self._locations, self._suffix = data, locations, suffix
+        self._owner = pwd.getpwnam(owner)
+
+    def validate(self, size: int, *, keep: bool, declared: tuple[str, ...]) -> None:
+        """Raise Refusal unless there is disk space for a backup of this size in bytes, and every directory can be replaced.
+
+        keep is whether the current data is kept. declared lists the directories that the inventory names, which root may create.
+        """
+        for path in self._locations:
+            existing = _existing(path)
+            if os.stat(existing).st_uid != self._owner.pw_uid and (existing == path or path not in declared):
+                raise Refusal(
+                    f"The restore needs the directory {path}, which is missing or not owned by {self._owner.pw_name}",
+                    f"Create it with that owner: install -d -m 700 -o {self._owner.pw_name} {path}",
+                )
+            if _entries(os.path.join(path, _LOST)):
+                raise Refusal(f"{path}/{_LOST} is not empty", "Move its contents to another directory")
+        used = {path: _size(path) for path in self._locations}
+        # A backup does not record the size of each tablespace, so the current one stands in for it.
+        expected = {path: used[path] if link.startswith("pg_tblspc") else 0 for path, link in self._locations.items()}
+        expected[self._data] = max(0, size - sum(expected.values())) + MARGIN_BYTES
+        needed: Counter[int] = Counter()
+        examples: dict[int, str] = {}
+        for path in self._locations:
+            keeping = keep and not os.path.exists(path + self._suffix)
+            demands = [(_existing(path), expected[path] - (0 if keeping and not is_mount(path) else used[path]))]
+            if keeping and is_mount(path):
+                demands.append((os.path.dirname(path), used[path]))
+            for directory, demand in demands:
+                needed[os.stat(directory).st_dev] += demand
+                examples.setdefault(os.stat(directory).st_dev, directory)
+        for device, directory in examples.items():
+            free = shutil.disk_usage(directory).free
+            if needed[device] > free:
+                raise Refusal(
+                    f"The restore needs {needed[device] >> 20} MiB on the file system of {directory}, which has {free >> 20} MiB free",
+                    "Free disk space" + (", or overwrite the current data with restore_delta=true" if keep else ""),
+                )
+
+    def create(self, path: str, *, declared: bool) -> None:
+        """Create a directory and its parents if it is missing."""
+        existing = _existing(path)
+        if existing == path:
+            return
+        if not declared and not self._owns(path + self._suffix):
+            with rights_of_user(self._owner.pw_name):
+                os.makedirs(path, mode=0o700)
+            return
+        with rights_of(existing):
+            os.makedirs(os.path.dirname(path), exist_ok=True)
+            # The directory never exists under its name with the wrong owner.
+            self._mkdir(path + self._suffix + _PARTIAL)
+            os.rename(path + self._suffix + _PARTIAL, path)
+
+    def set_aside(self, declared: tuple[str, ...]) -> None:
+        """Keep the contents of every location, unless they are kept already, and leave it empty."""
+        for path in self._locations:
+            kept = path + self._suffix
+            if not os.path.exists(kept):
+                self.create(path, declared=path in declared)
+                self._keep(path, kept)
+            self.create(path, declared=path in declared)
+            self.empty(path)
+        # Someone who starts the kept copy must not reach the restored WAL and tablespaces.
+        self._point(self._data + self._suffix, self._suffix)
+
+    def put_back(self) -> None:
+        """Delete the contents of every location that has been set aside, and return the kept contents to it."""
+        for path in self._locations:
+            kept = path + self._suffix
+            if self._owns(kept):
+                self.empty(path)
+                if is_mount(path):
+                    self._copy(kept, path)
+                self._rename(kept, kept + _PARTIAL if is_mount(path) else path)
+            self.remove(kept + _PARTIAL)
+        self._point(self._data, "")
+
+    def empty(self, path: str) -> None:
+        """Delete the contents of a directory."""
+        with rights_of_user(self._owner.pw_name):
+            for entry in _entries(path):
+                (shutil.rmtree if entry.is_dir(follow_symlinks=False) else os.unlink)(entry.path)
+            # pgBackRest and pg_basebackup need an empty directory. fsck creates this one again when it has a use for it.
+            with contextlib.suppress(FileNotFoundError):
+                os.rmdir(os.path.join(path, _LOST))
+
+    def remove(self, path: str) -> None:
+        """Delete a directory if it exists. Its contents are deleted with the rights of PostgreSQL's user."""
+        if os.path.isdir(path):
+            if self._owns(path):
+                self.empty(path)
+            with rights_of(os.path.dirname(path)):
+                os.rmdir(path)
+
+    def _owns(self, path: str) -> bool:
+        return os.path.isdir(path) and os.lstat(path).st_uid == self._owner.pw_uid
+
+    def _keep(self, path: str, kept: str) -> None:
+        if not self._owns(path):
+            raise Refusal(f"{path} is not owned by {self._owner.pw_name}", "Correct its owner")
+        if is_mount(path):
+            self.remove(kept + _PARTIAL)
+            with rights_of(os.path.dirname(path)):
+                self._mkdir(kept + _PARTIAL)
+            self._copy(path, kept + _PARTIAL)
+        self._rename(kept + _PARTIAL if is_mount(path) else path, kept)
+
+    def _mkdir(self, path: str) -> None:
+        os.makedirs(path, mode=0o700, exist_ok=True)
+        os.chown(path, self._owner.pw_uid, self._owner.pw_gid, follow_symlinks=False)
+
+    def _rename(self, source: str, target: str) -> None:
+        with rights_of(os.path.dirname(source)):
+            os.rename(source, target)
+            sync(os.path.dirname(source))
+
+    def _copy(self, source: str, target: str) -> None:
+        entries = [entry.path for entry in _entries(source)]
+        copy = [["setpriv", "--pdeathsig=KILL", "--", "cp", "--archive", "--", *entries, target]] if entries else []
+        for command in (*copy, ["sync", "--file-system", target]):
+            done = finished(command, user=self._owner.pw_name, cwd="/")
+            if done.returncode:
+                raise Refusal(f"Cannot copy {source} to {target}: {done.stderr.strip()[-400:]}")
+
+    def _point(self, data: str, suffix: str) -> None:
+        temporary = os.path.join(data, "link.new")
+        with rights_of_user(self._owner.pw_name):
+            if os.path.islink(temporary):
+                os.unlink(temporary)
+            for path, link in self._locations.items():
+                name = os.path.join(data, link)
+                if link and os.path.islink(name) and os.path.realpath(name) != path + suffix:
+                    os.symlink(path + suffix, temporary)
+                    os.replace(temporary, name)
+
+
+def kept(data: str, locations: Locations) -> list[str]:
+    """Return the directories that restores have kept, each data directory after those that it links to."""
+    found = [path for other in locations if other != data for path in glob.glob(f"{glob.escape(other)}.before-*")]
+    # Earlier releases also kept the restored data after a rollback.
+    for path in sorted(glob.glob(f"{glob.escape(data)}.before-*") + glob.glob(f"{glob.escape(data)}.restored-*")):
+        suffix = path.removeprefix(data)
+        found += [*(other for other in linked(path) if other.endswith(suffix) and os.path.isdir(other)), path]
+    return list(dict.fromkeys(found))
+
+
+def _entries(path: str) -> list[os.DirEntry[str]]:
+    # lost+found belongs to the file system.
+    return [entry for entry in os.scandir(path) if entry.name != _LOST] if os.path.isdir(path) else []
+
+
+def _existing(path: str) -> str:
+    return path if os.path.exists(path) else _existing(os.path.dirname(path))
+
+
+def _size(path: str) -> int:
+    # du fails, but still prints the total, if a running server deletes a file meanwhile.
+    output = finished(["du", "--summarize", "--block-size=1", "--", path]).stdout
+    return int(output.split()[0]) if output else 0
