@@ -21,25 +21,25 @@
   become: true
   any_errors_fatal: true
   module_defaults:
-    group/holdfast.persistence.patroni: "{{ cluster_patroni_connection }}"
+    group/holdfast.persistence.patroni: "{{ cluster_plan.patroni.connection }}"
   tasks:
-    - name: Know what PostgreSQL will be set to
+    - name: Gather facts
       ansible.builtin.import_role:
-        name: holdfast.persistence.patroni
-        tasks_from: variables.yml
+        name: holdfast.persistence.cluster
+        rolespec_validate: false
 
     - name: Refuse without a confirmation, and what can't be meant
       ansible.builtin.assert:
         that:
-          - __options.confirm_adopt == cluster_name or ansible_check_mode
+          - __options.confirm_adopt == cluster_plan.name or ansible_check_mode
           - groups['standalone'] | default([]) | length == 1
           - groups['standalone'] | default([]) | intersect(groups['postgresql']) | length == 0
-          - patroni_standby_cluster | length == 0
+          - cluster_plan.patroni.standby_cluster | length == 0
         fail_msg: >-
           Nothing was changed. This playbook stops the PostgreSQL of {{ groups['standalone'] | default(['the group standalone']) | join(', ') }}
-          and lets the cluster '{{ cluster_name }}' take over (confirm_adopt is '{{ __options.confirm_adopt }}'). It needs one host in the
+          and lets the cluster '{{ cluster_plan.name }}' take over (confirm_adopt is '{{ __options.confirm_adopt }}'). It needs one host in the
           group standalone that is in no other, and no patroni_standby_cluster. To do that, run the playbook again with:
-          -e confirm_adopt={{ cluster_name }}
+          -e confirm_adopt={{ cluster_plan.name }}
         quiet: true
       run_once: true
 
@@ -53,7 +53,7 @@
 
     - name: See whether the cluster was made
       ansible.builtin.stat:
-        path: "{{ __patroni_config_file }}"
+        path: /etc/patroni/config.yml
         get_checksum: false
         get_mime: false
       register: __adopt_configured
@@ -70,11 +70,6 @@
         __adopt_done: "{{ 'leader' in (__adopt_cluster.members | default([]) | map(attribute='role')) }}"
         __adopt_glibc_version: "{{ __adopt_glibc.stdout.split() | last }}"
 
-    - name: Keep what the other plays need of the role
-      ansible.builtin.import_role:
-        name: holdfast.persistence.patroni
-        tasks_from: adoption.yml
-
 - name: Make the cluster follow the standalone server
   hosts: standalone
   gather_facts: false
@@ -85,20 +80,16 @@
     __adopt: "{{ hostvars[groups['postgresql'][0]] }}"
   module_defaults:
     holdfast.persistence.postgresql_standalone: &standalone
-      version: "{{ __adopt.__patroni_adoption.version }}"
+      version: "{{ __adopt.cluster_plan.platform.postgresql.version | string }}"
       name: "{{ __options.adopt_name }}"
-      certificate: "{{ cluster_tls_dir }}/standalone.pem"
+      certificate: "{{ cluster_plan.tls_dir }}/standalone.pem"
   tasks:
-    - name: Know the cluster's variables
-      ansible.builtin.import_role:
-        name: holdfast.persistence.cluster
-
     - name: Refuse what prevents an adoption
       holdfast.persistence.postgresql_standalone:
         state: checked
         target:
-          version: "{{ __adopt.__patroni_adoption.version }}"
-          settings: "{{ __adopt.__patroni_adoption.settings }}"
+          version: "{{ __adopt.cluster_plan.platform.postgresql.version | string }}"
+          settings: "{{ __adopt.cluster_plan.patroni.dynamic.postgresql.parameters }}"
           glibc: "{{ __adopt.__adopt_glibc_version }}"
         accept: "{{ __options.adopt_accept }}"
       register: __adopt_look
@@ -111,30 +102,30 @@
 
     - name: Issue a certificate of the cluster's CA for the standalone server
       holdfast.persistence.tls_files:
-        provider: "{{ tls_provider | default('internal') }}"
-        folder: "{{ tls_folder | default(cluster_secrets_dir ~ '/tls') }}"
-        dest: "{{ cluster_tls_dir }}"
+        provider: "{{ cluster_plan.tls.provider }}"
+        folder: "{{ cluster_plan.tls.folder }}"
+        dest: "{{ cluster_plan.tls_dir }}"
         host: "{{ inventory_hostname }}"
-        organization: "{{ cluster_name }}"
+        organization: "{{ cluster_plan.name }}"
         certificates:
           - service: standalone
             common_name: "{{ inventory_hostname }}"
-            names: ["{{ inventory_hostname }}", "{{ cluster_address }}"]
+            names: ["{{ inventory_hostname }}", "{{ cluster_plan.address }}"]
             owner: postgres
       when: not __adopt.__adopt_done
 
     - name: Allow the cluster's hosts to replicate from the standalone server
       holdfast.persistence.postgresql_standalone:
         state: followable
-        followers: "{{ __adopt.__patroni_adoption.followers }}"
-        password: "{{ cluster_postgresql_replication_password }}"
+        followers: "{{ __adopt.cluster_plan.patroni.member_networks }}"
+        password: "{{ lookup('holdfast.persistence.reveal', cluster_plan.postgresql_replication_password) }}"
       when: not __adopt.__adopt_done
 
 - name: Bring the cluster up as a standby of the standalone server
   ansible.builtin.import_playbook: site.yml
   vars:
     patroni_standby_cluster:
-      host: "{{ cluster_addresses[groups['standalone'][0]] }}"
+      host: "{{ hostvars[groups['standalone'][0]].cluster_plan.address }}"
       port: "{{ hostvars[groups['standalone'][0]].__adopt_look.port }}"
   when: not ansible_check_mode and not hostvars[groups['postgresql'][0]].__adopt_done
 
@@ -149,11 +140,6 @@
   module_defaults:
     holdfast.persistence.postgresql_standalone: *standalone
   tasks:
-    - name: Know the cluster's variables
-      ansible.builtin.import_role:
-        name: holdfast.persistence.cluster
-        tasks_from: variables.yml
-
     - name: Stop the standalone server
       holdfast.persistence.postgresql_standalone:
         state: stopped
@@ -169,18 +155,13 @@
     __adopt_end: "{{ hostvars[groups['standalone'][0]].__adopt_end }}"
     __adopt_wanted: "{{ not ansible_check_mode and not __adopt_done }}"
   module_defaults:
-    group/holdfast.persistence.patroni: "{{ cluster_patroni_connection }}"
+    group/holdfast.persistence.patroni: "{{ cluster_plan.patroni.connection }}"
     community.postgresql.postgresql_query:
       login_unix_socket: /var/run/postgresql
-      login_port: "{{ cluster_ports.postgresql }}"
+      login_port: "{{ cluster_plan.ports.postgresql }}"
       login_user: postgres
       login_db: postgres
   tasks:
-    - name: Know the cluster's variables
-      ansible.builtin.import_role:
-        name: holdfast.persistence.patroni
-        tasks_from: variables.yml
-
     - name: Take over
       when: __adopt_wanted
       block:
@@ -230,11 +211,6 @@
   module_defaults:
     holdfast.persistence.postgresql_standalone: *standalone
   tasks:
-    - name: Know the cluster's variables
-      ansible.builtin.import_role:
-        name: holdfast.persistence.cluster
-        tasks_from: variables.yml
-
     - name: Start the standalone server again
       holdfast.persistence.postgresql_standalone:
         state: started

@@ -14,8 +14,6 @@
   gather_facts: false
   strategy: ansible.builtin.linear
   become: true
-  roles:
-    - role: holdfast.persistence.cluster
   tasks:
     - name: Refuse without the database of the journal
       ansible.builtin.assert:
@@ -50,7 +48,7 @@
         accept_adapters: "{{ __options.akka_azure_migrate_accept_adapters }}"
         mapping: "{{ __options.akka_azure_migrate_mapping }}"
         known: "{{ __azure_known.stdout | from_json }}"
-        folder: "{{ __options.akka_azure_migrate_dir or cluster_secrets_dir ~ '/azure' }}"
+        folder: "{{ __options.akka_azure_migrate_dir or cluster_plan.secrets_dir ~ '/azure' }}"
       delegate_to: localhost
       vars:
         ansible_become: false
@@ -69,7 +67,7 @@
 
     - name: Make room for the archive
       ansible.builtin.file:
-        path: "{{ backup_dir | default('/var/lib/holdfast/backup') }}/azure/events/{{ __azure_read.label }}"
+        path: "{{ cluster_plan.backup.dir }}/azure/events/{{ __azure_read.label }}"
         state: directory
         group: holdfast-backup
         mode: "0750"
@@ -79,7 +77,7 @@
     - name: Carry the archive to the backup host
       ansible.builtin.copy:
         src: "{{ __azure_read.path }}/"
-        dest: "{{ backup_dir | default('/var/lib/holdfast/backup') }}/azure/events/{{ __azure_read.label }}/"
+        dest: "{{ cluster_plan.backup.dir }}/azure/events/{{ __azure_read.label }}/"
         group: holdfast-backup
         mode: "0640"
         directory_mode: "0750"
@@ -105,7 +103,7 @@
         __tell_changes: true
         __tell_wish:
           kind: akka
-          folder: "{{ backup_dir | default('/var/lib/holdfast/backup') }}/azure"
+          folder: "{{ cluster_plan.backup.dir }}/azure"
           archive: "{{ __azure_read.label }}"
           database: "{{ __options.akka_azure_migrate_database }}"
           mapping: "{{ __options.akka_azure_migrate_mapping }}"
@@ -131,7 +129,7 @@
   tasks:
     - name: Delete the archive on the backup host
       ansible.builtin.file:
-        path: "{{ backup_dir | default('/var/lib/holdfast/backup') }}/azure"
+        path: "{{ cluster_plan.backup.dir }}/azure"
         state: absent
       changed_when: false
       when: not ansible_check_mode

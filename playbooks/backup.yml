@@ -15,17 +15,9 @@
   vars:
     __backup_now_id: "{{ hostvars[ansible_play_hosts_all | first].__backup_now_stamp.stdout | default('') }}"
   tasks:
-    - name: Know the role's variables
-      ansible.builtin.import_role:
-        name: holdfast.persistence.backup
-        tasks_from: variables.yml
-
-    - name: Know what this host backs up
+    - name: Select the engines that this host backs up
       ansible.builtin.set_fact:
-        __backup_now_engines: "{{ __backup_now_can | intersect(__options.backup_engines or __backup_now_can) if __backup_here else [] }}"
-      vars:
-        __backup_now_can: "{{ {'pgbackrest': 'postgresql', 'logical': 'logical', 'valkey': 'valkey'} | dict2items
-          | selectattr('key', 'in', __backup_kinds) | map(attribute='value') }}"
+        __backup_now_engines: "{{ cluster_plan.backup.engines | intersect(__options.backup_engines or cluster_plan.backup.engines) }}"
 
     - name: Refuse what no host backs up
       ansible.builtin.assert:
@@ -54,8 +46,8 @@
         module: ansible.builtin.command
         options:
           argv: "{{ ['holdfast-backup', 'now', '--set', __backup_now_id, '--type', __options.backup_type, '--engines', __backup_now_engines | join(',')]
-            + (['--upload'] if __options.backup_upload and __backup_keeps else [])
-            + (['--expire-protected'] if __options.confirm_expire == cluster_name else []) }}"
+            + (['--upload'] if __options.backup_upload and cluster_plan.backup.stores_files else [])
+            + (['--expire-protected'] if __options.confirm_expire == cluster_plan.name else []) }}"
       register: __backup_now
       changed_when: not (__backup_now.stdout | from_json).skipped
       when:

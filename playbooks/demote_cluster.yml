@@ -20,19 +20,14 @@
   become: true
   any_errors_fatal: true
   module_defaults:
-    group/holdfast.persistence.patroni: "{{ cluster_patroni_connection }}"
+    group/holdfast.persistence.patroni: "{{ cluster_plan.patroni.connection }}"
   vars:
     __demote_leader: "{{ __asked_patroni.result.leader | default('') }}"
     __demote_is_standby: >-
       {{ 'standby_leader' in (__asked_patroni.result.members | default([]) | map(attribute='role')) }}
     __demote_here: "{{ inventory_hostname == __demote_leader and not __demote_is_standby }}"
-    __demote_upstream: "{{ {'port': cluster_ports.postgresql} | combine(patroni_standby_cluster | default({})) }}"
+    __demote_upstream: "{{ {'port': cluster_plan.ports.postgresql} | combine(cluster_plan.patroni.standby_cluster) }}"
   tasks:
-    - name: Know the cluster's variables
-      ansible.builtin.import_role:
-        name: holdfast.persistence.cluster
-        tasks_from: variables.yml
-
     - name: Ask Patroni who leads
       ansible.builtin.import_tasks: tasks/ask_patroni.yml
 
@@ -41,19 +36,19 @@
         that:
           - __demote_leader in ansible_play_hosts
           - __demote_is_standby or __demote_upstream.host is defined
-          - __demote_is_standby or ansible_check_mode or __options.confirm_demote == cluster_name
+          - __demote_is_standby or ansible_check_mode or __options.confirm_demote == cluster_plan.name
         fail_msg: >-
           Nothing was changed. The leader is '{{ __demote_leader }}'; the hosts that answer are {{ ansible_play_hosts | join(', ') }};
           patroni_standby_cluster.host is '{{ __demote_upstream.host | default('') }}', confirm_demote '{{ __options.confirm_demote }}'.
-          This playbook ends all writes of the cluster '{{ cluster_name }}'. Declare in patroni_standby_cluster which server the cluster is to follow, then run
-          the playbook again with: -e confirm_demote={{ cluster_name }}
+          This playbook ends all writes of the cluster '{{ cluster_plan.name }}'. Declare in patroni_standby_cluster which server the cluster is to follow, then run
+          the playbook again with: -e confirm_demote={{ cluster_plan.name }}
         quiet: true
       run_once: true
 
     - name: Look at the own server
       community.postgresql.postgresql_query:
         login_unix_socket: /var/run/postgresql
-        login_port: "{{ cluster_ports.postgresql }}"
+        login_port: "{{ cluster_plan.ports.postgresql }}"
         login_user: postgres
         login_db: postgres
         query: >-
@@ -69,12 +64,12 @@
           login_host: "{{ __demote_upstream.host }}"
           login_port: "{{ __demote_upstream.port }}"
           login_user: rewinder
-          login_password: "{{ cluster_postgresql_rewind_password }}"
+          login_password: "{{ lookup('holdfast.persistence.reveal', cluster_plan.postgresql_rewind_password) }}"
           login_db: postgres
           ssl_mode: verify-full
-          ca_cert: "{{ cluster_tls_dir }}/ca.crt"
-          ssl_cert: "{{ cluster_tls_dir }}/postgresql.pem"
-          ssl_key: "{{ cluster_tls_dir }}/postgresql.pem"
+          ca_cert: "{{ cluster_plan.ca_cert }}"
+          ssl_cert: "{{ cluster_plan.tls_dir }}/postgresql.pem"
+          ssl_key: "{{ cluster_plan.tls_dir }}/postgresql.pem"
           connect_params: {connect_timeout: 5}
       block:
         - name: Read the identity of the server that is followed

@@ -21,11 +21,11 @@
   pre_tasks:
     - name: Refuse without a confirmation
       ansible.builtin.assert:
-        that: __options.confirm_destroy == cluster_name
+        that: __options.confirm_destroy == cluster_plan.name
         fail_msg: >-
-          Nothing was changed. This playbook deletes all data of the cluster '{{ cluster_name }}' on {{ ansible_play_hosts_all | join(', ') }}
+          Nothing was changed. This playbook deletes all data of the cluster '{{ cluster_plan.name }}' on {{ ansible_play_hosts_all | join(', ') }}
           (confirm_destroy is '{{ __options.confirm_destroy }}').
-          To delete the data, run the playbook again with: -e confirm_destroy={{ cluster_name }}
+          To delete the data, run the playbook again with: -e confirm_destroy={{ cluster_plan.name }}
         quiet: true
       run_once: true
       any_errors_fatal: true
@@ -33,7 +33,7 @@
     # The check of the role's arguments makes secrets that are missing, so this is the moment to look.
     - name: See whether there are secrets on the controller
       ansible.builtin.stat:
-        path: "{{ cluster_secrets_dir }}"
+        path: "{{ cluster_plan.secrets_dir }}"
       register: __destroy_secrets
       delegate_to: localhost
       vars:
@@ -54,14 +54,14 @@
 
     - name: Remove the packages
       ansible.builtin.apt:
-        name: "{{ cluster_package_sets | difference(['common', 'time', 'firewall']) | map('extract', cluster_platform.packages) | flatten | unique }}"
+        name: "{{ cluster_plan.host.removable_packages }}"
         state: absent
         purge: true
       when: __options.destroy_packages
 
     - name: Delete the secrets on the controller
       ansible.builtin.file:
-        path: "{{ cluster_secrets_dir }}"
+        path: "{{ cluster_plan.secrets_dir }}"
         state: absent
       changed_when: __destroy_secrets.stat.exists
       delegate_to: localhost

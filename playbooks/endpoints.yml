@@ -12,11 +12,6 @@
   strategy: ansible.builtin.linear
   become: true
   tasks:
-    - name: Know the cluster's variables
-      ansible.builtin.import_role:
-        name: holdfast.persistence.cluster
-        tasks_from: variables.yml
-
     - name: Find a host to log in from
       ansible.builtin.import_tasks: tasks/find_host.yml
       vars:
@@ -27,8 +22,8 @@
         names: "{{ __options.endpoints_applications }}"
         dest: "{{ __options.endpoints_dir }}"
         path: "{{ __options.endpoints_path }}"
-        ca_cert: "{{ cluster_tls_dir }}/ca.crt"
-        client_cert: "{{ cluster_tls_dir }}/{{ 'postgresql' if __found_host in groups['postgresql'] | default([]) else 'valkey' }}.pem"
+        ca_cert: "{{ cluster_plan.ca_cert }}"
+        client_cert: "{{ cluster_plan.tls_dir }}/{{ 'postgresql' if __found_host in groups['postgresql'] | default([]) else 'valkey' }}.pem"
       delegate_to: "{{ __found_host }}"
       register: __endpoints
       run_once: true

@@ -26,13 +26,8 @@
     __promote_here: "{{ inventory_hostname == __promote_leader and __promote_is_standby }}"
     __promote_upstream: "{{ __promote_config.config.standby_cluster | default({}) }}"
   module_defaults:
-    group/holdfast.persistence.patroni: "{{ cluster_patroni_connection }}"
+    group/holdfast.persistence.patroni: "{{ cluster_plan.patroni.connection }}"
   tasks:
-    - name: Know the cluster's variables
-      ansible.builtin.import_role:
-        name: holdfast.persistence.cluster
-        tasks_from: variables.yml
-
     - name: Ask Patroni who leads
       ansible.builtin.import_tasks: tasks/ask_patroni.yml
 
@@ -40,11 +35,11 @@
       ansible.builtin.assert:
         that:
           - __promote_leader in ansible_play_hosts
-          - not __promote_is_standby or ansible_check_mode or __options.confirm_promote == cluster_name
+          - not __promote_is_standby or ansible_check_mode or __options.confirm_promote == cluster_plan.name
         fail_msg: >-
           Nothing was changed. The leader is '{{ __promote_leader }}'; the hosts that answer are {{ ansible_play_hosts | join(', ') }};
           confirm_promote is '{{ __options.confirm_promote }}'. This playbook makes the standby cluster take writes. Make sure that the site that
-          led is off or demoted (demote_cluster.yml), then run this playbook again with: -e confirm_promote={{ cluster_name }}
+          led is off or demoted (demote_cluster.yml), then run this playbook again with: -e confirm_promote={{ cluster_plan.name }}
         quiet: true
       run_once: true
 
@@ -62,12 +57,12 @@
             login_host: "{{ __promote_upstream.host }}"
             login_port: "{{ __promote_upstream.port }}"
             login_user: rewinder
-            login_password: "{{ cluster_postgresql_rewind_password }}"
+            login_password: "{{ lookup('holdfast.persistence.reveal', cluster_plan.postgresql_rewind_password) }}"
             login_db: postgres
             ssl_mode: verify-full
-            ca_cert: "{{ cluster_tls_dir }}/ca.crt"
-            ssl_cert: "{{ cluster_tls_dir }}/postgresql.pem"
-            ssl_key: "{{ cluster_tls_dir }}/postgresql.pem"
+            ca_cert: "{{ cluster_plan.ca_cert }}"
+            ssl_cert: "{{ cluster_plan.tls_dir }}/postgresql.pem"
+            ssl_key: "{{ cluster_plan.tls_dir }}/postgresql.pem"
             # A site that is off answers nothing at all: without this the run would hang for minutes.
             connect_params: {connect_timeout: 5}
             query: SELECT pg_is_in_recovery() AS replica, pg_last_wal_replay_lsn()::text AS position
@@ -93,7 +88,7 @@
     - name: Wait until all that the other site has is here
       community.postgresql.postgresql_query:
         login_unix_socket: /var/run/postgresql
-        login_port: "{{ cluster_ports.postgresql }}"
+        login_port: "{{ cluster_plan.ports.postgresql }}"
         login_user: postgres
         login_db: postgres
         query: SELECT pg_last_wal_replay_lsn() >= %s::pg_lsn AS caught_up, pg_last_wal_replay_lsn()::text AS position
@@ -112,7 +107,7 @@
     - name: Wait until the new primary takes writes
       community.postgresql.postgresql_query:
         login_unix_socket: /var/run/postgresql
-        login_port: "{{ cluster_ports.postgresql }}"
+        login_port: "{{ cluster_plan.ports.postgresql }}"
         login_user: postgres
         login_db: postgres
         query: SELECT pg_is_in_recovery() AS replica, current_setting('transaction_read_only') AS read_only

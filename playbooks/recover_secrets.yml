@@ -14,22 +14,16 @@
   become: true
   any_errors_fatal: true
   tasks:
-    # Not the role tls: it depends on the role cluster, whose validation reads every secret, and those are missing.
-    - name: Know the cluster's variables
-      ansible.builtin.import_role:
-        name: holdfast.persistence.cluster
-        tasks_from: variables.yml
-
     - name: Refuse without a confirmation
       ansible.builtin.assert:
-        that: __options.confirm_recover_secrets == cluster_name or ansible_check_mode
+        that: __options.confirm_recover_secrets == cluster_plan.name or ansible_check_mode
         fail_msg: >-
-          Nothing was changed. This playbook writes what is missing in {{ cluster_secrets_dir }} from the hosts of the cluster '{{ cluster_name }}'.
+          Nothing was changed. This playbook writes what is missing in {{ cluster_plan.secrets_dir }} from the hosts of the cluster '{{ cluster_plan.name }}'.
           If the folder exists anywhere, in a backup or on another controller, bring it back instead. What it costs: certificates end
-          within {{ tls_days | default(365) }} days and can't be renewed until rotate_certificates.yml has taken the step switch to new authorities,
+          within {{ cluster_plan.tls.days }} days and can't be renewed until rotate_certificates.yml has taken the step switch to new authorities,
           for members and for clients. Before switch every client needs the new ca.crt, before finish every client with a certificate needs a new one.
           Passwords stay as they are; those of applications remain with their owners.
-          To continue, run the playbook again with: -e confirm_recover_secrets={{ cluster_name }}
+          To continue, run the playbook again with: -e confirm_recover_secrets={{ cluster_plan.name }}
         quiet: true
       run_once: true
 
@@ -38,14 +32,14 @@
 
     - name: Write secrets and certificates that are missing on the controller
       holdfast.persistence.secrets_recovery:
-        folder: "{{ cluster_secrets_dir }}"
-        tls_folder: "{{ tls_folder | default(cluster_secrets_dir ~ '/tls') }}"
-        tls_dir: "{{ cluster_tls_dir }}"
-        organization: "{{ cluster_name }}"
-        ca_days: "{{ tls_ca_days | default(3650) }}"
-        postgresql_port: "{{ cluster_ports.postgresql }}"
-        postgresql_users: "{{ cluster_declared.patroni_users | rejectattr('password', 'defined') | map(attribute='name') }}"
-        valkey_users: "{{ cluster_declared.valkey_users | rejectattr('password', 'defined') | map(attribute='name') }}"
+        folder: "{{ cluster_plan.secrets_dir }}"
+        tls_folder: "{{ cluster_plan.tls.folder }}"
+        tls_dir: "{{ cluster_plan.tls_dir }}"
+        organization: "{{ cluster_plan.name }}"
+        ca_days: "{{ cluster_plan.tls.ca_days }}"
+        postgresql_port: "{{ cluster_plan.ports.postgresql }}"
+        postgresql_users: "{{ cluster_plan.patroni.generated_users }}"
+        valkey_users: "{{ cluster_plan.valkey.generated_users }}"
       register: __recovered
       # One host after the other: where two have different ones, as after a killed rotation, the second has to see what the first wrote.
       throttle: 1

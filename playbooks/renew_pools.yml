@@ -15,14 +15,9 @@
   serial: 1
   any_errors_fatal: true
   tasks:
-    - name: Know the cluster's variables
-      ansible.builtin.import_role:
-        name: holdfast.persistence.cluster
-        tasks_from: variables.yml
-
     - name: Give the pools new connections
       holdfast.persistence.pgbouncer_pool:
-        socket: "/run/postgresql/.s.PGSQL.{{ cluster_ports.pgbouncer }}"
+        socket: "{{ cluster_plan.pgbouncer.socket }}"
         state: reconnected
         database: "{{ __options.renew_pools_database }}"
         wait: "{{ __options.renew_pools_wait }}"
@@ -41,19 +36,14 @@
   strategy: ansible.builtin.linear
   become: false
   tasks:
-    - name: Know the cluster's variables
-      ansible.builtin.import_role:
-        name: holdfast.persistence.cluster
-        tasks_from: variables.yml
-
     - name: Refuse a database that nobody declared
       ansible.builtin.assert:
         that: >-
-          __options.renew_pools_database in cluster_declared.patroni_databases | map(attribute='name')
+          __options.renew_pools_database in cluster_plan.patroni.database_names
           or ansible_play_hosts_all | map('extract', hostvars) | map(attribute='__renew_pools.known') is any
         fail_msg: >-
           No balancer knows a database {{ __options.renew_pools_database }}, and it is not among patroni_databases
-          ({{ cluster_declared.patroni_databases | map(attribute='name') | join(', ') }}). Nothing was renewed.
+          ({{ cluster_plan.patroni.database_names | join(', ') }}). Nothing was renewed.
         quiet: true
       run_once: true
 

@@ -30,15 +30,18 @@
   tasks:
     # etcd's own settings say so as well, until they are written anew.
     - name: Note the former address
-      holdfast.persistence.files:
+      holdfast.persistence.service:
         files:
           - path: /etc/holdfast/address
             content: "{{ __renumber_former }}\n"
 
-- name: Open the firewall to the new addresses, and name these in certificates
-  ansible.builtin.import_playbook: tiers/host.yml
+- name: Resolve the inventory with the former addresses
+  ansible.builtin.import_playbook: parts/resolve.yml
   vars:
-    __renumber_names: "{{ [__renumber_former] if __renumber_former != cluster_address else [] }}"
+    __renumber_certificates: true
+
+- name: Open the firewall to the new addresses, and add them to the certificates
+  ansible.builtin.import_playbook: tiers/host.yml
 
 - name: Carry etcd, Patroni and Valkey
   ansible.builtin.import_playbook: parts/renumber_members.yml

@@ -6,6 +6,7 @@
   ansible.builtin.import_playbook: parts/contract.yml
   vars:
     __playbook: report
+    __trends: true
 
 - name: Know where the page goes
   hosts: all
@@ -27,7 +28,6 @@
   ansible.builtin.import_playbook: tiers/collect.yml
   vars:
     __rules: true
-    __trends: true
 
 - name: Write the page
   ansible.builtin.import_playbook: parts/screen.yml

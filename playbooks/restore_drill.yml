@@ -14,11 +14,6 @@
   strategy: ansible.builtin.linear
   become: true
   tasks:
-    - name: Know the role's variables
-      ansible.builtin.import_role:
-        name: holdfast.persistence.backup
-        tasks_from: variables.yml
-
     - name: Show what would be done
       ansible.builtin.debug:
         msg: "Would restore the newest backups of {{ __options.restore_drill_engines | join(', ') or 'every engine' }} on {{ inventory_hostname }}."
@@ -34,7 +29,7 @@
               argv: [holdfast-backup, run, drill-by-hand, --kind, drill, --options, "{{ __drill_options | to_json }}"]
           vars:
             __drill_options: >-
-              {{ {'probes': backup_drill_probes} | combine({'engines': __options.restore_drill_engines} if __options.restore_drill_engines else {}) }}
+              {{ {'probes': cluster_plan.backup.drill_probes} | combine({'engines': __options.restore_drill_engines} if __options.restore_drill_engines else {}) }}
           changed_when: true
       always:
         - name: Read the verdicts

@@ -16,7 +16,7 @@
       ansible.builtin.group_by:
         key: __down
       changed_when: false
-      when: inventory_hostname in cluster_hosts_down | default([])
+      when: inventory_hostname in cluster_plan.hosts_down
 
 - name: Check that etcd accepts writes
   ansible.builtin.import_playbook: parts/refuse_etcd_full.yml
@@ -36,19 +36,16 @@
   any_errors_fatal: true
   module_defaults:
     holdfast.persistence.pgbackrest_restore: &restore >-
-      {{ __patroni_restore_options | combine({'timeout': __options.restore_timeout, 'restore': __restore_state | default({})}) }}
-    group/holdfast.persistence.valkey: "{{ cluster_valkey_connection }}"
+      {{ cluster_plan.patroni.restore_options | combine({'timeout': __options.restore_timeout, 'restore': __restore_state | default({})}) }}
+    group/holdfast.persistence.valkey: "{{ lookup('holdfast.persistence.reveal', cluster_plan.valkey.connection) }}"
   vars:
     __left_out: *down
     __restore_absent: "{{ groups['postgresql'] | difference(ansible_play_hosts_all) }}"
-    __restore_valkey: "{{ groups['valkey'] | default([]) | holdfast.persistence.valkey_nodes(hostvars, [{'port': 7001}, {'port': 7002}]) }}"
-    __restore_caches: "{{ __restore_valkey | map(attribute='address') | map('holdfast.persistence.uri_host')
-      | zip(__restore_valkey | map(attribute='port')) | map('join', ':') }}"
   tasks:
-    - name: Load Patroni's variables
+    - name: Gather facts
       ansible.builtin.import_role:
-        name: holdfast.persistence.patroni
-        tasks_from: variables.yml
+        name: holdfast.persistence.cluster
+        rolespec_validate: false
 
     - name: Validate the request
       ansible.builtin.assert:
@@ -58,17 +55,17 @@
       run_once: true
       vars:
         __restore_checks:
-          - valid: "{{ cluster_archiving }}"
+          - valid: "{{ cluster_plan.archiving }}"
             message: The cluster has no backup repository. Set pgbackrest_repositories, or add a host to the group backup.
-          - valid: "{{ __options.confirm_restore == cluster_name or ansible_check_mode }}"
-            message: "This playbook replaces all PostgreSQL data of the cluster. To continue, add -e confirm_restore={{ cluster_name }}."
-          - valid: "{{ not __options.restore_delta or __options.confirm_no_rollback == cluster_name or ansible_check_mode }}"
-            message: "A delta restore overwrites the data, so there is no rollback. To continue, add -e confirm_no_rollback={{ cluster_name }}."
-          - valid: "{{ cluster_hosts_down | difference(groups['all']) | length == 0 }}"
-            message: "Unknown host in cluster_hosts_down: {{ cluster_hosts_down | difference(groups['all']) | join(', ') }}."
-          - valid: "{{ __restore_absent | difference(cluster_hosts_down) | length == 0 }}"
+          - valid: "{{ __options.confirm_restore == cluster_plan.name or ansible_check_mode }}"
+            message: "This playbook replaces all PostgreSQL data of the cluster. To continue, add -e confirm_restore={{ cluster_plan.name }}."
+          - valid: "{{ not __options.restore_delta or __options.confirm_no_rollback == cluster_plan.name or ansible_check_mode }}"
+            message: "A delta restore overwrites the data, so there is no rollback. To continue, add -e confirm_no_rollback={{ cluster_plan.name }}."
+          - valid: "{{ cluster_plan.hosts_down | difference(groups['all']) | length == 0 }}"
+            message: "Unknown host in cluster_hosts_down: {{ cluster_plan.hosts_down | difference(groups['all']) | join(', ') }}."
+          - valid: "{{ __restore_absent | difference(cluster_plan.hosts_down) | length == 0 }}"
             message: "A restore needs {{ __restore_absent | join(', ') }}. Remove --limit, or list hosts that are powered off in cluster_hosts_down."
-          - valid: "{{ not __options.restore_flush_valkey or __restore_valkey | length > 0 }}"
+          - valid: "{{ not __options.restore_flush_valkey or cluster_plan.valkey.nodes | length > 0 }}"
             message: restore_flush_valkey is true, but the group valkey has no host. Remove the option.
 
     - name: Check that the cache can be flushed
@@ -82,7 +79,7 @@
         # Ansible also evaluates delegate_to for a skipped task.
         - name: Check that every Valkey primary answers
           holdfast.persistence.valkey_flush:
-            nodes: "{{ __restore_caches }}"
+            nodes: "{{ cluster_plan.valkey.endpoints }}"
           delegate_to: "{{ __found_host | default(inventory_hostname) }}"
           run_once: true
           check_mode: true
@@ -91,7 +88,7 @@
     - name: Inspect the data directories
       holdfast.persistence.pgbackrest_restore:
         step: inspect
-        promotable: "{{ not patroni_tags.nofailover | default(false) }}"
+        promotable: "{{ not cluster_plan.patroni.tags.nofailover | default(false) }}"
       register: __restore_inspected
 
     - name: Plan the remaining steps
@@ -131,15 +128,13 @@
       when: "'begin' in __restore_steps"
 
     - name: Stop Patroni on the replicas
-      holdfast.persistence.unit: &stop
-        name: patroni.service
-        state: stopped
+      holdfast.persistence.service: &stop
         # A host that reboots during the restore must not start the old cluster.
-        enabled: false
+        units: [{name: patroni.service, state: stopped, enabled: false}]
       when: "'stop_replica' in __restore_steps"
 
     - name: Stop Patroni on the primary
-      holdfast.persistence.unit: *stop
+      holdfast.persistence.service: *stop
       when: "'stop_primary' in __restore_steps"
 
     - name: Replace the data
@@ -149,6 +144,8 @@
           ansible.builtin.include_role:
             name: holdfast.persistence.patroni
             tasks_from: configure.yml
+          vars:
+            __patroni_start: false
           when: "'configure' in __restore_steps"
 
         - name: Restore the backup
@@ -160,7 +157,7 @@
           holdfast.persistence.pgbackrest_restore:
             step: verify
             probes: "{{ __options.restore_probes }}"
-            users: "{{ __patroni_passwords }}"
+            users: "{{ lookup('holdfast.persistence.reveal', cluster_plan.patroni.user_passwords) }}"
           when: "'verify' in __restore_steps"
 
         - name: Remove the old cluster from etcd
@@ -177,7 +174,7 @@
         - name: Flush the cache
           when: "'flush_cache' in __restore_steps and __options.restore_flush_valkey"
           holdfast.persistence.valkey_flush:
-            nodes: "{{ __restore_caches }}"
+            nodes: "{{ cluster_plan.valkey.endpoints }}"
           delegate_to: "{{ __found_host | default(inventory_hostname) }}"
 
         - name: Start the primary
@@ -235,11 +232,6 @@
   vars:
     __left_out: *down
   tasks:
-    - name: Load Patroni's variables
-      ansible.builtin.import_role:
-        name: holdfast.persistence.patroni
-        tasks_from: variables.yml
-
     - name: Record that the restore is finished
       holdfast.persistence.pgbackrest_restore:
         step: finish
@@ -253,8 +245,8 @@
     # A replica that crashed can replay its old WAL beyond the recovery target before Patroni notices that it has diverged.
     - name: Warn that hosts that were down still have the old data
       ansible.builtin.debug:
-        msg: "When {{ item }} is back, replace its data: patronictl -c /etc/patroni/config.yml reinit {{ cluster_name }} {{ item }}"
-      loop: "{{ groups['postgresql'] | intersect(cluster_hosts_down) }}"
+        msg: "When {{ item }} is back, replace its data: patronictl -c /etc/patroni/config.yml reinit {{ cluster_plan.name }} {{ item }}"
+      loop: "{{ groups['postgresql'] | intersect(cluster_plan.hosts_down) }}"
       run_once: true
       when: __options.restore_action == 'restore'
 

@@ -18,34 +18,29 @@
   strategy: ansible.builtin.linear
   become: true
   any_errors_fatal: true
-  roles:
-    - role: holdfast.persistence.cluster
   module_defaults:
-    group/holdfast.persistence.valkey: "{{ cluster_valkey_connection | combine({'client_cert': cluster_tls_dir ~ '/backup.pem'}) }}"
-  vars:
-    __restore_nodes: "{{ groups['valkey'] | default([]) | holdfast.persistence.valkey_nodes(hostvars, [{'port': 7001}, {'port': 7002}]) }}"
-    __restore_endpoints: "{{ __restore_nodes | map(attribute='address') | map('holdfast.persistence.uri_host')
-      | zip(__restore_nodes | map(attribute='port')) | map('join', ':') }}"
+    group/holdfast.persistence.valkey: "{{ lookup('holdfast.persistence.reveal', cluster_plan.valkey.connection)
+      | combine({'client_cert': cluster_plan.tls_dir ~ '/backup.pem'}) }}"
   pre_tasks:
     - name: Refuse without a confirmation, and what is not known
       ansible.builtin.assert:
         that:
-          - __options.confirm_restore == cluster_name or ansible_check_mode
+          - __options.confirm_restore == cluster_plan.name or ansible_check_mode
           - __options.restore_action in ['restore', 'back']
           - __options.restore_existing in ['refuse', 'replace', 'flush']
-          - __restore_nodes | length > 0
+          - cluster_plan.valkey.nodes | length > 0
         fail_msg: >-
-          Nothing was changed. This playbook writes into the Valkey cluster of '{{ cluster_name }}' (confirm_restore is
+          Nothing was changed. This playbook writes into the Valkey cluster of '{{ cluster_plan.name }}' (confirm_restore is
           '{{ __options.confirm_restore }}'; restore_action '{{ __options.restore_action }}', allowed are restore and back;
           restore_existing '{{ __options.restore_existing }}', allowed are refuse, replace and flush; hosts of the group valkey
-          are {{ groups['valkey'] | default([]) | join(', ') }}). To do that, run the playbook again with: -e confirm_restore={{ cluster_name }}
+          are {{ groups['valkey'] | default([]) | join(', ') }}). To do that, run the playbook again with: -e confirm_restore={{ cluster_plan.name }}
         quiet: true
   tasks:
     - name: Restore, continue, or go back
       holdfast.persistence.valkey_restore:
-        nodes: "{{ __restore_endpoints }}"
-        cluster: "{{ cluster_name }}"
-        backup_dir: "{{ backup_dir | default('/var/lib/holdfast/backup') }}"
+        nodes: "{{ cluster_plan.valkey.endpoints }}"
+        cluster: "{{ cluster_plan.name }}"
+        backup_dir: "{{ cluster_plan.backup.dir }}"
         label: "{{ __options.restore_label }}"
         action: "{{ __options.restore_action }}"
         existing: "{{ __options.restore_existing }}"
@@ -62,8 +57,8 @@
 
     - name: Wait until the replicas hold the restored keys
       holdfast.persistence.valkey_replication_check:
-        nodes: "{{ __restore_nodes }}"
-        replicas: "{{ valkey_replicas | default(1) }}"
+        nodes: "{{ cluster_plan.valkey.nodes }}"
+        replicas: "{{ cluster_plan.valkey.replicas }}"
         fail_on: none
       register: __restore_replicas
       until: __restore_replicas is not failed and __restore_replicas.findings | selectattr('severity', 'equalto', 'critical') | length == 0

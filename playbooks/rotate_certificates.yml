@@ -18,11 +18,6 @@
   become: true
   any_errors_fatal: true
   tasks:
-    - name: Know the cluster's variables
-      ansible.builtin.import_role:
-        name: holdfast.persistence.cluster
-        tasks_from: variables.yml
-
     - name: Refuse what makes no sense
       ansible.builtin.assert:
         that:
@@ -61,13 +56,8 @@
   become: true
   any_errors_fatal: true
   module_defaults:
-    group/holdfast.persistence.etcd: "{{ cluster_etcd_connection }}"
+    group/holdfast.persistence.etcd: "{{ lookup('holdfast.persistence.reveal', cluster_plan.etcd.connection) }}"
   tasks:
-    - name: Know the cluster's variables
-      ansible.builtin.import_role:
-        name: holdfast.persistence.cluster
-        tasks_from: variables.yml
-
     - name: Ask etcd
       holdfast.persistence.etcd_cluster_info:
         patience: 30
@@ -111,8 +101,7 @@
     - name: Patroni and PostgreSQL
       ansible.builtin.include_role:
         name: holdfast.persistence.patroni
-        tasks_from: "{{ item }}"
-      loop: [configure.yml, run.yml]
+        tasks_from: configure.yml
       when: "'postgresql' in group_names"
 
     - name: Backups
@@ -139,7 +128,7 @@
     - name: Metrics and alerts
       ansible.builtin.include_role:
         name: holdfast.persistence.monitoring
-      when: cluster_monitoring
+      when: cluster_plan.monitoring.enabled
 
     - name: Prove that every server shows the right certificate
       ansible.builtin.include_role:
@@ -153,11 +142,6 @@
   become: true
   any_errors_fatal: true
   tasks:
-    - name: Know the cluster's variables
-      ansible.builtin.import_role:
-        name: holdfast.persistence.cluster
-        tasks_from: variables.yml
-
     - name: Record that the step is done
       ansible.builtin.include_role:
         name: holdfast.persistence.tls

@@ -20,13 +20,8 @@
   strategy: ansible.builtin.linear
   become: true
   module_defaults:
-    group/holdfast.persistence.patroni: "{{ cluster_patroni_connection }}"
+    group/holdfast.persistence.patroni: "{{ cluster_plan.patroni.connection }}"
   tasks:
-    - name: Know the cluster's variables
-      ansible.builtin.import_role:
-        name: holdfast.persistence.cluster
-        tasks_from: variables.yml
-
     - name: Ask Patroni who leads
       ansible.builtin.import_tasks: tasks/ask_patroni.yml
 
@@ -44,10 +39,10 @@
         candidate: "{{ __options.switchover_candidate }}"
         maximum_lag: "{{ __options.switchover_maximum_lag }}"
         other_zone: "{{ __options.switchover_other_zone }}"
-        zones: "{{ dict(groups['postgresql'] | zip(groups['postgresql'] | map('extract', hostvars) | map(attribute='zone', default=''))) }}"
+        zones: "{{ cluster_plan.patroni.zones }}"
         patience: "{{ __options.switchover_patience }}"
         prepare: true
-        port: "{{ cluster_ports.postgresql }}"
+        port: "{{ cluster_plan.ports.postgresql }}"
       register: __switchover_plan
       when: inventory_hostname == __asked_patroni.result.leader
 
@@ -65,7 +60,7 @@
       holdfast.persistence.postgresql_lock_delay:
         locks: "{{ __switchover_chosen.locks }}"
         seconds: "{{ __options.switchover_lock_delay }}"
-        port: "{{ cluster_ports.postgresql }}"
+        port: "{{ cluster_plan.ports.postgresql }}"
       vars:
         __switchover_chosen: "{{ hostvars[__asked_patroni.result.leader].__switchover_plan }}"
       any_errors_fatal: true
@@ -80,7 +75,7 @@
   strategy: ansible.builtin.linear
   become: true
   module_defaults:
-    group/holdfast.persistence.patroni: "{{ cluster_patroni_connection }}"
+    group/holdfast.persistence.patroni: "{{ cluster_plan.patroni.connection }}"
   vars:
     __switchover: >-
       {{ groups['postgresql'] | map('extract', hostvars) | map(attribute='__switchover_plan', default={})
@@ -96,14 +91,9 @@
     __switchover_result: "{{ hostvars[__switchover.previous_leader].__switchover_done | default({}) }}"
     __switchover_succeeded: "{{ __switchover_result.seconds | default(0) > 0 }}"
   tasks:
-    - name: Know the cluster's variables
-      ansible.builtin.import_role:
-        name: holdfast.persistence.cluster
-        tasks_from: variables.yml
-
     - name: Look at the pools
       holdfast.persistence.pgbouncer_info:
-        socket: "/run/postgresql/.s.PGSQL.{{ cluster_ports.pgbouncer }}"
+        socket: "{{ cluster_plan.pgbouncer.socket }}"
       register: __switchover_pools
       when: inventory_hostname in __switchover_balancers
 
@@ -112,17 +102,17 @@
       block:
         - name: Set a timer on each balancer that resumes the pools
           holdfast.persistence.pgbouncer_pool:
-            socket: "/run/postgresql/.s.PGSQL.{{ cluster_ports.pgbouncer }}"
+            socket: "{{ cluster_plan.pgbouncer.socket }}"
             state: armed
             hold: "{{ __options.switchover_hold }}"
             follow:
               leader: "{{ __switchover.previous_leader }}"
               candidate: "{{ __switchover.leader }}"
               members: >-
-                {{ dict(groups['postgresql'] | zip(groups['postgresql'] | map('extract', cluster_addresses)
-                   | map('holdfast.persistence.url', cluster_ports.patroni))) }}
-              ca_cert: "{{ cluster_tls_dir }}/ca.crt"
-              client_cert: "{{ cluster_tls_dir }}/haproxy.pem"
+                {{ dict(groups['postgresql'] | zip(groups['postgresql'] | map('extract', cluster_plan.addresses)
+                   | map('holdfast.persistence.url', cluster_plan.ports.patroni))) }}
+              ca_cert: "{{ cluster_plan.ca_cert }}"
+              client_cert: "{{ cluster_plan.tls_dir }}/haproxy.pem"
           register: __switchover_arm
           when: inventory_hostname in __switchover_balancers and __switchover_looked | length == __switchover_balancers | length
 
@@ -130,12 +120,12 @@
           holdfast.persistence.patroni_switchover:
             maximum_lag: "{{ __options.switchover_maximum_lag }}"
             other_zone: "{{ __options.switchover_other_zone }}"
-            zones: "{{ dict(groups['postgresql'] | zip(groups['postgresql'] | map('extract', hostvars) | map(attribute='zone', default=''))) }}"
+            zones: "{{ cluster_plan.patroni.zones }}"
             candidate: "{{ __switchover.leader }}"
             pools:
-              hosts: "{{ dict(__switchover_balancers | zip(__switchover_balancers | map('extract', cluster_addresses))) }}"
-              port: "{{ cluster_ports.pgbouncer }}"
-              password: "{{ cluster_pgbouncer_console_password }}"
+              hosts: "{{ dict(__switchover_balancers | zip(__switchover_balancers | map('extract', cluster_plan.addresses))) }}"
+              port: "{{ cluster_plan.ports.pgbouncer }}"
+              password: "{{ lookup('holdfast.persistence.reveal', cluster_plan.pgbouncer_console_password) }}"
               pause_timeout: "{{ __options.switchover_pause_timeout }}"
             # The balancers' timers wait for a pause for 30 s.
             patience: "{{ [__options.switchover_patience, 5] | min }}"
@@ -147,7 +137,7 @@
       always:
         - name: Resume the pools, at once if nothing was switched
           holdfast.persistence.pgbouncer_pool:
-            socket: "/run/postgresql/.s.PGSQL.{{ cluster_ports.pgbouncer }}"
+            socket: "{{ cluster_plan.pgbouncer.socket }}"
             state: resumed
             patience: "{{ __options.switchover_hold if __switchover_succeeded else 0 }}"
           register: __switchover_resumed

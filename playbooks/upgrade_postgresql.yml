@@ -61,24 +61,19 @@
   become: true
   any_errors_fatal: true
   module_defaults:
-    group/holdfast.persistence.patroni: "{{ cluster_patroni_connection }}"
+    group/holdfast.persistence.patroni: "{{ cluster_plan.patroni.connection }}"
     holdfast.persistence.postgresql_upgrade: &where
       old: "{{ __upgrade_old }}"
       new: "{{ __upgrade_new }}"
-      wal_dir: "{{ cluster_wal_dir }}"
-      port: "{{ cluster_ports.postgresql }}"
+      wal_dir: "{{ cluster_plan.patroni.wal_path }}"
+      port: "{{ cluster_plan.ports.postgresql }}"
     holdfast.persistence.postgresql_upgrade_copy:
       <<: *where
-      beside: "{{ cluster_ports.postgresql_copy }}"
+      beside: "{{ cluster_plan.ports.postgresql_copy }}"
   vars:
     __upgrade_states: "{{ groups['postgresql'] | map('extract', hostvars) | map(attribute='__upgrade_look') | map(attribute='state') }}"
     __upgrade_copied: "{{ __upgrade_states | selectattr('way', 'defined') | length > 0 }}"
   tasks:
-    - name: Know the cluster's variables
-      ansible.builtin.import_role:
-        name: holdfast.persistence.cluster
-        tasks_from: variables.yml
-
     - name: Refuse to return if no upgrade is unfinished
       ansible.builtin.assert:
         that: __upgrade_copied or __upgrade_states | map(attribute='reached', default='done') | reject('equalto', 'done') | length > 0
@@ -129,18 +124,23 @@
     - name: Note the new version
       when: __upgrade_host.__upgrade_settles
       block:
+        - name: Resolve the inventory for that version
+          holdfast.persistence.resolve:
+            variables: {cluster_postgresql_version: "{{ __upgrade_host.__upgrade_version | string }}"}
+          register: __upgrade_resolved
+
         - name: Note which version the cluster has
           ansible.builtin.include_role:
             name: holdfast.persistence.cluster
             tasks_from: remember.yml
           vars:
-            cluster_postgresql_version: "{{ __upgrade_host.__upgrade_version }}"
+            cluster_plan: "{{ __upgrade_resolved.plans[inventory_hostname] }}"
           when: group_names | intersect(['etcd', 'postgresql', 'balancer', 'valkey', 'backup', 'monitoring']) | length > 0
 
         - name: Read the note
           ansible.builtin.include_role:
             name: holdfast.persistence.cluster
-            tasks_from: facts.yml
+            tasks_from: refresh.yml
 
 - name: Configure pgBackRest for the new data
   ansible.builtin.import_playbook: tiers/backup_host.yml
@@ -178,11 +178,6 @@
   module_defaults:
     holdfast.persistence.postgresql_upgrade: *where
   tasks:
-    - name: Know the cluster's variables
-      ansible.builtin.import_role:
-        name: holdfast.persistence.cluster
-        tasks_from: variables.yml
-
     - name: End the upgrade
       when: __upgrade_goes and not ansible_check_mode
       block:
@@ -199,7 +194,7 @@
         - name: Tell what was done
           ansible.builtin.debug:
             msg: >-
-              The cluster {{ cluster_name }} has PostgreSQL {{ __upgrade_new.version }}. The old data is kept in {{ __upgrade_old.data_dir }} on each
+              The cluster {{ cluster_plan.name }} has PostgreSQL {{ __upgrade_new.version }}. The old data is kept in {{ __upgrade_old.data_dir }} on each
               host until you delete it (-e upgrade_action=cleanup).
               {{ 'Extensions with a newer release than their databases have, for ALTER EXTENSION NAME UPDATE: ' ~ __upgrade_statistics.extensions
                  if __upgrade_statistics.extensions | default({}) else '' }}

@@ -46,16 +46,11 @@
   become: true
   any_errors_fatal: true
   tasks:
-    - name: Know the cluster's variables
-      ansible.builtin.import_role:
-        name: holdfast.persistence.cluster
-        tasks_from: variables.yml
-
     - name: Release pgBackRest's version
       ansible.builtin.dpkg_selections:
         name: pgbackrest
         selection: install
-      when: cluster_archiving and not ansible_check_mode
+      when: cluster_plan.archiving and not ansible_check_mode
 
     - name: Upgrade pgBackRest on all hosts at once
       ansible.builtin.import_role:
@@ -63,7 +58,7 @@
         tasks_from: update.yml
       vars:
         __pgbackrest_upgrades: true
-      when: cluster_archiving
+      when: cluster_plan.archiving
 
 - name: Write the configuration that the new release takes
   ansible.builtin.import_playbook: site.yml

@@ -8,15 +8,15 @@
     ansible_connection: local
     ansible_python_interpreter: "{{ ansible_playbook_python }}"
     ansible_become: false
-    lab_user: "{{ cluster_declared.patroni_users | first }}"
-    lab_valkey_user: "{{ cluster_declared.valkey_users | first }}"
-    lab_client: "{{ cluster_secrets_dir }}/tls/clients/{{ (cluster_declared.tls_clients | first).name }}"
-    lab_ca: "{{ cluster_secrets_dir }}/tls/ca.crt"
+    lab_user: "{{ cluster_plan.patroni.declared_passwords | first }}"
+    lab_valkey_user: "{{ cluster_plan.valkey.declared_passwords | first }}"
+    lab_client: "{{ cluster_plan.tls.folder }}/clients/{{ cluster_plan.tls.clients | first }}"
+    lab_ca: "{{ cluster_plan.tls.folder }}/ca.crt"
   tasks:
-    - name: Know the cluster's variables
+    - name: Resolve the inventory
       ansible.builtin.import_role:
         name: holdfast.persistence.cluster
-        tasks_from: variables.yml
+        tasks_from: resolve.yml
 
     - name: Write the connection variables
       ansible.builtin.template:

@@ -16,3 +16,10 @@
     - name: Keep the options for the plays
       ansible.builtin.set_fact:
         __options: "{{ __contract.options }}"
+
+    # The preflight must see a malformed inventory first, and export_inventory.yml has none yet.
+    - name: Resolve the inventory
+      ansible.builtin.import_role:
+        name: holdfast.persistence.cluster
+        tasks_from: resolve.yml
+      when: __playbook not in ['site', 'preflight', 'export_inventory']

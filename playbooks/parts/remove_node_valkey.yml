@@ -8,23 +8,18 @@
   tags: [valkey]
   any_errors_fatal: true
   module_defaults:
-    group/holdfast.persistence.valkey: "{{ cluster_valkey_connection }}"
-  roles:
-    - role: holdfast.persistence.cluster
+    group/holdfast.persistence.valkey: "{{ lookup('holdfast.persistence.reveal', cluster_plan.valkey.connection) }}"
   tasks:
     - name: Forget the lost instances
       holdfast.persistence.valkey_forget:
-        nodes: "{{ groups['valkey'] | reject('eq', remove_node_host) | holdfast.persistence.valkey_nodes(hostvars, [{'port': 7001}, {'port': 7002}]) }}"
-        gone: "{{ [remove_node_host] | holdfast.persistence.valkey_nodes(hostvars, [{'port': 7001}, {'port': 7002}]) }}"
+        nodes: "{{ cluster_plan.valkey.surviving_nodes }}"
+        gone: "{{ cluster_plan.valkey.lost_nodes }}"
       run_once: true
       when: remove_node_host in groups['valkey'] and __options.remove_node_dead
 
     - name: Move slots and replicas to the others, and forget the host
       ansible.builtin.include_role:
         name: holdfast.persistence.valkey
-      vars:
-        valkey_leaving_hosts: "{{ [] if __options.remove_node_dead else [remove_node_host] }}"
-        valkey_dead_hosts: "{{ [remove_node_host] if __options.remove_node_dead else [] }}"
       when: remove_node_host in groups['valkey']
 
 - name: Valkey leaves the host

@@ -7,14 +7,9 @@
   strategy: ansible.builtin.linear
   any_errors_fatal: true
   tasks:
-    - name: Know the cluster's variables
-      ansible.builtin.import_role:
-        name: holdfast.persistence.cluster
-        tasks_from: variables.yml
-
     - name: Remember where the cluster knows the host
       ansible.builtin.set_fact:
-        __renumber_former: "{{ __preflight_probe.address | default('') or cluster_address }}"
+        __renumber_former: "{{ cluster_probe.address | default('') or cluster_plan.address }}"
 
     - name: Refuse a part of the hosts, and an address that another host had
       ansible.builtin.assert:
@@ -30,16 +25,16 @@
       vars:
         __renumber_hosts: "{{ groups['all'] | difference(groups['standalone'] | default([]) + groups['application'] | default([])) }}"
         __renumber_all: "{{ ansible_play_hosts | map('extract', hostvars) | map(attribute='__renumber_former') }}"
-        __renumber_taken: "{{ __renumber_all | difference([__renumber_former]) | intersect([cluster_address]) }}"
+        __renumber_taken: "{{ __renumber_all | difference([__renumber_former]) | intersect([cluster_plan.address]) }}"
 
     - name: Show who moves
       ansible.builtin.debug:
-        msg: "{{ __renumber_former }} -> {{ cluster_address }}"
-      when: __renumber_former != cluster_address
+        msg: "{{ __renumber_former }} -> {{ cluster_plan.address }}"
+      when: __renumber_former != cluster_plan.address
 
     - name: Group the hosts that move
       ansible.builtin.group_by:
-        key: "__renumber_{{ 'moving' if __renumber_former != cluster_address else 'staying' }}"
+        key: "__renumber_{{ 'moving' if __renumber_former != cluster_plan.address else 'staying' }}"
       changed_when: false
 
     - name: Show that no host moves

@@ -8,13 +8,11 @@
   tags: [valkey]
   any_errors_fatal: true
   module_defaults:
-    group/holdfast.persistence.valkey: "{{ cluster_valkey_connection }}"
-  roles:
-    - role: holdfast.persistence.cluster
+    group/holdfast.persistence.valkey: "{{ lookup('holdfast.persistence.reveal', cluster_plan.valkey.connection) }}"
   tasks:
     - name: Forget the lost instances
       holdfast.persistence.valkey_forget:
-        nodes: "{{ groups['valkey'] | reject('eq', replace_node_host) | holdfast.persistence.valkey_nodes(hostvars, [{'port': 7001}, {'port': 7002}]) }}"
-        gone: "{{ [replace_node_host] | holdfast.persistence.valkey_nodes(hostvars, [{'port': 7001}, {'port': 7002}]) }}"
+        nodes: "{{ cluster_plan.valkey.surviving_nodes }}"
+        gone: "{{ cluster_plan.valkey.lost_nodes }}"
       run_once: true
       when: replace_node_host in groups['valkey']

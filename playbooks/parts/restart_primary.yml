@@ -9,7 +9,7 @@
   become: true
   tags: [patroni]
   module_defaults:
-    group/holdfast.persistence.patroni: "{{ cluster_patroni_connection }}"
+    group/holdfast.persistence.patroni: "{{ cluster_plan.patroni.connection }}"
   vars:
     __restart_cluster: "{{ hostvars[groups['postgresql'] | first].__patroni_now | default({}) }}"
     __restart_leader: "{{ __restart_cluster.leader | default('') }}"
@@ -18,17 +18,12 @@
     __restart_paused: >-
       {{ __restart_balancers | map('extract', hostvars) | map(attribute='__restart_pause', default={}) | selectattr('pause', 'defined') }}
   tasks:
-    - name: Know the cluster's variables
-      ansible.builtin.import_role:
-        name: holdfast.persistence.cluster
-        tasks_from: variables.yml
-
     - name: Restart the primary behind paused pools
       when: __restart_wanted
       block:
         - name: Pause the pools
           holdfast.persistence.pgbouncer_pool:
-            socket: "/run/postgresql/.s.PGSQL.{{ cluster_ports.pgbouncer }}"
+            socket: "{{ cluster_plan.pgbouncer.socket }}"
             state: paused
             hold: "{{ __restart_hold }}"
             pause_timeout: "{{ __restart_pause_timeout }}"
@@ -44,7 +39,7 @@
       always:
         - name: Resume the pools
           holdfast.persistence.pgbouncer_pool:
-            socket: "/run/postgresql/.s.PGSQL.{{ cluster_ports.pgbouncer }}"
+            socket: "{{ cluster_plan.pgbouncer.socket }}"
             state: resumed
           when: inventory_hostname in __restart_balancers and __restart_pause.pause is defined
 

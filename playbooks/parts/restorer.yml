@@ -6,12 +6,10 @@
   gather_facts: false
   strategy: ansible.builtin.linear
   become: true
-  roles:
-    - role: holdfast.persistence.cluster
   module_defaults:
     community.postgresql.postgresql_user:
       login_unix_socket: /var/run/postgresql
-      login_port: "{{ cluster_ports.postgresql }}"
+      login_port: "{{ cluster_plan.ports.postgresql }}"
       login_user: postgres
       login_db: postgres
   tasks:

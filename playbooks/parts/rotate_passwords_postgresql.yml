@@ -12,13 +12,28 @@
   become: true
   any_errors_fatal: true
   tags: [postgresql]
-  roles:
-    - role: holdfast.persistence.cluster
   tasks:
-    - name: Make the new passwords
+    - name: Gather facts
+      ansible.builtin.import_role:
+        name: holdfast.persistence.cluster
+        rolespec_validate: false
+
+    - name: Reject empty or weak passwords
       ansible.builtin.include_role:
-        name: holdfast.persistence.patroni
-        tasks_from: rotate_begin.yml
+        name: holdfast.persistence.cluster
+        tasks_from: secrets_strength.yml
+      vars:
+        __cluster_rotating: "{{ cluster_plan.patroni.secrets }}"
+        __cluster_given: "{{ lookup('holdfast.persistence.reveal', cluster_plan.patroni.given_passwords) }}"
+      when: not __options.rotate_passwords_finish
+
+    - name: Generate the new passwords
+      ansible.builtin.include_role:
+        name: holdfast.persistence.cluster
+        tasks_from: secrets_begin.yml
+      vars:
+        __cluster_rotating: "{{ cluster_plan.patroni.secrets }}"
+        __cluster_beginning: "{{ cluster_plan.patroni.secrets_to_rotate }}"
       when: not __options.rotate_passwords_finish
 
 - name: A user of etcd with the new password
@@ -28,8 +43,6 @@
   become: true
   any_errors_fatal: true
   tags: [postgresql]
-  roles:
-    - role: holdfast.persistence.cluster
   tasks:
     - name: Keep a temporary etcd user for Patroni
       ansible.builtin.include_role:
@@ -44,20 +57,19 @@
   become: true
   any_errors_fatal: true
   tags: [postgresql]
-  roles:
-    - role: holdfast.persistence.cluster
   tasks:
     - name: Tell Patroni
       ansible.builtin.include_role:
         name: holdfast.persistence.patroni
-        tasks_from: "{{ item }}"
-      loop: [configure.yml, run.yml]
+        tasks_from: configure.yml
       when: not __options.rotate_passwords_finish and not ansible_check_mode
 
-    - name: The new passwords are current
+    - name: Make the new passwords current on the controller
       ansible.builtin.include_role:
-        name: holdfast.persistence.patroni
-        tasks_from: rotate_switch.yml
+        name: holdfast.persistence.cluster
+        tasks_from: secrets_switch.yml
+      vars:
+        __cluster_rotating: "{{ cluster_plan.patroni.secrets }}"
       when: not __options.rotate_passwords_finish
 
 - name: Etcd takes the new passwords
@@ -67,8 +79,6 @@
   become: true
   any_errors_fatal: true
   tags: [postgresql]
-  roles:
-    - role: holdfast.persistence.cluster
   tasks:
     - name: Change the passwords of etcd's users
       ansible.builtin.include_role:
@@ -83,19 +93,21 @@
   become: true
   any_errors_fatal: true
   tags: [postgresql]
-  roles:
-    - role: holdfast.persistence.cluster
   tasks:
     - name: Write the files of Patroni
       ansible.builtin.include_role:
         name: holdfast.persistence.patroni
         tasks_from: configure.yml
+      vars:
+        __patroni_start: false
       when: "'postgresql' in group_names and not __options.rotate_passwords_finish"
 
     - name: Write the files of PgBouncer
       ansible.builtin.include_role:
         name: holdfast.persistence.pgbouncer
-        tasks_from: configure.yml
+        rolespec_validate: false
+      vars:
+        __pgbouncer_start: false
       when: "'balancer' in group_names and not __options.rotate_passwords_finish"
 
     - name: Change the passwords in PostgreSQL and reload the pools at once
@@ -107,13 +119,13 @@
     - name: Switch Patroni and the replicas to the new passwords
       ansible.builtin.include_role:
         name: holdfast.persistence.patroni
-        tasks_from: run.yml
+        tasks_from: configure.yml
       when: "'postgresql' in group_names and not __options.rotate_passwords_finish"
 
     - name: Switch PgBouncer's lookups to the new passwords
       ansible.builtin.include_role:
         name: holdfast.persistence.pgbouncer
-        tasks_from: service.yml
+        rolespec_validate: false
       when: "'balancer' in group_names and not __options.rotate_passwords_finish"
 
 - name: Backups log in with the new passwords
@@ -127,8 +139,6 @@
   become: true
   any_errors_fatal: true
   tags: [postgresql]
-  roles:
-    - role: holdfast.persistence.cluster
   tasks:
     - name: See every member stream
       ansible.builtin.include_role:
@@ -136,10 +146,12 @@
         tasks_from: rotate_prove.yml
       when: not ansible_check_mode
 
-    - name: The old passwords end
+    - name: Delete the old passwords
       ansible.builtin.include_role:
-        name: holdfast.persistence.patroni
-        tasks_from: rotate_finish.yml
+        name: holdfast.persistence.cluster
+        tasks_from: secrets_finish.yml
+      vars:
+        __cluster_rotating: "{{ cluster_plan.patroni.secrets }}"
       when: __options.rotate_passwords_finish
 
 - name: The user of etcd that stood in goes
@@ -149,12 +161,10 @@
   become: true
   any_errors_fatal: true
   tags: [postgresql]
-  roles:
-    - role: holdfast.persistence.cluster
   tasks:
     - name: Remove the temporary etcd user
       ansible.builtin.include_role:
         name: holdfast.persistence.etcd
         tasks_from: access.yml
       vars:
-        __etcd_keep_rotating: false
+        __etcd_rotated: true

@@ -9,13 +9,14 @@
   become: true
   any_errors_fatal: true
   tags: [valkey]
-  roles:
-    - role: holdfast.persistence.cluster
   tasks:
-    - name: Make new passwords, unless a rotation is under way
+    - name: Generate new passwords, unless a rotation is in progress
       ansible.builtin.include_role:
-        name: holdfast.persistence.valkey
-        tasks_from: rotate_begin.yml
+        name: holdfast.persistence.cluster
+        tasks_from: secrets_begin.yml
+      vars:
+        __cluster_rotating: "{{ cluster_plan.valkey.secrets }}"
+        __cluster_beginning: "{{ cluster_plan.valkey.secrets }}"
       when: not __options.rotate_passwords_finish
 
     - name: Make the servers accept both passwords
@@ -31,8 +32,6 @@
   become: true
   any_errors_fatal: true
   tags: [valkey]
-  roles:
-    - role: holdfast.persistence.cluster
   tasks:
     - name: Switch
       ansible.builtin.include_role:
@@ -51,8 +50,6 @@
   become: true
   any_errors_fatal: true
   tags: [valkey]
-  roles:
-    - role: holdfast.persistence.cluster
   tasks:
     - name: End the old passwords
       ansible.builtin.include_role:

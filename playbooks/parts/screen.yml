@@ -7,11 +7,6 @@
   gather_facts: false
   strategy: ansible.builtin.linear
   tasks:
-    - name: Know the cluster's variables
-      ansible.builtin.import_role:
-        name: holdfast.persistence.cluster
-        tasks_from: variables.yml
-
     - name: Show or judge the cluster
       holdfast.persistence.screen:
         view: "{{ __screen.view }}"
@@ -20,16 +15,14 @@
         fail_on: "{{ __screen.fail_on | default(omit) }}"
         certificate_days_warning: "{{ __screen.certificate_days_warning | default(omit) }}"
         certificate_days_critical: "{{ __screen.certificate_days_critical | default(omit) }}"
-        cluster: "{{ cluster_name }}"
-        authority: "{{ tls_folder | default(cluster_secrets_dir ~ '/tls') }}/ca.crt"
-        timing: "{{ patroni_timing | default('fast') }}"
-        vip: "{{ cluster_vip }}"
-        addresses: "{{ cluster_addresses }}"
-        zones: "{{ dict(groups['all'] | zip(__status_hosts | map(attribute='zone', default='')))
-          | combine(dict(groups['all'] | zip(__status_hosts | map(attribute='cluster_zone', default=''))) | dict2items | selectattr('value') | items2dict) }}"
-        declared: "{{ cluster_timings[patroni_timing | default('fast')].patroni | combine(patroni_dynamic_config | default({})) | dict2items
-          | selectattr('key', 'in', ['ttl', 'loop_wait', 'retry_timeout']) | items2dict }}"
-        engines: "{{ ['etcd', 'valkey'] | select('in', groups) + (['patroni'] if 'postgresql' in groups else []) }}"
+        cluster: "{{ cluster_plan.name }}"
+        authority: "{{ cluster_plan.tls.folder }}/ca.crt"
+        timing: "{{ cluster_plan.patroni.timing }}"
+        vip: "{{ cluster_plan.vip }}"
+        addresses: "{{ cluster_plan.addresses }}"
+        zones: "{{ cluster_plan.checks.zones }}"
+        declared: "{{ cluster_plan.checks.timing }}"
+        engines: "{{ cluster_plan.checks.engines }}"
         answers: "{{ __status_hosts | map(attribute='__status', default={}) }}"
         again: "{{ __status_hosts | map(attribute='__status_again', default={}) }}"
       vars:

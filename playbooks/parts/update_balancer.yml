@@ -21,7 +21,7 @@
     # The address moves once, to balancers that are up to date, if its holder comes last.
     __balancer_holders: >-
       {{ dict(ansible_play_hosts | zip(ansible_play_hosts | map('extract', hostvars) | map(attribute='__balancer_host.addresses')))
-         | dict2items | selectattr('value', 'contains', cluster_vip) | map(attribute='key') | list }}
+         | dict2items | selectattr('value', 'contains', cluster_plan.vip) | map(attribute='key') | list }}
     __balancer_order: >-
       {{ (ansible_play_hosts | reject('in', __balancer_holders) | list + __balancer_holders)
          | select('in', __balancer_reasons | dict2items | selectattr('value') | map(attribute='key')) | list }}
@@ -33,7 +33,8 @@
       register: __balancer_status
 
     - name: See who has the virtual address
-      holdfast.persistence.host_status:
+      holdfast.persistence.status:
+        query: host
       register: __balancer_host
 
     - name: Show which balancers are updated, in this order, and why

@@ -13,4 +13,4 @@
       ansible.builtin.import_role:
         name: holdfast.persistence.pgbackrest
         tasks_from: update.yml
-      when: cluster_archiving
+      when: cluster_plan.archiving

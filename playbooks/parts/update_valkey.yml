@@ -17,7 +17,7 @@
 
     - name: Upgrade the packages
       ansible.builtin.apt:
-        name: "{{ cluster_platform.packages.valkey }}"
+        name: "{{ cluster_plan.platform.packages.valkey }}"
         state: latest # noqa: package-latest
         # The suite may have been added a moment ago.
         update_cache: true

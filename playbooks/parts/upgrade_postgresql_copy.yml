@@ -9,16 +9,11 @@
   become: true
   any_errors_fatal: true
   module_defaults:
-    group/holdfast.persistence.patroni: "{{ cluster_patroni_connection }}"
+    group/holdfast.persistence.patroni: "{{ cluster_plan.patroni.connection }}"
   vars:
     __upgrade_wanted: "{{ __upgrade_way | default('') == 'logical' and not __upgrade_stops and not ansible_check_mode }}"
     __upgrade_stops: "{{ groups['postgresql'] | map('extract', hostvars) | map(attribute='__upgrade_look') | selectattr('under_way') | length > 0 }}"
   tasks:
-    - name: Know the cluster's variables
-      ansible.builtin.import_role:
-        name: holdfast.persistence.cluster
-        tasks_from: variables.yml
-
     - name: Know whether a copy is made
       ansible.builtin.set_fact:
         __upgrade_copying: "{{ __upgrade_wanted }}"
@@ -27,7 +22,7 @@
     - name: Keep the slots of the copy, and raise the WAL level
       holdfast.persistence.patroni_config:
         config:
-          ignore_slots: "{{ (patroni_dynamic_config | default({})).ignore_slots | default([]) + [{'type': 'logical', 'plugin': 'pgoutput'}] }}"
+          ignore_slots: "{{ (cluster_plan.patroni.dynamic_config).ignore_slots | default([]) + [{'type': 'logical', 'plugin': 'pgoutput'}] }}"
           postgresql: {parameters: {wal_level: logical}}
       when: __upgrade_copying and inventory_hostname == __upgrade_primary
 
@@ -57,22 +52,17 @@
     holdfast.persistence.postgresql_upgrade_copy:
       old: "{{ __upgrade_old }}"
       new: "{{ __upgrade_new }}"
-      wal_dir: "{{ cluster_wal_dir }}"
-      port: "{{ cluster_ports.postgresql }}"
-      beside: "{{ cluster_ports.postgresql_copy }}"
+      wal_dir: "{{ cluster_plan.patroni.wal_path }}"
+      port: "{{ cluster_plan.ports.postgresql }}"
+      beside: "{{ cluster_plan.ports.postgresql_copy }}"
   vars:
     __upgrade_leader: "{{ hostvars[__upgrade_primary] }}"
     __upgrade_source:
-      host: "{{ cluster_addresses[__upgrade_primary] }}"
-      beside: "{{ cluster_ports.postgresql_copy }}"
-      port: "{{ cluster_ports.postgresql }}"
+      host: "{{ cluster_plan.addresses[__upgrade_primary] }}"
+      beside: "{{ cluster_plan.ports.postgresql_copy }}"
+      port: "{{ cluster_plan.ports.postgresql }}"
       system: "{{ __upgrade_leader.__upgrade_made.state.system }}"
   tasks:
-    - name: Know the cluster's variables
-      ansible.builtin.import_role:
-        name: holdfast.persistence.cluster
-        tasks_from: variables.yml
-
     - name: Copy
       when: __upgrade_copying
       block:
@@ -81,7 +71,7 @@
             name: holdfast.persistence.patroni
             tasks_from: coming.yml
           vars:
-            cluster_postgresql_version: "{{ __upgrade_new.version }}"
+            __patroni_version: "{{ __upgrade_new.version }}"
 
         - name: Run an empty cluster of the new version beside the primary
           holdfast.persistence.postgresql_upgrade_copy:

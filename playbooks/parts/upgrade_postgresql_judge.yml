@@ -18,24 +18,20 @@
       {{ (__upgrade_looks | selectattr('under_way') | map(attribute='state')
           + __upgrade_states | selectattr('way', 'defined') | rejectattr('reached', 'equalto', 'done')
           + (__upgrade_states if __options.upgrade_action in ['back', 'cleanup'] else []) + [{}]) | first }}
-    __upgrade_place:
-      version: "{{ cluster_postgresql_version | int }}"
-      data_dir: "{{ patroni_data_dir | default('/var/lib/postgresql/' ~ cluster_postgresql_version ~ '/' ~ cluster_name) }}"
-      bin_dir: "/usr/lib/postgresql/{{ cluster_postgresql_version }}/bin"
   pre_tasks:
     - name: Refuse without a confirmation, and what can't be upgraded
       ansible.builtin.assert:
         that:
-          - __options.confirm_upgrade == cluster_name or ansible_check_mode or __options.upgrade_action == 'rehearse'
+          - __options.confirm_upgrade == cluster_plan.name or ansible_check_mode or __options.upgrade_action == 'rehearse'
           - ansible_play_hosts_all | sort == groups['postgresql'] | sort
-          - cluster_postgresql_version | default('', true) | string | length == 0
-          - patroni_standby_cluster | default({}) | length == 0
+          - cluster_plan.postgresql_version | default('', true) | string | length == 0
+          - cluster_plan.patroni.standby_cluster | length == 0
           - __options.upgrade_action != 'rehearse' or __options.upgrade_way != 'logical'
           - __options.upgrade_action != 'copy' or __options.upgrade_way != 'in_place'
         fail_msg: >-
-          Nothing was changed. This playbook stops PostgreSQL of the cluster '{{ cluster_name }}' for a moment and changes its data. It needs
-          -e confirm_upgrade={{ cluster_name }} (it is '{{ __options.confirm_upgrade }}'), every host of the group postgresql (no --limit),
-          an inventory without cluster_postgresql_version (it is '{{ cluster_postgresql_version | default('') }}'; the hosts note the version themselves),
+          Nothing was changed. This playbook stops PostgreSQL of the cluster '{{ cluster_plan.name }}' for a moment and changes its data. It needs
+          -e confirm_upgrade={{ cluster_plan.name }} (it is '{{ __options.confirm_upgrade }}'), every host of the group postgresql (no --limit),
+          an inventory without cluster_postgresql_version (it is '{{ cluster_plan.postgresql_version }}'; the hosts note the version themselves),
           and without patroni_standby_cluster (upgrade the site that leads, then create the other one anew).
           upgrade_action=rehearse tries the way in_place, upgrade_action=copy begins the way logical (upgrade_way is '{{ __options.upgrade_way }}').
         quiet: true
@@ -46,24 +42,18 @@
         step: look
       register: __upgrade_look
 
-    # A fact, since the variable below is set to it, on which cluster_platform depends.
-    - name: Know between which versions
-      ansible.builtin.set_fact:
-        __upgrade_versions:
-          old: "{{ __upgrade_noted.old | default(cluster_platform.postgresql.version) }}"
-          new: "{{ __upgrade_noted.new | default(__options.upgrade_version or cluster_platforms[ansible_facts['distribution_release']].postgresql.version) }}"
+    - name: Resolve the inventory for the old and the new version
+      holdfast.persistence.resolve:
+        variables: {cluster_postgresql_version: "{{ item | string }}"}
+      loop:
+        - "{{ __upgrade_noted.old | default(cluster_plan.platform.postgresql.version) }}"
+        - "{{ __upgrade_noted.new | default(__options.upgrade_version or cluster_platforms[cluster_plan.release].postgresql.version) }}"
+      register: __upgrade_resolved
 
-    - name: Know where the old data is
+    - name: Locate the data of both versions
       ansible.builtin.set_fact:
-        __upgrade_old: "{{ __upgrade_place }}"
-      vars:
-        cluster_postgresql_version: "{{ __upgrade_versions.old }}"
-
-    - name: Know where the new data goes
-      ansible.builtin.set_fact:
-        __upgrade_new: "{{ __upgrade_place }}"
-      vars:
-        cluster_postgresql_version: "{{ __upgrade_versions.new }}"
+        __upgrade_old: "{{ __upgrade_resolved.results[0].plans[inventory_hostname].patroni.installation }}"
+        __upgrade_new: "{{ __upgrade_resolved.results[1].plans[inventory_hostname].patroni.installation }}"
 
     - name: Know whether there is something to upgrade
       ansible.builtin.set_fact:
@@ -81,7 +71,7 @@
 
     - name: Show that there is nothing to upgrade
       ansible.builtin.debug:
-        msg: "The cluster {{ cluster_name }} has PostgreSQL {{ __upgrade_old.version }} already. Nothing to upgrade."
+        msg: "The cluster {{ cluster_plan.name }} has PostgreSQL {{ __upgrade_old.version }} already. Nothing to upgrade."
       run_once: true
       when: __options.upgrade_action in ['upgrade', 'copy'] and not __upgrade_begins
 
@@ -101,12 +91,17 @@
       ansible.builtin.import_role:
         name: holdfast.persistence.cluster
 
+    - name: Resolve the inventory for the new version
+      holdfast.persistence.resolve:
+        variables: {cluster_postgresql_version: "{{ __upgrade_host.__upgrade_new.version | string }}"}
+      register: __upgrade_resolved
+
     - name: Install the packages
       ansible.builtin.include_role:
         name: holdfast.persistence.host
         tasks_from: packages.yml
       vars:
-        cluster_postgresql_version: "{{ __upgrade_host.__upgrade_new.version }}"
+        cluster_plan: "{{ __upgrade_resolved.plans[inventory_hostname] }}"
       when: __upgrade_host.__upgrade_begins and not __upgrade_interrupted or __options.upgrade_action == 'rehearse' and 'backup' in group_names
 
     - name: Ask what the last rehearsal found
@@ -124,16 +119,16 @@
   become: true
   any_errors_fatal: true
   module_defaults:
-    group/holdfast.persistence.patroni: "{{ cluster_patroni_connection }}"
+    group/holdfast.persistence.patroni: "{{ cluster_plan.patroni.connection }}"
     holdfast.persistence.postgresql_upgrade: &where
       old: "{{ __upgrade_old }}"
       new: "{{ __upgrade_new }}"
-      wal_dir: "{{ cluster_wal_dir }}"
-      port: "{{ cluster_ports.postgresql }}"
+      wal_dir: "{{ cluster_plan.patroni.wal_path }}"
+      port: "{{ cluster_plan.ports.postgresql }}"
       accept: "{{ __options.upgrade_accept }}"
     holdfast.persistence.postgresql_upgrade_copy:
       <<: *where
-      beside: "{{ cluster_ports.postgresql_copy }}"
+      beside: "{{ cluster_plan.ports.postgresql_copy }}"
   vars:
     __upgrade_hosts: "{{ groups['postgresql'] | map('extract', hostvars) }}"
     __upgrade_wanted: "{{ (__upgrade_hosts | first).__upgrade_begins }}"
@@ -182,11 +177,6 @@
       {{ __upgrade_found.both + ((__upgrade_found.in_place + __upgrade_found.logical) | unique
          if __upgrade_found.logical or __upgrade_asked == 'in_place' else []) + ([] if ansible_check_mode else __upgrade_unrehearsed) }}
   tasks:
-    - name: Know the cluster's variables
-      ansible.builtin.import_role:
-        name: holdfast.persistence.cluster
-        tasks_from: variables.yml
-
     - name: Ask Patroni who leads
       ansible.builtin.import_tasks: ../tasks/ask_patroni.yml
       when: __upgrade_wanted or __options.upgrade_action == 'back'
@@ -201,16 +191,16 @@
       block:
         - name: Resume the pools that a killed run has paused
           holdfast.persistence.pgbouncer_pool:
-            socket: "/run/postgresql/.s.PGSQL.{{ cluster_ports.pgbouncer }}"
+            socket: "{{ cluster_plan.pgbouncer.socket }}"
             state: resumed
           when: "'balancer' in group_names and __upgrade_prepared"
 
         - name: Ask Patroni whether every member follows
           holdfast.persistence.ask:
             module: holdfast.persistence.patroni_cluster_info
-            options: "{{ cluster_patroni_connection | combine({'expect': {'members': groups['postgresql'], 'maximum_lag': __options.upgrade_maximum_lag}}) }}"
+            options: "{{ cluster_plan.patroni.connection | combine({'expect': {'members': groups['postgresql'], 'maximum_lag': __options.upgrade_maximum_lag}}) }}"
             candidates:
-              url: "{{ cluster_patroni_urls }}"
+              url: "{{ cluster_plan.patroni.urls }}"
           register: __upgrade_patroni
           run_once: true
 
@@ -218,7 +208,7 @@
           holdfast.persistence.ask:
             module: holdfast.persistence.pgbouncer_pool
             options:
-              socket: "/run/postgresql/.s.PGSQL.{{ cluster_ports.pgbouncer }}"
+              socket: "{{ cluster_plan.pgbouncer.socket }}"
               state: paused
           check_mode: true
           register: __upgrade_pools

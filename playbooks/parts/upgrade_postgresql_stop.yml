@@ -8,14 +8,14 @@
   strategy: ansible.builtin.linear
   become: true
   module_defaults:
-    group/holdfast.persistence.patroni: "{{ cluster_patroni_connection }}"
+    group/holdfast.persistence.patroni: "{{ cluster_plan.patroni.connection }}"
     holdfast.persistence.postgresql_upgrade:
       old: "{{ __upgrade_old }}"
       new: "{{ __upgrade_new }}"
-      wal_dir: "{{ cluster_wal_dir }}"
-      port: "{{ cluster_ports.postgresql }}"
+      wal_dir: "{{ cluster_plan.patroni.wal_path }}"
+      port: "{{ cluster_plan.ports.postgresql }}"
     holdfast.persistence.pgbouncer_pool:
-      socket: "/run/postgresql/.s.PGSQL.{{ cluster_ports.pgbouncer }}"
+      socket: "{{ cluster_plan.pgbouncer.socket }}"
   vars:
     __upgrade_hosts: "{{ groups['postgresql'] | map('extract', hostvars) }}"
     __upgrade_leader: "{{ hostvars[__upgrade_primary] }}"
@@ -39,13 +39,8 @@
     __upgrade_first: "{{ (__upgrade_linked + ['']) | first }}"
     __upgrade_needs_replica: "{{ groups['postgresql'] | length > 1 and not __options.upgrade_alone }}"
     __upgrade_replica: "{{ 'none' if not __upgrade_needs_replica else
-      'streaming' if patroni_synchronous_mode | default('quorum') == 'asynchronous' else 'synchronous' }}"
+      'streaming' if cluster_plan.patroni.synchronous_mode == 'asynchronous' else 'synchronous' }}"
   tasks:
-    - name: Know the cluster's variables
-      ansible.builtin.import_role:
-        name: holdfast.persistence.cluster
-        tasks_from: variables.yml
-
     # No task in here runs once for all hosts: if that one failed, the others would skip what follows.
     - name: Upgrade
       when: __upgrade_wanted
@@ -56,7 +51,7 @@
             name: holdfast.persistence.patroni
             tasks_from: coming.yml
           vars:
-            cluster_postgresql_version: "{{ __upgrade_new.version }}"
+            __patroni_version: "{{ __upgrade_new.version }}"
           when: __upgrade_serves and not __upgrade_stopped
 
         # A killed run may have left them waiting.

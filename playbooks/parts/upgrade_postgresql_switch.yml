@@ -8,17 +8,17 @@
   strategy: ansible.builtin.linear
   become: true
   module_defaults:
-    group/holdfast.persistence.patroni: "{{ cluster_patroni_connection }}"
+    group/holdfast.persistence.patroni: "{{ cluster_plan.patroni.connection }}"
     holdfast.persistence.postgresql_upgrade: &where
       old: "{{ __upgrade_old }}"
       new: "{{ __upgrade_new }}"
-      wal_dir: "{{ cluster_wal_dir }}"
-      port: "{{ cluster_ports.postgresql }}"
+      wal_dir: "{{ cluster_plan.patroni.wal_path }}"
+      port: "{{ cluster_plan.ports.postgresql }}"
     holdfast.persistence.postgresql_upgrade_copy:
       <<: *where
-      beside: "{{ cluster_ports.postgresql_copy }}"
+      beside: "{{ cluster_plan.ports.postgresql_copy }}"
     holdfast.persistence.pgbouncer_pool:
-      socket: "/run/postgresql/.s.PGSQL.{{ cluster_ports.pgbouncer }}"
+      socket: "{{ cluster_plan.pgbouncer.socket }}"
   vars:
     __upgrade_hosts: "{{ groups['postgresql'] | map('extract', hostvars) }}"
     __upgrade_leader: "{{ hostvars[__upgrade_primary] }}"
@@ -31,13 +31,8 @@
     __upgrade_stops: "{{ __upgrade_hosts | map(attribute='__upgrade_look') | selectattr('under_way') | length > 0 }}"
     __upgrade_balancers: "{{ groups['balancer'] | default([]) }}"
     __upgrade_replica: "{{ 'none' if groups['postgresql'] | length == 1 or __options.upgrade_alone else
-      'streaming' if patroni_synchronous_mode | default('quorum') == 'asynchronous' else 'synchronous' }}"
+      'streaming' if cluster_plan.patroni.synchronous_mode == 'asynchronous' else 'synchronous' }}"
   tasks:
-    - name: Know the cluster's variables
-      ansible.builtin.import_role:
-        name: holdfast.persistence.cluster
-        tasks_from: variables.yml
-
     # No task in here runs once for all hosts: if that one failed, the others would skip what follows.
     - name: Switch
       when: __upgrade_wanted
@@ -68,8 +63,8 @@
             replica: "{{ __upgrade_replica }}"
             patience: "{{ __options.upgrade_pause_timeout + 60 }}"
             pools: >-
-              {{ {'hosts': dict(__upgrade_balancers | zip(__upgrade_balancers | map('extract', cluster_addresses))), 'port': cluster_ports.pgbouncer,
-                  'password': cluster_pgbouncer_console_password, 'pause_timeout': __options.upgrade_pause_timeout}
+              {{ {'hosts': dict(__upgrade_balancers | zip(__upgrade_balancers | map('extract', cluster_plan.addresses))), 'port': cluster_plan.ports.pgbouncer,
+                  'password': lookup('holdfast.persistence.reveal', cluster_plan.pgbouncer_console_password), 'pause_timeout': __options.upgrade_pause_timeout}
                  if __upgrade_balancers and __upgrade_leads else omit }}
           register: __upgrade_switch
           when: "'postgresql' in group_names"

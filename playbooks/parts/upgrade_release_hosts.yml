@@ -8,11 +8,6 @@
   become: true
   any_errors_fatal: true
   tasks:
-    - name: Know the cluster's variables
-      ansible.builtin.import_role:
-        name: holdfast.persistence.cluster
-        tasks_from: variables.yml
-
     # Where a step before has failed, the other hosts would continue without that one.
     - name: Refuse to continue without all hosts
       ansible.builtin.assert:

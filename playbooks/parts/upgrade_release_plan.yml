@@ -11,7 +11,8 @@
     - role: holdfast.persistence.cluster
   tasks:
     - name: Look at addresses, and at long work
-      holdfast.persistence.host_status:
+      holdfast.persistence.status:
+        query: host
       register: __upgrade_status
 
     - name: Measure the room for packages
@@ -21,7 +22,7 @@
 
     - name: Look at the package sources
       holdfast.persistence.apt_release:
-        former: "{{ ansible_facts['distribution_release'] }}"
+        former: "{{ cluster_plan.release }}"
         release: "{{ __options.upgrade_to }}"
       # A look: the sources change when the host's turn comes.
       check_mode: true
@@ -36,9 +37,9 @@
       ansible.builtin.set_fact:
         __upgrade_found:
           groups: "{{ group_names }}"
-          release: "{{ ansible_facts['distribution_release'] }}"
+          release: "{{ cluster_plan.release }}"
           begun: "{{ __upgrade_begun.stat.exists }}"
-          has_address: "{{ cluster_vip != '' and cluster_vip in __upgrade_status.addresses }}"
+          has_address: "{{ cluster_plan.vip != '' and cluster_plan.vip in __upgrade_status.addresses }}"
           free_mib: "{{ __upgrade_room.filesystems[0].free_mib }}"
           foreign: "{{ __upgrade_sources.foreign }}"
           work: "{{ __upgrade_status.work | map(attribute='text') }}"
@@ -62,7 +63,7 @@
         msg: >-
           {{ 'All hosts have Debian ' ~ __options.upgrade_to ~ ' already.' if __upgrade_ordered | length == 0 else
              'To Debian ' ~ __options.upgrade_to ~ ', in this order: ' ~ __upgrade_ordered | join(', ') ~ '. Until all are through Patroni has members of two '
-             ~ 'releases, and PostgreSQL stays at ' ~ cluster_platform.postgresql.version ~ '.' }}
+             ~ 'releases, and PostgreSQL stays at ' ~ cluster_plan.platform.postgresql.version ~ '.' }}
       vars:
         __upgrade_ordered: "{{ __upgrade_plan.first + __upgrade_plan.last }}"
       changed_when: ansible_check_mode and __upgrade_ordered | length > 0
@@ -81,5 +82,5 @@
         name: pgbackrest
         selection: hold
       when:
-        - cluster_archiving and group_names | intersect(['postgresql', 'backup']) | length > 0
+        - cluster_plan.archiving and group_names | intersect(['postgresql', 'backup']) | length > 0
         - (__upgrade_plan.first + __upgrade_plan.last) | length > 0

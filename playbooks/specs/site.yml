@@ -6,7 +6,6 @@ argument_specs:
     description:
       - Takes bare hosts to a checked cluster, tier by tier. A second run changes nothing.
       - What it declares is in the inventory.
-      - Once a run has found everything in order, the next ones go through the tiers only if something differs from that.
     options:
       confirm_retire:
         description: >-
@@ -19,11 +18,11 @@ argument_specs:
         type: str
         default: ""
       site_all_tiers:
-        description: Whether all tiers are gone through even if nothing differs.
+        description: Deprecated and ignored. Every run converges all roles.
         type: bool
         default: false
       site_all_tiers_after:
-        description: After how many days all tiers are gone through in any case.
+        description: Deprecated and ignored. It was the number of days after which a run converged all roles.
         type: int
         default: 7
 # Playbooks that this one runs, whose variables it takes as well.

@@ -4,8 +4,8 @@
 - name: Ask Patroni who leads
   holdfast.persistence.ask:
     module: holdfast.persistence.patroni_cluster_info
-    options: "{{ cluster_patroni_connection | combine({'monitor_password': cluster_postgresql_rewind_password}) }}"
+    options: "{{ cluster_plan.patroni.connection | combine({'monitor_password': lookup('holdfast.persistence.reveal', cluster_plan.postgresql_rewind_password)}) }}"
     candidates:
-      url: "{{ cluster_patroni_urls }}"
+      url: "{{ cluster_plan.patroni.urls }}"
   register: __asked_patroni
   run_once: true

@@ -65,8 +65,8 @@
         name: holdfast.persistence.patroni
         tasks_from: coming.yml
       vars:
-        cluster_postgresql_version: "{{ __upgrade_old.version }}"
-        __upgrade_config_name: config.before.yml
+        __patroni_version: "{{ __upgrade_old.version }}"
+        __patroni_config_name: config.before.yml
       when: __return_full and __upgrade_look.state.reached | default('') == 'done'
 
     - name: Put the old data back

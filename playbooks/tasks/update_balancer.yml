@@ -6,7 +6,7 @@
   block:
     - name: Refuse unless the balancer serves
       holdfast.persistence.pgbouncer_info:
-        socket: "/run/postgresql/.s.PGSQL.{{ cluster_ports.pgbouncer }}"
+        socket: "{{ cluster_plan.pgbouncer.socket }}"
       when: inventory_hostname == __balancer
 
     - name: Upgrade the packages, the services run on
@@ -43,7 +43,7 @@
 
     - name: Move PgBouncer's released connections to the new process
       holdfast.persistence.pgbouncer_pool:
-        socket: "/run/postgresql/.s.PGSQL.{{ cluster_ports.pgbouncer }}"
+        socket: "{{ cluster_plan.pgbouncer.socket }}"
         state: reconnected
       when: inventory_hostname == __balancer and 'haproxy.service' in __balancer_upgraded.outdated
 
@@ -70,7 +70,7 @@
 
     - name: Check that the balancer serves
       holdfast.persistence.pgbouncer_info:
-        socket: "/run/postgresql/.s.PGSQL.{{ cluster_ports.pgbouncer }}"
+        socket: "{{ cluster_plan.pgbouncer.socket }}"
       when: inventory_hostname == __balancer
   rescue:
     - name: Show how to continue

@@ -24,9 +24,10 @@
         state: restarted
 
     - name: Wait until the host holds the address again
-      holdfast.persistence.host_status:
+      holdfast.persistence.status:
+        query: host
       register: __balancer_addresses
-      until: cluster_vip in __balancer_addresses.addresses
+      until: cluster_plan.vip in __balancer_addresses.addresses
       retries: 30
       delay: 1
       when: __balancer in __balancer_holders

@@ -2,9 +2,10 @@
 # SPDX-License-Identifier: Apache-2.0
 # One step. All hosts walk through all steps together; the step's own host acts. Nothing of the cluster runs while its files are replaced.
 - name: Stop the timer that spreads Valkey's primaries
-  holdfast.persistence.unit:
-    name: valkey-respread.timer
-    state: stopped
+  holdfast.persistence.service:
+    units:
+      - name: valkey-respread.timer
+        state: stopped
   when: "'valkey' in group_names"
 
 - name: One host
@@ -12,8 +13,8 @@
   when: inventory_hostname == __upgraded
   vars:
     # What starts or stops Patroni ends before it.
-    __upgrade_stops: "{{ (cluster_units | select('match', 'patroni-')) + (cluster_units | select('match', 'patroni[.]')) }}"
-    __upgrade_units: "{{ __upgrade_stops + (cluster_units | difference(__upgrade_stops)) }}"
+    __upgrade_stops: "{{ (cluster_plan.units | select('match', 'patroni-')) + (cluster_plan.units | select('match', 'patroni[.]')) }}"
+    __upgrade_units: "{{ __upgrade_stops + (cluster_plan.units | difference(__upgrade_stops)) }}"
   block:
     # An interrupted host is away itself; the others were healthy when it left.
     - name: Begin only while the others serve
@@ -38,14 +39,14 @@
     # Transactions end, and clients wait for the moment until another balancer has the virtual address.
     - name: Pause the pools
       holdfast.persistence.pgbouncer_pool:
-        socket: "/run/postgresql/.s.PGSQL.{{ cluster_ports.pgbouncer }}"
+        socket: "{{ cluster_plan.pgbouncer.socket }}"
         state: paused
         hold: "{{ __options.switchover_hold }}"
         pause_timeout: "{{ __options.switchover_pause_timeout }}"
       when: "'balancer' in group_names and not __upgrade_found.begun"
 
     - name: Note that the upgrade begins
-      holdfast.persistence.files:
+      holdfast.persistence.service:
         files:
           - path: /etc/holdfast/upgrading
             content: "{{ __options.upgrade_to }}\n"
@@ -97,7 +98,7 @@
     - name: Know the new release
       ansible.builtin.include_role:
         name: holdfast.persistence.cluster
-        tasks_from: facts.yml
+        tasks_from: refresh.yml
 
     - name: Wait until the host serves again
       ansible.builtin.include_tasks: upgrade_host_healthy.yml

@@ -16,7 +16,7 @@
 
 - name: Wait until the balancer serves
   holdfast.persistence.pgbouncer_info:
-    socket: "/run/postgresql/.s.PGSQL.{{ cluster_ports.pgbouncer }}"
+    socket: "{{ cluster_plan.pgbouncer.socket }}"
   when: "'balancer' in group_names"
 
 - name: Wait until Valkey is healthy

@@ -7,6 +7,9 @@
   gather_facts: false
   strategy: ansible.builtin.linear
   become: true
-  roles:
-    - role: holdfast.persistence.pgbackrest
+  tasks:
+    - name: Apply the role pgbackrest
+      ansible.builtin.import_role:
+        name: holdfast.persistence.pgbackrest
+        rolespec_validate: false
       tags: [pgbackrest]

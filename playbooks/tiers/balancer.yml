@@ -6,10 +6,17 @@
   gather_facts: false
   strategy: ansible.builtin.linear
   become: true
-  roles:
-    - role: holdfast.persistence.pgbouncer
+  tasks:
+    - name: Apply the role pgbouncer
+      ansible.builtin.import_role:
+        name: holdfast.persistence.pgbouncer
+        rolespec_validate: false
       tags: [pgbouncer]
-    - role: holdfast.persistence.haproxy
+
+    - name: Apply the role haproxy
+      ansible.builtin.import_role:
+        name: holdfast.persistence.haproxy
+        rolespec_validate: false
       tags: [haproxy]
 
 # After the pools, which are told of a change: on a new cluster there were none when the databases were made.

@@ -1,7 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
 # What status.yml, check.yml and report.yml start with: ask every host about itself, and one of each group about its engine as a whole. It
-# changes nothing. __rules: whether all is asked that the rules of check.yml need; __trends: Prometheus for the last day, too.
+# changes nothing. __rules: whether all is asked that the rules of check.yml need.
 - name: Ask hosts and engines
   hosts: "all{{ ['standalone', 'application'] | select('in', groups) | map('regex_replace', '^', ':!') | join }}"
   gather_facts: false

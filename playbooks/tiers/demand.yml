@@ -11,6 +11,4 @@
       ansible.builtin.include_role:
         name: holdfast.persistence.patroni
         tasks_from: demand.yml
-      when: >-
-        not ansible_check_mode
-        and ansible_play_hosts_all | map('extract', hostvars) | map(attribute='__patroni_former.matched', default=0) | select | length > 0
+      when: cluster_plan.patroni.has_legacy_members and not ansible_check_mode

@@ -5,6 +5,9 @@
   gather_facts: false
   strategy: ansible.builtin.linear
   become: true
-  roles:
-    - role: holdfast.persistence.etcd
+  tasks:
+    - name: Apply the role etcd
+      ansible.builtin.import_role:
+        name: holdfast.persistence.etcd
+        rolespec_validate: false
       tags: [etcd]

@@ -8,24 +8,19 @@
   become: true
   tags: [patroni]
   module_defaults:
-    holdfast.persistence.pgbackrest_restore: "{{ __patroni_restore_options | combine({'timeout': 10}) }}"
+    holdfast.persistence.pgbackrest_restore: "{{ cluster_plan.patroni.restore_options | combine({'timeout': 10}) }}"
   tasks:
-    - name: Load Patroni's variables
-      ansible.builtin.import_role:
-        name: holdfast.persistence.patroni
-        tasks_from: variables.yml
-
     - name: Inspect the data directories
       holdfast.persistence.pgbackrest_restore:
         step: inspect
       register: __guard_inspected
-      when: cluster_archiving
+      when: cluster_plan.archiving
 
     - name: Check that Patroni can be started safely
       holdfast.persistence.pgbackrest_restore:
         step: guard
         hosts: "{{ ansible_play_hosts | map('extract', hostvars, ['__guard_inspected', 'host']) }}"
         absent: "{{ groups['postgresql'] | difference(ansible_play_hosts) }}"
-        new_cluster: "{{ __options.confirm_new_cluster == cluster_name }}"
+        new_cluster: "{{ __options.confirm_new_cluster == cluster_plan.name }}"
       run_once: true
-      when: cluster_archiving
+      when: cluster_plan.archiving

@@ -8,14 +8,22 @@
   become: true
   # Without one of its hosts a tier is not what was asked for, and whoever looks for the reason does not wait for the others.
   any_errors_fatal: true
-  pre_tasks:
+  tasks:
     - name: Note what applications are about to get
       ansible.builtin.include_role:
         name: holdfast.persistence.cluster
         tasks_from: applications_note.yml
+      when: cluster_plan.applications.unrecorded | length > 0
       tags: [always]
-  roles:
-    - role: holdfast.persistence.host
+
+    - name: Apply the role host
+      ansible.builtin.import_role:
+        name: holdfast.persistence.host
+        rolespec_validate: false
       tags: [host]
-    - role: holdfast.persistence.tls
+
+    - name: Apply the role tls
+      ansible.builtin.import_role:
+        name: holdfast.persistence.tls
+        rolespec_validate: false
       tags: [tls]

@@ -7,6 +7,9 @@
   gather_facts: false
   strategy: ansible.builtin.linear
   become: true
-  roles:
-    - role: holdfast.persistence.monitoring
+  tasks:
+    - name: Apply the role monitoring
+      ansible.builtin.import_role:
+        name: holdfast.persistence.monitoring
+        rolespec_validate: false
       tags: [monitoring]

@@ -5,6 +5,9 @@
   gather_facts: false
   strategy: ansible.builtin.linear
   become: true
-  roles:
-    - role: holdfast.persistence.patroni
+  tasks:
+    - name: Apply the role patroni
+      ansible.builtin.import_role:
+        name: holdfast.persistence.patroni
+        rolespec_validate: false
       tags: [patroni]

@@ -9,13 +9,8 @@
   strategy: ansible.builtin.linear
   tags: [always]
   tasks:
-    - name: Know the cluster's variables
-      ansible.builtin.import_role:
-        name: holdfast.persistence.cluster
-        tasks_from: variables.yml
-
     - name: Note which secrets the cluster uses, and where the cluster knows the host
-      ansible.builtin.include_role:
+      ansible.builtin.import_role:
         name: holdfast.persistence.cluster
         tasks_from: remember.yml
       when: group_names | intersect(['etcd', 'postgresql', 'balancer', 'valkey', 'backup', 'monitoring']) | length > 0

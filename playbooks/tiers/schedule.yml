@@ -6,6 +6,9 @@
   gather_facts: false
   strategy: ansible.builtin.linear
   become: true
-  roles:
-    - role: holdfast.persistence.backup
+  tasks:
+    - name: Apply the role backup
+      ansible.builtin.import_role:
+        name: holdfast.persistence.backup
+        rolespec_validate: false
       tags: [backup]

@@ -6,8 +6,11 @@
   strategy: ansible.builtin.linear
   become: true
   tags: [valkey]
-  roles:
-    - role: holdfast.persistence.valkey
+  tasks:
+    - name: Apply the role valkey
+      ansible.builtin.import_role:
+        name: holdfast.persistence.valkey
+        rolespec_validate: false
 
 # Its program loads backups for restores and drills there; the instance of Debian's package serves nobody.
 - name: Valkey's program on backup hosts
@@ -18,7 +21,8 @@
   tags: [valkey]
   tasks:
     - name: Stop the instance of the package
-      holdfast.persistence.unit:
-        name: valkey-server.service
-        enabled: false
-        state: stopped
+      holdfast.persistence.service:
+        units:
+          - name: valkey-server.service
+            enabled: false
+            state: stopped

@@ -25,6 +25,7 @@ from ansible_collections.holdfast.persistence.plugins.plugin_utils.contract impo
 DISPLAY = Display()
 COLLECTION = Path(os.path.realpath(__file__)).parents[2]
 NAMESPACE = "holdfast.persistence."
+DEPRECATED = ("site_all_tiers", "site_all_tiers_after")
 
 
 class ActionModule(ActionBase):
@@ -64,6 +65,13 @@ class ActionModule(ActionBase):
                 chosen[name] = self._chosen(name, option, hosts)
             except Refusal as error:
                 faults.append(str(error))
+        for name in DEPRECATED:
+            if name in options and by_host(name, hosts):
+                DISPLAY.deprecated(
+                    f"{name} is ignored, because site.yml now converges all roles in every run.",
+                    version="1.0.0",
+                    collection_name="holdfast.persistence",
+                )
         if boolean(given.get(model.HELP, False)):
             DISPLAY.display(usage.render(contracts[playbook], options))
             return {**result, "failed": True, "msg": "Nothing was done: help=true only prints what is above."}

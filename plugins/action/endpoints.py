@@ -12,7 +12,6 @@ import re
 
 from ansible.errors import AnsibleActionFail, AnsibleError
 from ansible.plugins.action import ActionBase
-from ansible_collections.holdfast.persistence.plugins.lookup.secret import read_or_make
 from ansible_collections.holdfast.persistence.plugins.module_utils.applications import settings
 from ansible_collections.holdfast.persistence.plugins.module_utils.applications.access import (
     Actors,
@@ -30,7 +29,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.applications.
 from ansible_collections.holdfast.persistence.plugins.module_utils.applications.stores import daemon_pool
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 from ansible_collections.holdfast.persistence.plugins.modules.endpoints import ARGUMENTS
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.roles import HostScope, RoleFiles
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.model import reveal, variables
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls.store import read_if_there, write_whole
 
 # What an application gets of its certificate: the file in the folder, and its ending among the clients' files.
@@ -92,27 +91,16 @@ class Tier:
     """The inventory as roles see it."""
 
     def __init__(self, loader, task_vars):
-        self._hosts = task_vars["hostvars"]
-        self._groups = task_vars["groups"]
-        self._loader, self._roles = loader, RoleFiles(loader)
-        self._scopes = {}
-        first = next((name for group in ("postgresql", "valkey") for name in self._groups.get(group, ())), None)
+        self._cluster = variables.of_inventory(loader, task_vars)
+        first = next(iter(self._cluster.group("postgresql") + self._cluster.group("valkey")), None)
         if first is None:
             raise Refusal("The inventory has neither postgresql nor valkey", "Put hosts into one of these groups")
-        self._first = first
-        self.secrets = self.value("cluster_secrets_dir")
-        self.declared = self.value("cluster_declared")
-
-    def value(self, name, host=None):
-        """Return a variable of a host, of the first one of the tier where none is named."""
-        host = host or self._first
-        if host not in self._scopes:
-            self._scopes[host] = HostScope(self._loader, self._hosts, host, self._roles, "__preflight_probe")
-        return self._scopes[host].value(name)
+        self._host = self._cluster.hosts[first]
+        self.secrets = self._host["cluster_secrets_dir"]
 
     def applications(self, arguments):
         """Return the wished applications. Raises Refusal for a name that is none."""
-        found = {str(entry["name"]): entry for entry in entries(self.value("cluster_applications"))}
+        found = {str(entry["name"]): entry for entry in entries(self._host["cluster_applications"])}
         if not found:
             raise Refusal("applications is empty: there is nothing to write", "Declare them as docs/endpoints.md says")
         for name in arguments["names"]:
@@ -138,49 +126,48 @@ class Tier:
 
     def _postgresql(self, entry):
         name = entry["name"]
-        balancers = self._groups.get("balancer") or []
+        balancers = self._cluster.group("balancer")
         if not balancers:
             raise Refusal(
                 "The group balancer is empty, and applications connect to its pools", "Fill it, and run site.yml"
             )
-        vip = self.value("cluster_vip")
-        stores = [store for store in entries(self.value(EVENT_STORES)) if store["name"] == name]
+        vip = self._host["cluster_vip"]
+        stores = [store for store in entries(self._host[EVENT_STORES]) if store["name"] == name]
         return Postgresql(
             hosts=(vip,) if vip else tuple(self._address(host) for host in balancers),
-            port=self.value("cluster_ports")["pgbouncer"],
+            port=self._host.ports["pgbouncer"],
             user=name,
             password=self._password("patroni_users", "postgresql_user_", name),
             databases=tuple(entry["databases"]),
-            certificate=self.value("cluster_client_demands")["postgresql"],
+            certificate=self._host["pgbouncer_client_certificates"],
             daemon={store["database"]: daemon_pool(store) for store in stores},
         )
 
     def _valkey(self, name):
-        hosts = self._groups.get("valkey") or []
-        nodes = [(self._address(host), each["port"]) for host in hosts for each in self.value("valkey_instances", host)]
+        nodes = [(node["address"], node["port"]) for node in self._cluster.valkey_nodes(self._cluster.group("valkey"))]
         return Valkey(
             nodes=tuple(nodes),
             user=name,
             password=self._password("valkey_users", "valkey_user_", name),
-            certificate=self.value("cluster_client_demands")["valkey"],
+            certificate=self._host["valkey_client_certificates"],
         )
 
     def _actors(self, name):
-        journal = next((each for each in entries(self.value(JOURNALS)) if each["name"] == name), None)
+        journal = next((each for each in entries(self._host[JOURNALS]) if each["name"] == name), None)
         if journal is None:
             return None
         port = journal.get("port") or 4053
-        return Actors(journal, tuple(f"{self._address(host)}:{port}" for host in self._groups.get(GROUP) or []))
+        return Actors(journal, tuple(f"{self._address(host)}:{port}" for host in self._cluster.group(GROUP)))
 
     def _address(self, host):
-        return self.value("cluster_addresses")[host]
+        return self._host["cluster_addresses"][host]
 
     def _password(self, variable, prefix, name):
         """Return the password of a user: the inventory's, or the one that site.yml made."""
-        own = next((user.get("password") for user in self.declared[variable] if user["name"] == name), None)
+        own = next((user.get("password") for user in self._host.declared.lists[variable] if user["name"] == name), None)
         if own:
             return own
-        password = read_or_make(self.secrets, prefix + name, 32, may_make=False)
+        password = reveal.read_or_create(self.secrets, prefix + name, may_create=False)
         if VERIFIER.match(password):
             raise Refusal(
                 f"The file {prefix}{name} in {self.secrets} came from recover_secrets.yml and has no password, only what one is checked by",
@@ -190,8 +177,8 @@ class Tier:
 
     def certificates(self, application):
         """Return the files that belong to the application's certificate. Raises Refusal where the pair is missing."""
-        found = {"ca.crt": read_if_there(self.value("cluster_client_trust"))}
-        base = os.path.join(self.value("cluster_tls_folder"), "clients", application.name)
+        found = {"ca.crt": read_if_there(os.path.join(self._host["tls_folder"], "ca.crt"))}
+        base = os.path.join(self._host["tls_folder"], "clients", application.name)
         found |= {name: read_if_there(base + ending) for name, ending in CERTIFICATE_FILES.items()}
         missing = [name for name, content in found.items() if content is None]
         if missing:

@@ -20,7 +20,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.inventory.pla
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 from ansible_collections.holdfast.persistence.plugins.modules.export_inventory import DOCUMENTATION
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.arguments import documented
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.roles import RoleFiles
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.model import definitions
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.templates import plain
 
 # How Ansible reaches a host, but for passwords.
@@ -50,16 +50,17 @@ class ActionModule(ActionBase):
         super().run(tmp, task_vars)
         _spec, arguments = self.validate_argument_spec(documented(DOCUMENTATION))
         folder = os.path.abspath(os.path.expanduser(arguments["folder"]))
-        roles = RoleFiles(self._loader)
         try:
             hosts = read_hosts(self._loader, task_vars, arguments)
-            found = plan(hosts, plain(roles.defaults), plain(roles.fixed))
+            found = plan(hosts, plain(definitions.defaults()), plain(definitions.constants()))
             files = document.files(found, dump)
             refuse_other_content(folder, files, arguments["overwrite"])
         except (Refusal, OSError, AnsibleError) as error:
             raise AnsibleActionFail(f"Nothing was written. {error}") from None
         result = self._execute_module(
-            module_name="holdfast.persistence.files", module_args={"files": wishes(folder, files)}, task_vars=task_vars
+            module_name="holdfast.persistence.service_apply",
+            module_args={"files": wishes(folder, files)},
+            task_vars=task_vars,
         )
         if result.get("failed"):
             return result

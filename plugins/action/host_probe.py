@@ -6,12 +6,13 @@
 
 from __future__ import annotations
 
+import contextlib
 import time
 
-from ansible.errors import AnsibleError
 from ansible.plugins.action import ActionBase
 from ansible_collections.holdfast.persistence.plugins.module_utils.preflight import clock
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.roles import HostScope, RoleFiles
+from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.model import monitoring, variables
 
 
 class ActionModule(ActionBase):
@@ -20,7 +21,7 @@ class ActionModule(ActionBase):
     def run(self, tmp=None, task_vars=None):
         """Run the module and add `clock`; where the controller's own clock was set meanwhile, null."""
         result = super().run(tmp, task_vars)
-        arguments = {"targets": self._targets(task_vars), **self._task.args}
+        arguments = {**self._from_inventory(task_vars), **self._task.args}
         before = time.time()
         result.update(
             self._execute_module(
@@ -39,24 +40,25 @@ class ActionModule(ActionBase):
         result["clock"] = {"low": low, "high": high} if known else None
         return result
 
+    def _from_inventory(self, task_vars):
+        """Return the options that follow from the inventory. The preflight reports variables that cannot be evaluated."""
+        own, options = variables.of_host(self._loader, task_vars), {}
+        for option, name in (("tls_dir", "cluster_tls_dir"), ("initdb", "patroni_initdb")):
+            with contextlib.suppress(Refusal):
+                options[option] = own[name]
+        for option, name in (("postgresql_data_dirs", "patroni_data_dir"), ("etcd_data_dirs", "etcd_data_dir")):
+            with contextlib.suppress(Refusal):
+                options[option] = [own[name]] if own.is_given(name) else []
+        if "monitoring" in task_vars.get("group_names", ()):
+            with contextlib.suppress(Refusal, LookupError, TypeError, ValueError):
+                options["targets"] = self._targets(task_vars)
+        return options
+
     def _targets(self, task_vars):
-        """Return what Prometheus of this host is to scrape; nothing on other hosts."""
-        if "monitoring" not in task_vars.get("group_names", ()):
-            return []
-        scope = HostScope(
-            self._loader, task_vars["hostvars"], task_vars["inventory_hostname"], RoleFiles(self._loader), ""
-        )
-        try:
-            addresses, jobs = scope.value("cluster_addresses"), scope.value("__monitoring_jobs")
-        except AnsibleError:
-            # The judge names the variable that can't be evaluated, beside all other problems.
-            return []
-        return [
-            {"host": host, "address": str(addresses[host]), "port": port}
-            for job in jobs.values()
-            for host in job["hosts"]
-            for port in job["ports"]
-        ]
+        cluster = variables.of_inventory(self._loader, task_vars)
+        jobs = monitoring.targets(cluster, cluster.hosts[task_vars["inventory_hostname"]])
+        listed = (target for job, targets in jobs.items() if job != "valkey" for target in targets)
+        return [{key: target[key] for key in ("host", "address", "port")} for target in listed]
 
     def _second_reading(self):
         """Return bounds from one small command; none where the shell's date knows no nanoseconds."""

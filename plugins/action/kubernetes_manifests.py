@@ -11,16 +11,15 @@ import os
 import pwd
 
 import yaml
-from ansible import template
 from ansible.errors import AnsibleActionFail, AnsibleError
 from ansible.plugins.action import ActionBase
-from ansible_collections.holdfast.persistence.plugins.lookup.secret import read_or_make
 from ansible_collections.holdfast.persistence.plugins.module_utils.kubernetes import render
 from ansible_collections.holdfast.persistence.plugins.module_utils.kubernetes.model import Postgresql, Tier, Valkey
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal, Refusals
 from ansible_collections.holdfast.persistence.plugins.modules.kubernetes_manifests import DOCUMENTATION
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.arguments import documented
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.roles import RoleFiles
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.model import patroni, reveal, secrets, variables
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.cluster import Facts
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.templates import plain
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls.certificates import IMPORT_ERROR, Wish
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls.store import Store, Terms, read_if_there
@@ -54,8 +53,8 @@ class ActionModule(ActionBase):
                 f"certificates: {IMPORT_ERROR}: install the Python package cryptography, 42 or newer, for ansible-playbook"
             )
         _spec, arguments = self.validate_argument_spec(documented(DOCUMENTATION))
-        inventory = Inventory(self._loader, task_vars, arguments["options"]["kubernetes_release"])
         try:
+            inventory = Inventory(self._loader, task_vars, arguments["options"]["kubernetes_release"])
             tier = inventory.tier(arguments["options"])
             # Once without certificates, so that nothing is issued for what is refused.
             render.files(tier, {})
@@ -67,7 +66,7 @@ class ActionModule(ActionBase):
             raise AnsibleActionFail(f"Nothing was written. {error}") from None
         folder = arguments["options"]["kubernetes_dir"] or os.path.join(inventory.secrets, HOST)
         result = self._execute_module(
-            module_name="holdfast.persistence.files",
+            module_name="holdfast.persistence.service_apply",
             module_args={"files": wishes(os.path.abspath(folder), files)},
             task_vars=task_vars,
         )
@@ -87,81 +86,69 @@ class Inventory:
     """The inventory, with the roles' defaults where nothing is set, and without asking any host."""
 
     def __init__(self, loader, task_vars, release):
-        self._loader, self._vars, self._release = loader, task_vars, release
-        self._roles = RoleFiles(loader)
-        self.secrets = self.value(task_vars["groups"]["all"][0], "cluster_secrets_dir")
-
-    def value(self, host, name):
-        """Return what a host has for a variable, None where nobody declares it. Raises AnsibleError."""
-        raw = self._vars["hostvars"].raw_get(host)
-        scope = {**self._roles.defaults, **raw, **self._roles.fixed, "hostvars": self._vars["hostvars"]}
-        # Nothing of a machine counts there but its release.
-        scope["ansible_facts"] = {"distribution_release": self._release, "memtotal_mb": 4096, "processor_vcpus": 2}
-        return template.Templar(loader=self._loader, variables=scope).template(scope[name]) if name in scope else None
+        # Nothing about a machine matters in Kubernetes except the release.
+        self._cluster, self._release = variables.of_inventory(loader, task_vars, Facts(release)), release
+        self._secrets = reveal.Secrets(loader, task_vars)
+        self.first = self._cluster.hosts[self._cluster.group("all")[0]]
+        self.secrets = self.first["cluster_secrets_dir"]
 
     def tier(self, options):
         """Return what manifests are made of. Raises AnsibleError, ValueError and OSError."""
-        hosts = {group: self._vars["groups"].get(group, []) for group in ("postgresql", "valkey")}
+        hosts = {
+            group: [self._cluster.hosts[name] for name in self._cluster.group(group)]
+            for group in ("postgresql", "valkey")
+        }
         return Tier(
-            name=self.value(self._vars["groups"]["all"][0], "cluster_name"),
+            name=self.first["cluster_name"],
             options=options,
             postgresql=self._postgresql(hosts["postgresql"]) if hosts["postgresql"] else None,
             valkey=self._valkey(hosts["valkey"]) if hosts["valkey"] else None,
         )
 
     def _postgresql(self, hosts):
-        def value(name):
-            return self.value(hosts[0], name)
-
+        host = hosts[0]
         return Postgresql(
             instances=len(hosts),
-            major=int(value("cluster_platform")["postgresql"]["version"]),
+            major=int(host["cluster_platform"]["postgresql"]["version"]),
             release=self._release,
-            parameters={**value("__patroni_parameters"), **value("patroni_parameters")},
-            users=self._with_passwords(value("cluster_declared")["patroni_users"], "postgresql_user_"),
-            databases=value("cluster_declared")["patroni_databases"],
-            hosts=[self.value(host, "cluster_address") for host in hosts],
-            port=int(value("cluster_port_postgresql")),
-            repositories=self._repositories(hosts[0]),
-            synchronous_mode=value("patroni_synchronous_mode"),
-            synchronous_strict=value("patroni_synchronous_mode_strict"),
-            synchronous_number=int(value("patroni_synchronous_node_count")),
-            replication_networks=value("patroni_replication_networks"),
-            application_networks=value("patroni_application_networks"),
-            replication_password=value("cluster_postgresql_replication_password"),
-            pool_mode=value("pgbouncer_pool_mode"),
-            pools={name: value(variable) for name, variable in POOLS.items()},
+            parameters={**patroni.shared_parameters(host), **host["patroni_parameters"]},
+            users=self._with_passwords(host.declared.lists["patroni_users"], "postgresql_user_"),
+            databases=host.declared.lists["patroni_databases"],
+            hosts=[each.address for each in hosts],
+            port=int(host["cluster_port_postgresql"]),
+            repositories=host["pgbackrest_repositories"] if host.variables.is_given("pgbackrest_repositories") else [],
+            synchronous_mode=host["patroni_synchronous_mode"],
+            synchronous_strict=host["patroni_synchronous_mode_strict"],
+            synchronous_number=int(host["patroni_synchronous_node_count"]),
+            replication_networks=host["patroni_replication_networks"],
+            application_networks=host["patroni_application_networks"],
+            replication_password=self._secrets.reveal(secrets.password("postgresql_replication")),
+            pool_mode=host["pgbouncer_pool_mode"],
+            pools={name: host[variable] for name, variable in POOLS.items()},
         )
 
-    def _repositories(self, host):
-        """Return declared repositories; one that is computed lies on a host, which Kubernetes does not reach."""
-        declared = "pgbackrest_repositories" in self._vars["hostvars"].raw_get(host)
-        return self.value(host, "pgbackrest_repositories") if declared else []
-
     def _valkey(self, hosts):
-        def value(name):
-            return self.value(hosts[0], name)
-
+        host = hosts[0]
         return Valkey(
-            instances=sum(len(self.value(host, "valkey_instances")) for host in hosts),
-            replicas=int(value("valkey_replicas")),
-            version=value("cluster_platform")["valkey"]["version"],
-            users=self._with_passwords(value("cluster_declared")["valkey_users"], "valkey_user_"),
-            default_rules=value("valkey_user_rules"),
-            node_timeout=int(value("valkey_node_timeout")),
-            full_coverage=value("valkey_require_full_coverage"),
-            policy=value("valkey_maxmemory_policy"),
-            appendonly=value("valkey_appendonly"),
-            appendfsync=value("valkey_appendfsync"),
-            save=value("valkey_save"),
-            settings=value("valkey_settings"),
-            admin_password=value("cluster_valkey_admin_password"),
-            replication_password=value("cluster_valkey_replication_password"),
+            instances=sum(len(each.valkey_ports) for each in hosts),
+            replicas=int(host["valkey_replicas"]),
+            version=host["cluster_platform"]["valkey"]["version"],
+            users=self._with_passwords(host.declared.lists["valkey_users"], "valkey_user_"),
+            default_rules=host["valkey_user_rules"],
+            node_timeout=int(host["valkey_node_timeout"]),
+            full_coverage=host["valkey_require_full_coverage"],
+            policy=host["valkey_maxmemory_policy"],
+            appendonly=host["valkey_appendonly"],
+            appendfsync=host["valkey_appendfsync"],
+            save=host["valkey_save"],
+            settings=host["valkey_settings"],
+            admin_password=self._secrets.reveal(secrets.password("valkey_admin")),
+            replication_password=self._secrets.reveal(secrets.password("valkey_replication")),
         )
 
     def _with_passwords(self, users, prefix):
         return [
-            {**user, "password": user.get("password") or read_or_make(self.secrets, prefix + user["name"], 32)}
+            {**user, "password": user.get("password") or reveal.read_or_create(self.secrets, prefix + user["name"])}
             for user in users
         ]
 
@@ -171,9 +158,9 @@ def provide(inventory, tier, check_mode):
 
     In check mode a certificate that is missing stands in for itself, so that the rest can be shown.
     """
-    host = inventory.value(inventory._vars["groups"]["all"][0], "inventory_hostname")
-    folder = inventory.value(host, "tls_folder")
-    if inventory.value(host, "tls_provider") == "own":
+    host = inventory.first
+    folder = host["tls_folder"]
+    if host["tls_provider"] == "own":
         raise Refusal(
             "tls_provider is own: certificates for Kubernetes are issued by the cluster's own authority only",
             "Make the Secrets of docs/kubernetes.md by your own PKI",
@@ -182,10 +169,7 @@ def provide(inventory, tier, check_mode):
     terms = Terms(
         name,
         datetime.datetime.now(datetime.UTC),
-        *(
-            int(inventory.value(host, variable))
-            for variable in ("tls_days", "tls_renew_days", "tls_ca_days", "tls_client_days")
-        ),
+        *(int(host[variable]) for variable in ("tls_days", "tls_renew_days", "tls_ca_days", "tls_client_days")),
     )
     leaves = {"valkey": Wish(name, f"{name}-valkey", tuple(tier.valkey_names()))} if tier.valkey else {}
     over = tier.postgresql is not None and tier.options["kubernetes_bootstrap"] != "new"

@@ -12,7 +12,6 @@ import shutil
 import subprocess
 from collections.abc import Mapping
 
-from ansible.errors import AnsibleError
 from ansible.plugins.action import ActionBase
 from ansible.release import __version__
 from ansible_collections.holdfast.persistence.plugins.module_utils.applications.declare import declare
@@ -21,17 +20,17 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.apt.availabil
 from ansible_collections.holdfast.persistence.plugins.module_utils.preflight import judge
 from ansible_collections.holdfast.persistence.plugins.module_utils.preflight.model import (
     KNOWN_GROUPS,
+    Collection,
     Host,
     Inventory,
     Probe,
     Problem,
 )
-from ansible_collections.holdfast.persistence.plugins.module_utils.settled.files import Digester
 from ansible_collections.holdfast.persistence.plugins.module_utils.tls.authority import digests
 from ansible_collections.holdfast.persistence.plugins.modules.preflight import DOCUMENTATION
-from ansible_collections.holdfast.persistence.plugins.plugin_utils import wish
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.arguments import documented
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.roles import HostScope, RoleFiles
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.model import definitions, variables
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.cluster import VariableError
 
 
 class ActionModule(ActionBase):
@@ -47,7 +46,7 @@ class ActionModule(ActionBase):
             documented(DOCUMENTATION),
             required_together=[("leaving_host", "leaving_groups")],
         )
-        inventory = read_inventory(self._loader, task_vars, RoleFiles(self._loader), arguments)
+        inventory = read_inventory(self._loader, task_vars, arguments)
         leaving, tiers = arguments["leaving_host"], arguments["leaving_groups"]
         if leaving:
             verdict = judge.judge_left(inventory, leaving, tiers, arguments["skip_rules"])
@@ -66,34 +65,43 @@ class ActionModule(ActionBase):
             result["warnings"] = [judge.sentence(problem) for problem in verdict.warnings]
         if verdict.problems:
             result["failed"] = True
-        elif not leaving:
-            secrets = inventory.hosts[0].value("cluster_secrets_dir") or "" if inventory.hosts else ""
-            digest = Digester(wish.key_of(secrets))
-            result["wish"] = wish.of_run(
-                inventory, task_vars.get("inventory_dir") or "", self._task.get_play().vars, digest
-            )
         return result
 
 
-def read_inventory(loader, task_vars, roles, arguments):
+def read_inventory(loader, task_vars, arguments):
     """Read everything that rules need.
 
-    Parameters: loader, a DataLoader; task_vars, of which groups and hostvars count; roles, a RoleFiles;
+    Parameters: loader, a DataLoader; task_vars, of which groups and hostvars count;
     arguments, of the action.
     """
     groups = without_strangers(task_vars["groups"])
     major, minor = __version__.split(".")[:2]
     return Inventory(
         hosts=tuple(
-            _read_host(name, groups, task_vars["hostvars"], roles, loader=loader, arguments=arguments)
+            _read_host(name, groups, task_vars["hostvars"], loader=loader, arguments=arguments)
             for name in groups.get("all", ())
         ),
         groups=groups,
-        collection=roles.collection,
+        collection=collection(),
         extra_groups=frozenset(arguments["extra_groups"]),
         extra_variables=frozenset(arguments["extra_variables"]),
         free_mib=arguments["free_mib"],
         ansible_core=(int(major), int(minor)),
+    )
+
+
+@functools.cache
+def collection():
+    """Return what the roles define."""
+    defaults, constants, prefix = definitions.defaults(), definitions.constants(), "cluster_port_"
+    options = {name: option for role in definitions.options().values() for name, option in role.items()}
+    return Collection(
+        platforms=constants["cluster_platforms"],
+        ports={name.removeprefix(prefix): port for name, port in defaults.items() if name.startswith(prefix)},
+        timings=constants["cluster_timings"],
+        options={**options, **{alias: options[name] for alias, name in definitions.ALIASES.items()}},
+        roles=frozenset(definitions.options()),
+        fixed=frozenset(constants),
     )
 
 
@@ -108,20 +116,20 @@ def without_strangers(groups):
     }
 
 
-def _read_host(name, groups, hostvars, roles, *, loader, arguments):
+def _read_host(name, groups, hostvars, *, loader, arguments):
     """Read one host: the variables that rules need and those of ours that the operator set."""
-    scope = HostScope(loader, hostvars, name, roles, arguments["probe"])
-    given = frozenset(key for key in scope.given if isinstance(key, str))
+    own = variables.of_inventory_host(loader, hostvars, name)
+    set_by_tasks = (variables.PROBE, variables.PLAN, *variables.READ_ONLY)
+    given = frozenset(key for key in own.raw if isinstance(key, str) and key not in set_by_tasks)
     values, failed = {}, {}
-    needed = judge.NEEDED.union(wish.CONNECTION) & scope.scope.keys()
-    for variable in sorted(needed | (given & roles.collection.options.keys())):
+    for variable in sorted({name for name in judge.NEEDED if name in own} | (given & collection().options.keys())):
         try:
-            values[variable] = scope.value(variable)
-        except (AnsibleError, TypeError, ValueError) as error:
+            values[variable] = own[variable]
+        except VariableError as error:
             # A default may need what only the installation finds out; the operator's own values must be sound now.
             if variable in given:
-                failed[variable] = _first_line(error)
-    # What roles work with (cluster_declared): rules judge users and databases of applications as they judge the operator's.
+                failed[variable] = error.reason
+    # The rules treat the users and databases of applications like the operator's own.
     values.update((name, found) for name, found in declare(values).lists.items() if found or name in values)
     folder = values.get("tls_folder") or ""
     return Host(
@@ -130,14 +138,14 @@ def _read_host(name, groups, hostvars, roles, *, loader, arguments):
         variables=values,
         given=given,
         failed=failed,
-        probe=Probe.from_result(scope.seen) if scope.seen else None,
+        probe=Probe.from_result(own.raw[variables.PROBE]) if own.facts else None,
         authorities=read_authorities(os.path.join(folder, "ca.crt")) if folder else frozenset(),
         client_authorities=read_authorities(os.path.join(folder, "clients-ca.crt")) if folder else frozenset(),
         secrets=read_names(values.get("cluster_secrets_dir") or ""),
         exposed=read_exposed(values.get("cluster_secrets_dir") or ""),
         tracked=read_tracked(values.get("cluster_secrets_dir") or ""),
         unwritable=read_unwritable(values.get("monitoring_export_dir")),
-        unavailable=_unavailable(scope.given.get(arguments["packages"])),
+        unavailable=_unavailable(own.raw.get(arguments["packages"])),
     )
 
 
@@ -196,10 +204,6 @@ def read_unwritable(folder):
         if not os.path.isdir(path) or not os.access(path, os.W_OK | os.X_OK):
             return path
     return ""
-
-
-def _first_line(error):
-    return (str(error).strip().splitlines() or [type(error).__name__])[0]
 
 
 def not_probed(inventory, task_vars):

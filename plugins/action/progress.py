@@ -16,6 +16,7 @@ from ansible.errors import AnsibleError
 from ansible.plugins.action.normal import ActionModule as Normal
 from ansible.utils.display import Display
 from ansible_collections.holdfast.persistence.plugins.module_utils.figures import span
+from ansible_collections.holdfast.persistence.plugins.module_utils.status.whom import single_query
 from ansible_collections.holdfast.persistence.plugins.modules.progress import DOCUMENTATION
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.arguments import documented
 
@@ -24,7 +25,7 @@ DISPLAY = Display()
 SECONDS = 8.0
 OWN = "holdfast.persistence.progress"
 # Reads what is under way, and nothing else of a host.
-LOOK = {"module_name": "holdfast.persistence.host_status", "module_args": {"certificates": ""}}
+LOOK = {"module_name": "holdfast.persistence.status", "module_args": single_query("host", certificates="")}
 
 
 class ActionModule(Normal):
@@ -88,4 +89,4 @@ class ActionModule(Normal):
             answer = {"failed": True, "msg": str(error)}
         if answer.get("failed"):
             return [f"at work; how far can't be read: {answer.get('msg', 'no answer')}"]
-        return [work["text"] for work in answer["work"]]
+        return [work["text"] for work in answer["answers"]["host"]["result"].get("work", ())]

@@ -9,11 +9,12 @@ from __future__ import annotations
 import gc
 import json
 
-from ansible.errors import AnsibleConnectionFailure
+from ansible.errors import AnsibleActionFail, AnsibleConnectionFailure
 from ansible.plugins.action import ActionBase
 from ansible_collections.holdfast.persistence.plugins.action.ask import reason, rows
-from ansible_collections.holdfast.persistence.plugins.module_utils.status.whom import questions
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.roles import HostScope, RoleFiles
+from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ansible_collections.holdfast.persistence.plugins.module_utils.status.whom import questions, single_query
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.reveal import Secrets
 
 
 class ActionModule(ActionBase):
@@ -24,18 +25,22 @@ class ActionModule(ActionBase):
         # This process is a fork of the controller's. Packing the large module would make the collector go through all that it inherited.
         gc.freeze()
         _spec, options = self.validate_argument_spec(
-            {"rules": {"type": "bool", "default": False}, "silent": {"type": "list", "elements": "str"}}
+            {
+                "rules": {"type": "bool", "default": False},
+                "silent": {"type": "list", "elements": "str"},
+                "query": {"type": "str"},
+            }
         )
+        if options["query"]:
+            return self._one(options["query"], task_vars)
         host, present = task_vars["inventory_hostname"], task_vars["ansible_play_hosts_all"]
         groups = {name: [each for each in hosts if each in present] for name, hosts in task_vars["groups"].items()}
         names = questions(host, groups, options["rules"], options["silent"])
-        scope = HostScope(self._loader, task_vars["hostvars"], host, RoleFiles(self._loader), "", task_vars=task_vars)
-        scope.keep("cluster_groups", "cluster_archiving", "cluster_address")
-        # A host that has no part in something is not asked for it.
-        written = scope.scope["cluster_questions"]
-        wanted = {name: value for name in names if (value := scope.evaluated(written[name])) is not None}
-        if "programs" in wanted:
-            wanted["programs"] = {"names": programs(scope, wanted["programs"])}
+        queries, secrets = task_vars["cluster_plan"]["checks"]["queries"], Secrets(self._loader, task_vars)
+        try:
+            wanted = {name: secrets.reveal(queries[name]) for name in names if name in queries}
+        except Refusal as error:
+            raise AnsibleActionFail(str(error)) from None
         asked = {
             name: {"candidates": rows(value.pop("candidates", None)), "options": value}
             for name, value in wanted.items()
@@ -54,11 +59,11 @@ class ActionModule(ActionBase):
             return {**result, "errors": [reason("", answer)]}
         return {**result, "answers": answer["answers"]}
 
-
-def programs(scope, lists):
-    """Return the names of the collection's programs that belong on a host. Their settings, with secrets among them, are not evaluated.
-
-    Parameters: scope, of the host; lists, names of the variables with the programs of each role.
-    """
-    found = [program for name in lists for program in scope.scope[name]]
-    return [each["name"] for each in found if scope.evaluated(each.get("state", "present")) == "present"]
+    def _one(self, name, task_vars):
+        """Return the result of one query with its default options."""
+        module = "holdfast.persistence.status"
+        done = self._execute_module(module_name=module, module_args=single_query(name), task_vars=task_vars)
+        answer = done.get("answers", {}).get(name, {})
+        if done.get("failed") or answer["errors"]:
+            raise AnsibleActionFail("; ".join(answer.get("errors", ())) or reason("", done))
+        return {"changed": False, **answer["result"]}

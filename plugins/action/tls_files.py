@@ -100,7 +100,7 @@ class ActionModule(ActionBase):
             raise AnsibleActionFail(f"certificates: {error}") from None
         files, pending = to_files(params, outcome)
         result = self._execute_module(
-            module_name="holdfast.persistence.files", module_args={"files": files}, task_vars=task_vars
+            module_name="holdfast.persistence.service_apply", module_args={"files": files}, task_vars=task_vars
         )
         if result.get("failed"):
             return result

@@ -20,6 +20,11 @@ options:
   _terms:
     description: C(grafana) or C(console).
     required: true
+  prefix:
+    description: Text to put in front of each path, such as a directory and a slash.
+    type: str
+    default: ""
+    version_added: 0.3.0
 """
 
 EXAMPLES = r"""
@@ -59,4 +64,7 @@ class LookupModule(LookupBase):
         unknown = [term for term in terms if term not in KINDS]
         if unknown:
             raise AnsibleError(f"dashboards: {unknown[0]!r} is not known; allowed are {' and '.join(KINDS)}")
-        return [{"path": path, "content": content} for term in terms for path, content in KINDS[term]().items()]
+        prefix = kwargs.get("prefix", "")
+        return [
+            {"path": prefix + path, "content": content} for term in terms for path, content in KINDS[term]().items()
+        ]

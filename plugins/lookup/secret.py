@@ -45,66 +45,9 @@ _raw:
   elements: str
 """
 
-import contextlib
-import os
-import secrets
-import string
-import tempfile
-
 from ansible.errors import AnsibleError
 from ansible.plugins.lookup import LookupBase
-
-ALPHABET = string.ascii_letters + string.digits
-# What check mode takes for a secret that only a real run makes.
-PLACEHOLDER = "MadeByTheFirstRealRun"
-
-
-def read_or_make(folder: str, name: str, length: int, *, check_mode: bool = False, may_make: bool = True) -> str:
-    """Return the secret `name` of `folder`, made of `length` random characters if it does not exist.
-
-    Parameters: check_mode, true to make nothing and return a text of that length; may_make, false to refuse instead.
-    Raises ValueError when the name is not a plain file name, when the file is there but empty (a truncated secret is never
-    replaced silently), and when it is missing and may not be made.
-    """
-    if name != os.path.basename(name) or name.startswith(".") or not name:
-        raise ValueError(f"{name!r} is not the name of a secret: give a file name without a folder and a leading dot")
-    path = os.path.join(folder, name)
-    if not os.path.exists(path):
-        if not may_make:
-            raise ValueError(
-                f"the file {path} is missing, and only site.yml makes secrets, after a look at the hosts: bring the folder "
-                f"from the controller that has it; for a new cluster run site.yml"
-            )
-        if check_mode:
-            return (PLACEHOLDER * length)[:length]
-        _make_folder(folder)
-        _write_once(path, "".join(secrets.choice(ALPHABET) for _position in range(length)))
-    with open(path, encoding="utf-8") as stream:
-        value = stream.read().strip()
-    if not value:
-        raise ValueError(f"the file {path} is empty: write the secret into it, or delete it to have a new one made")
-    return value
-
-
-def _make_folder(folder: str) -> None:
-    os.makedirs(folder, mode=0o700, exist_ok=True)
-    # Also where certificates were first in the folder, and made it.
-    if not os.path.exists(os.path.join(folder, ".gitignore")):
-        _write_once(os.path.join(folder, ".gitignore"), "*")
-
-
-def _write_once(path: str, value: str) -> None:
-    """Write a whole file or none; whoever links first wins, as link() fails where the name exists."""
-    handle, temporary = tempfile.mkstemp(dir=os.path.dirname(path), prefix=".new-")
-    try:
-        with os.fdopen(handle, "w", encoding="utf-8") as stream:
-            stream.write(value + "\n")
-            stream.flush()
-            os.fsync(stream.fileno())
-        with contextlib.suppress(FileExistsError):
-            os.link(temporary, path)
-    finally:
-        os.unlink(temporary)
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.reveal import permissions, read_or_create
 
 
 class LookupModule(LookupBase):
@@ -112,9 +55,8 @@ class LookupModule(LookupBase):
 
     def run(self, terms, variables=None, **kwargs):
         self.set_options(var_options=variables, direct=kwargs)
-        known = variables or {}
-        how = {"check_mode": known.get("ansible_check_mode", False), "may_make": "__preflight_verdict" in known}
+        directory, length = self.get_option("dir"), self.get_option("length")
         try:
-            return [read_or_make(self.get_option("dir"), term, self.get_option("length"), **how) for term in terms]
+            return [read_or_create(directory, term, length, **permissions(variables or {})) for term in terms]
         except (OSError, ValueError) as error:
             raise AnsibleError(f"secret: {error}") from error

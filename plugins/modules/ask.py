@@ -52,12 +52,10 @@ EXAMPLES = r"""
       url: [https://198.18.7.11:8008, https://198.18.7.12:8008]
   run_once: true
 
-- name: Show every host's status, also where a host is down
+- name: Find out whether a host is reachable
   holdfast.persistence.ask:
-    module: holdfast.persistence.host_status
-    options:
-      units: [patroni.service]
-  register: status
+    module: ansible.builtin.ping
+  register: reached
 """
 
 RETURN = r"""

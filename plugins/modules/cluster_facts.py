@@ -185,6 +185,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.files.content
 from ansible_collections.holdfast.persistence.plugins.module_utils.inventory import configuration, secrets
 from ansible_collections.holdfast.persistence.plugins.module_utils.inventory.content import settings_without_secrets
 from ansible_collections.holdfast.persistence.plugins.module_utils.inventory.valkey import ASKED
+from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.sql import PSQL_OPTIONS
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.host.config import parse_config
 
@@ -442,9 +443,7 @@ class Psql:
         owner = pwd.getpwuid(os.stat(folder).st_uid)
         self._command = [
             program,
-            "-XAtq",
-            "-v",
-            "ON_ERROR_STOP=1",
+            *PSQL_OPTIONS,
             "-h",
             lines[4].strip() or "localhost",
             "-p",

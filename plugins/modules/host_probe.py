@@ -120,6 +120,12 @@ cpus:
   type: int
   returned: always
   sample: 8
+cpus_total:
+  description: Number of processors the host has.
+  type: int
+  returned: always
+  sample: 8
+  version_added: 0.3.0
 systemd:
   description: Whether systemd is process 1.
   type: bool
@@ -235,12 +241,28 @@ postgresql_programs:
   elements: str
   returned: always
   sample: ["17"]
+managed:
+  description: The state of what the roles manage, which lets them skip the tasks that have nothing to do.
+  type: dict
+  returned: always
+  version_added: 0.3.0
+  contains:
+    packages: {description: The installed packages., type: list, elements: str}
+    users: {description: Those of the collection's system users that exist., type: list, elements: str}
+    files: {description: Those files of the roles C(host) and C(monitoring) that mark an earlier run., type: list, elements: str}
+    pgbouncer_user: {description: Owner of PgBouncer's key., type: str}
+    closed_ports: {description: Whether the firewall rules close the internal ports without C(host_firewall)., type: bool}
+    foreign_policy: {description: Whether C(/usr/sbin/policy-rc.d) exists and belongs to someone else., type: bool}
+    legacy_authentication: {description: Whether PostgreSQL still accepts the certificates of release 0.1., type: bool}
 """
 
 import ctypes
+import glob
 import locale
 import os
 import platform
+import pwd
+import re
 import socket
 import struct
 import time
@@ -257,6 +279,13 @@ KNOCKS_AT_ONCE = 64
 # Where Debian keeps each major version of the server.
 SERVERS = "/usr/lib/postgresql"
 
+MARKERS = (
+    *("holdfast/firewall.nft", "sysctl.d/60-holdfast.conf", "holdfast/web.yml"),
+    *("systemd/system/prometheus*.service.d/holdfast.conf", "systemd/system/valkey-exporter-*.service"),
+)
+# The collection's own policy, and the one that an interrupted installation of packages leaves behind.
+OWN_POLICY = re.compile(r"#!/bin/sh\n(# Managed by Ansible \(holdfast|exit 101\n\Z)")
+LEGACY_RULE = "hostssl replication replicator 127.0.0.1/32 scram-sha-256 clientcert=verify-ca"
 # sys/timex.h
 _STA_UNSYNC = 0x0040
 _TIMEX_STATUS_OFFSET = 5 * ctypes.sizeof(ctypes.c_long)
@@ -491,6 +520,30 @@ def cgroup_limit():
     return read_text("/sys/fs/cgroup/memory.max") or read_text("/sys/fs/cgroup/memory/memory.limit_in_bytes")
 
 
+def user_id(name):
+    """Return the ID of a user, or None if there is no such user."""
+    try:
+        return pwd.getpwnam(name).pw_uid
+    except KeyError:
+        return None
+
+
+def managed(etc, tls_dir):
+    """Return the state of what the roles manage."""
+    key, policy = os.path.join(tls_dir, "pgbouncer.pem"), read_text("/usr/sbin/policy-rc.d")
+    owner = os.stat(key).st_uid if os.path.exists(key) else -1
+    rules = read_text(os.path.join(etc, "holdfast/firewall.nft"))
+    return {
+        "packages": parse.installed_packages(read_text("/var/lib/dpkg/status")),
+        "users": [name for name in ("pgbouncer", "holdfast-backup") if user_id(name) is not None],
+        "files": sorted(path for pattern in MARKERS for path in glob.glob(os.path.join(etc, pattern))),
+        "pgbouncer_user": next((name for name in ("postgres", "pgbouncer") if user_id(name) == owner), ""),
+        "closed_ports": "policy accept" in rules or "stay closed without host_firewall" in rules,
+        "foreign_policy": bool(policy) and not OWN_POLICY.match(policy),
+        "legacy_authentication": LEGACY_RULE in read_text(os.path.join(etc, "patroni/config.yml")),
+    }
+
+
 def probe(parameters):
     """Return everything but the clock's readings."""
     configured = patroni(parameters["etc"])
@@ -503,6 +556,8 @@ def probe(parameters):
         "memory_mib": parse.memory_mib(read_text("/proc/meminfo"), cgroup_limit()),
         "memory_total_mib": parse.memory_mib(read_text("/proc/meminfo"), ""),
         "cpus": len(os.sched_getaffinity(0)),
+        "cpus_total": os.cpu_count(),
+        "managed": managed(parameters["etc"], parameters["tls_dir"]),
         "systemd": read_text("/proc/1/comm").strip() == "systemd",
         "container": container(),
         "interfaces": interfaces(),

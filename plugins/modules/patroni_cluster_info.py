@@ -98,6 +98,12 @@ leader:
   type: str
   returned: success
   sample: node1
+standby:
+  description: Whether this is a standby cluster, whose leader replicates from another site.
+  type: bool
+  returned: success
+  sample: false
+  version_added: 0.3.0
 timeline:
   description: The leader's timeline.
   type: int
@@ -262,7 +268,8 @@ def main() -> None:
         result = tell(client, cluster, module.params)
     except (PatroniError, Refusal) as error:
         module.fail_json(msg=str(error), unmet=[])
-    module.exit_json(changed=False, unmet=[], **result)
+    standby = any(member["role"] == "standby_leader" for member in result["members"])
+    module.exit_json(changed=False, unmet=[], standby=standby, **result)
 
 
 if __name__ == "__main__":

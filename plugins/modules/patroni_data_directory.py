@@ -87,8 +87,15 @@ system_identifier:
   type: str
   returned: success
   sample: "7574950921763389847"
+certificates:
+  description: A digest that changes with the content of O(ca_cert) and O(client_cert).
+  type: str
+  returned: success
+  sample: 9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08
+  version_added: 0.3.0
 """
 
+import hashlib
 import os
 
 from ansible.module_utils.basic import AnsibleModule
@@ -167,6 +174,13 @@ def is_running(params: dict) -> bool:
     return True
 
 
+def digest(paths: list[str]) -> str:
+    """Return one digest of those files that exist."""
+    contents = [_read(*os.path.split(path)) for path in paths if path and os.path.exists(path)]
+    checksums = sorted(hashlib.sha1(content, usedforsecurity=False).hexdigest() for content in contents)
+    return hashlib.sha256("".join(checksums).encode()).hexdigest()
+
+
 def run(params: dict) -> dict[str, object]:
     """Read and judge; return the result of the module."""
     directory = read_directory(params["path"])
@@ -174,6 +188,7 @@ def run(params: dict) -> dict[str, object]:
     result = {
         "changed": False,
         "system_identifier": directory.system_identifier,
+        "certificates": digest([params["ca_cert"], params["client_cert"]]),
         "parent": parent if os.path.isdir(parent) else "",
     }
     if directory.is_empty:

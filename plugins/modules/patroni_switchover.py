@@ -177,7 +177,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.switc
 )
 from ansible_collections.holdfast.persistence.plugins.module_utils.pgbouncer.hold import leads
 from ansible_collections.holdfast.persistence.plugins.module_utils.pgbouncer.remote import OPTION, Pools, open_pools
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql import lock_delay
+from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql import lock_delay, reader
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.reader import (
     find_driver,
 )
@@ -262,8 +262,7 @@ def prepare(socket_dir: str, port: int, leader: str) -> dict[str, Any]:
     driver = find_driver()
     taken: list[float] = []
     try:
-        connection = driver.connect(host=socket_dir, port=port, user="postgres", dbname="postgres", connect_timeout=5)
-        connection.autocommit = True
+        connection = reader.connect(socket_dir, port)
         try:
             with connection.cursor() as cursor:
                 cursor.execute("SELECT pg_is_in_recovery()")

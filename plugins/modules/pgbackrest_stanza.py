@@ -90,6 +90,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest.re
     Stanza,
     parse,
 )
+from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.sql import PSQL_OPTIONS
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 
 MISMATCH = "do not match the database"
@@ -113,7 +114,7 @@ def read(module: AnsibleModule) -> Stanza:
 def is_replica(module: AnsibleModule) -> bool:
     """Whether PostgreSQL of this host is in recovery; failure ends the module."""
     port = str(module.params["port"])
-    query = ["psql", "-XAtq", "-p", port, "-U", "postgres", "-d", "postgres", "-c", "SELECT pg_is_in_recovery()"]
+    query = ["psql", *PSQL_OPTIONS, "-p", port, "-U", "postgres", "-d", "postgres", "-c", "SELECT pg_is_in_recovery()"]
     code, out, err = module.run_command(["runuser", "--user", "postgres", "--", *query], cwd="/")
     if code:
         module.fail_json(msg=f"PostgreSQL of this host does not say whether it is the primary: {err.strip()}")

@@ -126,16 +126,20 @@ learnt:
   sample: ["node1 orderdb orderuser"]
 """
 
-import secrets
 from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.reader import find_driver
+from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.reader import (
+    connect,
+    find_driver,
+    login,
+    one_line,
+    verified_tls,
+)
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.scram import (
-    SALT_BYTES,
     is_verifier,
     matches,
-    verifier,
+    new_verifier,
 )
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 
@@ -150,20 +154,8 @@ class Pools:
         self._consoles = {name: self._console(name) for name in wish["hosts"]}
 
     def _connect(self, name: str, database: str, user: str, password: str) -> Any:
-        connection = self._driver.connect(
-            host=self._wish["hosts"][name],
-            port=self._wish["port"],
-            dbname=database,
-            user=user,
-            password=password,
-            connect_timeout=CONNECT_SECONDS,
-            sslmode="verify-full",
-            sslrootcert=self._wish["ca_cert"],
-            sslcert=self._wish["client_cert"],
-            sslkey=self._wish["client_cert"],
-        )
-        connection.autocommit = True
-        return connection
+        pools = self._wish
+        return connect(pools["hosts"][name], pools["port"], user, database, password=password, **verified_tls(pools))
 
     def _console(self, name: str) -> Any:
         said = ""
@@ -171,7 +163,7 @@ class Pools:
             try:
                 return self._connect(name, "pgbouncer", self._wish["user"], password)
             except self._driver.Error as error:
-                said = line(error)
+                said = one_line(error)
         raise Refusal(f"nothing was changed: PgBouncer of {name} cannot be reached: {said}")
 
     def reload(self) -> None:
@@ -195,7 +187,7 @@ class Pools:
                 columns = [column[0] for column in cursor.description or ()]
                 return [dict(zip(columns, row, strict=True)) for row in cursor.fetchall()] if columns else []
         except self._driver.Error as error:
-            raise Refusal(f"PgBouncer of {name} failed at {command}: {line(error)}. Run it again") from error
+            raise Refusal(f"PgBouncer of {name} failed at {command}: {one_line(error)}. Run it again") from error
 
     def learn(self, pair: tuple[str, str, str], password: str) -> None:
         """Log in to a pool. Raises Refusal."""
@@ -204,13 +196,8 @@ class Pools:
         except self._driver.Error as error:
             raise Refusal(
                 f"the password of {pair[2]} is changed, but the login to {pair[1]} through PgBouncer of {pair[0]} fails: "
-                f"{line(error)}. Run it again"
+                f"{one_line(error)}. Run it again"
             ) from error
-
-
-def line(error: Exception) -> str:
-    """Return a message without its line breaks."""
-    return " ".join(str(error).split()) or type(error).__name__
 
 
 def differing(cursor: Any, wished: dict[str, str], check_mode: bool) -> list[str]:
@@ -230,7 +217,7 @@ def change(cursor: Any, name: str, password: str) -> None:
     """Change one password; the name is quoted by the server itself."""
     cursor.execute("SELECT pg_catalog.quote_ident(%s)", (name,))
     quoted = cursor.fetchone()[0]
-    wished = password if is_verifier(password) else verifier(password, secrets.token_bytes(SALT_BYTES))
+    wished = new_verifier(password)
     # A verifier has no character that means something in a literal.
     cursor.execute(f"ALTER ROLE {quoted} PASSWORD '{wished}'")
 
@@ -239,14 +226,7 @@ def run(module: AnsibleModule, driver: Any) -> dict[str, object]:
     """Read, act, let the pools learn; return the result. Raises Refusal and the driver's errors."""
     params = module.params
     wished = {user["name"]: user["password"] for user in params["users"]}
-    connection = driver.connect(
-        host=params["login_unix_socket"],
-        port=params["login_port"],
-        user=params["login_user"],
-        dbname="postgres",
-        connect_timeout=CONNECT_SECONDS,
-    )
-    connection.autocommit = True
+    connection = login(params)
     with connection.cursor() as cursor:
         changes = differing(cursor, wished, module.check_mode)
         if module.check_mode:
@@ -301,7 +281,7 @@ def main() -> None:
     except Refusal as error:
         module.fail_json(msg=f"passwords: {error}")
     except driver.Error as error:
-        module.fail_json(msg=f"passwords: PostgreSQL of this host: {line(error)}. Run it again")
+        module.fail_json(msg=f"passwords: PostgreSQL of this host: {one_line(error)}. Run it again")
 
 
 if __name__ == "__main__":

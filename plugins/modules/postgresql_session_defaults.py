@@ -139,15 +139,16 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.de
     parse,
     wished,
 )
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.reader import find_driver
+from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.reader import (
+    connect,
+    find_driver,
+    login,
+    one_line,
+    verified_tls,
+)
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 
 CONNECT_SECONDS = 5
-
-
-def line(error: Exception) -> str:
-    """Return a message without its line breaks."""
-    return " ".join(str(error).split()) or type(error).__name__
 
 
 def read(cursor: Any) -> dict[tuple[str, str], dict[str, str]]:
@@ -187,7 +188,7 @@ def apply(connection: Any, driver: Any, default: Default) -> None:
         except driver.Error as error:
             like = nearest(default.name, names) if default.name.lower() not in names else ""
             hint = f" Did you mean {like}?" if like else ""
-            raise Refusal(f"{default.owner}: {default.name}: {line(error)}.{hint} Nothing was changed") from error
+            raise Refusal(f"{default.owner}: {default.name}: {one_line(error)}.{hint} Nothing was changed") from error
 
 
 def parts_of(default: Default) -> set[str]:
@@ -223,15 +224,11 @@ class Consoles:
 
     def _connect(self, wish: dict[str, Any], name: str, address: str) -> Any:
         try:
-            connection = self._driver.connect(
-                host=address, port=wish["port"], dbname="pgbouncer", user=wish["user"], password=wish["password"],
-                connect_timeout=CONNECT_SECONDS, sslmode="verify-full", sslrootcert=wish["ca_cert"],
-                sslcert=wish["client_cert"], sslkey=wish["client_cert"],
-            )  # fmt: skip
+            return connect(
+                address, wish["port"], wish["user"], "pgbouncer", password=wish["password"], **verified_tls(wish)
+            )
         except self._driver.Error as error:
-            raise Refusal(f"nothing was changed: PgBouncer of {name} cannot be reached: {line(error)}") from error
-        connection.autocommit = True
-        return connection
+            raise Refusal(f"nothing was changed: PgBouncer of {name} cannot be reached: {one_line(error)}") from error
 
     def renew(self, databases: list[str]) -> list[str]:
         """Renew the connections to databases; return which pools were. Raises Refusal."""
@@ -241,7 +238,7 @@ class Consoles:
                 names = renew(partial(rows, console), databases)
             except self._driver.Error as error:
                 raise Refusal(
-                    f"the settings are changed, but PgBouncer of {host} did not renew its connections: {line(error)}. "
+                    f"the settings are changed, but PgBouncer of {host} did not renew its connections: {one_line(error)}. "
                     "Run renew_pools.yml"
                 ) from error
             renewed += [f"{host} {name}" for name in names]
@@ -252,13 +249,8 @@ def run(module: AnsibleModule, driver: Any) -> dict[str, Any]:
     """Read, try, compare, commit or take back; return the result. Raises Refusal and the driver's errors."""
     params = module.params
     wish = wished(params["databases"], params["roles"])
-    connection = driver.connect(
-        host=params["login_unix_socket"],
-        port=params["login_port"],
-        user=params["login_user"],
-        dbname="postgres",
-        connect_timeout=CONNECT_SECONDS,
-    )
+    connection = login(params)
+    connection.autocommit = False
     with connection.cursor() as cursor:
         before = read(cursor)
         missing = absent(cursor, wish)
@@ -320,7 +312,7 @@ def main() -> None:
     except Refusal as error:
         module.fail_json(msg=f"settings: {error}.")
     except driver.Error as error:
-        module.fail_json(msg=f"settings: PostgreSQL of this host: {line(error)}. Run it again")
+        module.fail_json(msg=f"settings: PostgreSQL of this host: {one_line(error)}. Run it again")
 
 
 if __name__ == "__main__":

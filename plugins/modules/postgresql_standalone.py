@@ -139,6 +139,7 @@ from ansible.module_utils.basic import AnsibleModule
 from ansible_collections.holdfast.persistence.plugins.module_utils.files.content import read_text, replace_file
 from ansible_collections.holdfast.persistence.plugins.module_utils.files.rights import rights_of
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.scram import SALT_BYTES, verifier
+from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.sql import PSQL_OPTIONS
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.standalone import (
     ACCEPTABLE,
     OWN_MARK,
@@ -216,7 +217,7 @@ class Standalone:
     def sql(self, statement: str, database: str = "postgres") -> str:
         """Run SQL as its superuser; the text goes through a pipe, so that it is in no process list."""
         runuser = self._module.get_bin_path("runuser", required=True)
-        psql = ["psql", "-XAtq", "-v", "ON_ERROR_STOP=1", "-h", SOCKET_DIR, "-p", str(self.listed.port), "-d", database]
+        psql = ["psql", *PSQL_OPTIONS, "-h", SOCKET_DIR, "-p", str(self.listed.port), "-d", database]
         return self._run([runuser, "-u", USER, "--", *psql, "-f", "-"], statement).strip()
 
     def control(self) -> tuple[str, str]:

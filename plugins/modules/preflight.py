@@ -15,6 +15,7 @@ author: The holdfast.persistence authors (@holdfast)
 description:
   - Reads all groups, the variables that matter and what M(holdfast.persistence.host_probe) and
     M(holdfast.persistence.package_probe) saw on each host, and applies every rule.
+  - The result of M(holdfast.persistence.host_probe) must be registered as C(cluster_probe).
   - Fails once, with all problems of the inventory, each with the place, what was found, what is allowed and what to do.
   - It is an action plugin that runs on the controller. Run it once a play. It changes nothing.
   - Variables that the operator did not set have the roles' defaults.
@@ -49,10 +50,6 @@ options:
     description: Whether to return the problems as data, too; without it a failure shows nothing but the list.
     type: bool
     default: true
-  probe:
-    description: Name of the variable in which each host's result of M(holdfast.persistence.host_probe) was registered.
-    type: str
-    default: __preflight_probe
   leaving_host:
     description: Name of a host that is about to leave; judged is the inventory that it leaves, and of that only its shape.
     type: str
@@ -74,7 +71,7 @@ seealso:
 EXAMPLES = r"""
 - name: Look at every host
   holdfast.persistence.host_probe:
-  register: __preflight_probe
+  register: cluster_probe
 
 - name: Judge the inventory, knowing that one etcd member is not much
   holdfast.persistence.preflight:

@@ -18,7 +18,6 @@ description:
     the time left, or for how long the work lasts where nobody can know more.
   - The modules of this collection that can take long do so by themselves. This one is for others, such as a command that calls
     C(holdfast-backup).
-  - What the lines say is what M(holdfast.persistence.host_status) returns as C(work).
 options:
   module:
     description: Full name of the module.
@@ -36,7 +35,7 @@ attributes:
     description: As the module does.
     support: partial
 seealso:
-  - module: holdfast.persistence.host_status
+  - module: holdfast.persistence.status
 """
 
 EXAMPLES = r"""

@@ -94,7 +94,7 @@ import os
 from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.reader import find_driver
+from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.reader import connect, find_driver
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 
 SETTINGS = (
@@ -133,7 +133,7 @@ def verifiers(port: int, users: list[str]) -> dict[str, str]:
     """Return what PostgreSQL checks the passwords of users with, by name. Raises Refusal."""
     driver = find_driver()
     try:
-        connection = driver.connect(host=SOCKET, port=port, user="postgres", dbname="postgres", connect_timeout=5)
+        connection = connect(SOCKET, port)
         with connection.cursor() as cursor:
             cursor.execute(VERIFIERS, (users,))
             return dict(cursor.fetchall())

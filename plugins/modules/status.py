@@ -15,7 +15,7 @@ author:
   - The holdfast.persistence authors (@holdfast)
 description:
   - Asks a host about itself, and the first host of each group about its engine as a whole. What does not answer hides nothing else.
-  - Its action plugin takes the questions from C(cluster_questions) of the role P(holdfast.persistence.cluster#role). A host that cannot
+  - Its action plugin takes the questions from C(cluster_plan), which the role P(holdfast.persistence.cluster#role) sets. A host that cannot
     be reached is no failure.
   - M(holdfast.persistence.screen) shows and judges the answers.
 options:
@@ -27,6 +27,9 @@ options:
     description: Hosts that did not answer the first time. Others of their groups tell what those were to tell of an engine.
     type: list
     elements: str
+  query:
+    description: Run only this query, such as V(host). The task then returns its result directly, and fails if there is none.
+    type: str
   questions:
     description: JSON with C(options) and C(candidates) of each question, the servers that may answer. The action plugin gives it.
     type: json
@@ -86,6 +89,7 @@ def main() -> None:
         argument_spec={
             "rules": {"type": "bool", "default": False},
             "silent": {"type": "list", "elements": "str"},
+            "query": {"type": "str"},
             # As text, which Ansible hides as a whole: of a mapping it would hide every value, wherever that is told.
             "questions": {"type": "json", "default": "{}", "no_log": True},
         },

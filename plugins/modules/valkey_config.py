@@ -129,7 +129,6 @@ attributes:
     description: Shows files and live settings before and after, without secrets.
     support: full
 seealso:
-  - module: holdfast.persistence.unit
 """
 
 EXAMPLES = r"""

@@ -35,7 +35,6 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.valkey import
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.connection import Endpoint
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.shape import Declared, Planner, State
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.topology import parse_nodes, parse_server
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.roles import RoleFiles
 from labs import machine, spread
 from unit.preflight.test_inventories import ARGUMENTS, plausible
 
@@ -107,9 +106,9 @@ def preflight(hosts: int) -> bool:
         manager = InventoryManager(loader=loader, sources=[str(source)])
         variables = VariableManager(loader=loader, inventory=manager)
         for name, own in everybody.items():
-            variables.set_nonpersistent_facts(name, {ARGUMENTS["probe"]: plausible(own["ansible_host"])})
+            variables.set_nonpersistent_facts(name, {"cluster_probe": plausible(own["ansible_host"])})
         known = {"groups": manager.get_groups_dict(), "hostvars": HostVars(manager, variables, loader)}
-        return not judge.judge(read_inventory(loader, known, RoleFiles(loader), ARGUMENTS)).problems
+        return not judge.judge(read_inventory(loader, known, ARGUMENTS)).problems
 
 
 def timed(name: str, work: Callable[[], object]) -> float:

@@ -8,13 +8,11 @@ from __future__ import annotations
 
 import contextlib
 import csv
-import json
 import os
 import pathlib
 import shutil
 import signal
 import subprocess
-import sys
 import tempfile
 import time
 from collections.abc import Callable
@@ -23,6 +21,7 @@ from typing import Any
 import psycopg
 from ansible_collections.holdfast.persistence.plugins.module_utils.haproxy.runtime import ask
 from ansible_collections.holdfast.persistence.plugins.module_utils.pgbouncer.remote import Pools
+from plans import probe, render_into
 from ports import free_ports
 from postgresql.conftest import USER, Authority, Cluster, Database, Programs, find_programs, make_authority
 from postgresql_releases import lay_out, unpack
@@ -85,19 +84,12 @@ class Bouncer:
         wait_for(self._answers, lambda: f"PgBouncer of {suite} answers: {self._said}")
 
     def _render(self, suite: str, variables: dict[str, Any], settings: dict[str, str]) -> None:
-        extra = {
-            "cluster_tls_dir": str(self.folder), "suite": suite, "cluster_platform": "{{ cluster_platforms[suite] }}",
-            "folder": str(self.folder), "lab_dir": str(self.folder),
-            "haproxy_port": self._tier.front,
-            "patroni_databases": [{"name": DATABASE}], "pgbouncer_log_connections": False, **variables,
-        }  # fmt: skip
-        playbook = pathlib.Path(sys.executable).with_name("ansible-playbook")
-        done = subprocess.run(
-            [playbook, "-i", "inventories/lab", ROOT / "tests/drivers/render.yml", "-e", json.dumps(extra)],
-            cwd=ROOT, env={**os.environ, "ANSIBLE_CONFIG": str(ROOT / "ansible.cfg")},
-            capture_output=True, text=True, check=False,
-        )  # fmt: skip
-        assert done.returncode == 0, done.stdout + done.stderr
+        ports = {
+            f"cluster_port_haproxy_{name}": self._tier.front for name in ("read_write", "read_only", "synchronous")
+        }
+        given = {"patroni_databases": [{"name": DATABASE}], "pgbouncer_log_connections": False, **ports, **variables}
+        host = {"inventory": ROOT / "inventories/lab", "cluster_probe": probe(suite), "cluster_tls_dir": self.folder}
+        render_into(self.folder, ["pgbouncer/pgbouncer.ini", "pgbouncer/hba.conf"], "node1", **host, **given)
         path = self.folder / "pgbouncer.ini"
         text = path.read_text().replace("/etc/pgbouncer/", f"{self.folder}/")
         # Chosen last: rendering takes its time, and who shares a port (so_reuseport) shares its clients.

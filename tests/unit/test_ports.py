@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 import yaml
 from ansible_collections.holdfast.persistence.plugins.module_utils.preflight.network import PORT_NAMES
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.cluster import PORTS
 
 ROOT = Path(__file__).resolve().parents[2]
 COPY = "holdfast.persistence.postgresql_upgrade_copy"
@@ -20,22 +21,20 @@ LOGINS = {
 
 
 def test_every_port_is_a_variable_that_preflight_knows():
-    ports = yaml.safe_load((ROOT / "roles/cluster/vars/main/ports.yml").read_text())["cluster_ports"]
-    assert ports == {name: f"{{{{ cluster_port_{name} | int }}}}" for name in PORT_NAMES}
+    assert set(PORTS) == set(PORT_NAMES)
 
 
 def test_the_copy_of_an_upgrade_is_asked_at_its_port():
     plays = [
         play
-        for path in (ROOT / "playbooks").rglob("upgrade_postgresql*.yml")
-        if path.parent.name != "specs"
+        for path in [ROOT / "playbooks/upgrade_postgresql.yml", *ROOT.glob("playbooks/_upgrade_postgresql/*.yml")]
         for play in yaml.safe_load(path.read_text())
     ]
     defaults = [found for play in plays if (found := play.get("module_defaults", {}).get(COPY))]
-    assert {found.get("beside") for found in defaults} == {"{{ cluster_ports.postgresql_copy }}"}
+    assert {found.get("beside") for found in defaults} == {"{{ cluster_plan.ports.postgresql_copy }}"}
 
 
 @pytest.mark.parametrize("file", LOGINS)
 def test_a_login_by_the_socket_names_the_port(file):
     text = LOGINS[file]
-    assert text.count("login_unix_socket:") == text.count('login_port: "{{ cluster_ports.postgresql }}"')
+    assert text.count("login_unix_socket:") == text.count('login_port: "{{ cluster_plan.ports.postgresql }}"')

@@ -19,7 +19,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.backup import
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.context import Context
 from ansible_collections.holdfast.persistence.plugins.module_utils.files.content import replace_file
 from ansible_collections.holdfast.persistence.plugins.module_utils.files.rights import rights_of_user
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.sql import conninfo
+from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.sql import PSQL_OPTIONS, conninfo
 from ansible_collections.holdfast.persistence.plugins.module_utils.progress.work import TELLING
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 
@@ -65,10 +65,7 @@ class Instance:
         return contexts.run(
             [
                 f"{self.bin_dir}/psql",
-                "--no-psqlrc",
-                "-Atq",
-                "-v",
-                "ON_ERROR_STOP=1",
+                *PSQL_OPTIONS,
                 f"--host={self.folder}",
                 f"--port={self.port}",
                 f"--username={USER}",

@@ -27,6 +27,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.backup.dump i
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.wish import Wish
 from ansible_collections.holdfast.persistence.plugins.module_utils.own_users import RESTORER
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.sql import (
+    PSQL_OPTIONS,
     conninfo,
     identifier,
     literal,
@@ -62,12 +63,12 @@ class Server:
 
     def query(self, sql: str, database: str = "postgres") -> str:
         """Return what SQL prints, fields by |, rows by lines. Raises Refusal."""
-        options = ["--no-psqlrc", "-Atq", "-v", "ON_ERROR_STOP=1", f"--dbname={conninfo(database)}"]
+        options = [*PSQL_OPTIONS, f"--dbname={conninfo(database)}"]
         return self.run("psql", *options, given=sql, what=f"SQL on {self.host}").strip()
 
     def do(self, sql: str, database: str = "postgres") -> None:
         """Run one statement that can't be part of a transaction. Raises Refusal."""
-        options = ["--no-psqlrc", "-Atq", f"--dbname={conninfo(database)}", "--command", sql]
+        options = [*PSQL_OPTIONS, f"--dbname={conninfo(database)}", "--command", sql]
         self.run("psql", *options, what=f"SQL on {self.host}")
 
 

@@ -16,7 +16,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.backup.contex
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.jobs import Job
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.manifest import Manifest
 from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.cluster import Member
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.sql import conninfo
+from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.sql import PSQL_OPTIONS, conninfo
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 
 ENGINE = "logical"
@@ -241,12 +241,8 @@ def query(context: Context, host: str, sql: str, database: str = "postgres") -> 
     return contexts.run(
         [
             program(context, "psql"),
-            "--no-psqlrc",
-            "-Atq",
-            "-F",
-            " ",
-            "-v",
-            "ON_ERROR_STOP=1",
+            *PSQL_OPTIONS,
+            "--field-separator= ",
             *reach(context, host),
             conninfo(database),
         ],

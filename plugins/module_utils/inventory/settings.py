@@ -22,6 +22,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.inventory.mod
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.settings import PATRONIS_OWN
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.standalone import NOT_LOWER
 from ansible_collections.holdfast.persistence.plugins.module_utils.preflight.timings import timing_faults
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.patroni import core_settings, memory_settings
 
 AREA = "postgresql"
 # Patroni's own values where the configuration has none.
@@ -102,26 +103,6 @@ def _text(value: Any) -> str:
     if text in ("true", "yes"):
         return "on"
     return "off" if text in ("false", "no") else text
-
-
-def memory_settings(memory: int, connections: int) -> dict[str, str]:
-    """Return what the role patroni computes from memory in MiB (roles/patroni/vars/main.yml, which a test compares)."""
-    return {
-        "shared_buffers": f"{max(128, memory // 4)}MB",
-        "effective_cache_size": f"{max(128, memory // 2)}MB",
-        "maintenance_work_mem": f"{min(max(64, memory // 16), 2048)}MB",
-        "work_mem": f"{min(max(4, memory // 4 // connections), 256)}MB",
-    }
-
-
-def core_settings(cpus: int) -> dict[str, int]:
-    """Return what the role patroni computes from the number of processors."""
-    gather = min(max(1, cpus // 2), 4)
-    return {
-        "max_parallel_workers": min(max(2, cpus), 8),
-        "max_parallel_workers_per_gather": gather,
-        "max_parallel_maintenance_workers": gather,
-    }
 
 
 def patroni_variables(dynamic: Mapping[str, Any], defaults: Mapping[str, Any], profiles: Mapping[str, Any]) -> Part:

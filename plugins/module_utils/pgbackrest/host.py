@@ -8,7 +8,6 @@ import json
 import os
 import pwd
 import re
-import secrets
 import shlex
 import subprocess
 import time
@@ -31,7 +30,12 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest im
 from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest.locations import Directories, linked
 from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest.steps import State
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql import scram
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.sql import conninfo, identifier, literal
+from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.sql import (
+    PSQL_OPTIONS,
+    conninfo,
+    identifier,
+    literal,
+)
 from ansible_collections.holdfast.persistence.plugins.module_utils.progress.note import Note
 from ansible_collections.holdfast.persistence.plugins.module_utils.progress.program import follow
 from ansible_collections.holdfast.persistence.plugins.module_utils.progress.work import BYTES, TELLING
@@ -100,7 +104,7 @@ class Server:
 
     def query(self, sql: str, database: str = "postgres") -> str:
         """Return the unaligned output of a psql script. Raises Refusal."""
-        options = ["-XAtq", "-v", "ON_ERROR_STOP=1", f"--host={self._socket_dir}", f"--port={self._settings.port}"]
+        options = [*PSQL_OPTIONS, f"--host={self._socket_dir}", f"--port={self._settings.port}"]
         return run(f"{self._settings.bin_dir}/psql", *options, f"--dbname={conninfo(database)}", given=sql).strip()
 
     def pg_ctl(self, *arguments: str) -> None:
@@ -233,9 +237,7 @@ class Trial:
         statements = ["SET log_statement = none", "SET default_transaction_read_only = off"]
         for name, password in self._settings.passwords.items():
             if name in stored and not scram.matches(stored[name], password):
-                salt = secrets.token_bytes(scram.SALT_BYTES)
-                verifier = password if scram.is_verifier(password) else scram.verifier(password, salt)
-                statements.append(f"ALTER ROLE {identifier(name)} PASSWORD {literal(verifier)}")
+                statements.append(f"ALTER ROLE {identifier(name)} PASSWORD {literal(scram.new_verifier(password))}")
         self._server.query(";\n".join(statements))
 
 

@@ -15,6 +15,7 @@ import time
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, TypeAlias
 
+from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql import reader
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.reader import CONNECT_SECONDS, find_driver
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 
@@ -73,18 +74,9 @@ def delay(socket_dir: str, port: int, locks: Locks, seconds: float, patience: fl
     driver = find_driver()
 
     def connect(database: str) -> Any:
-        connection = driver.connect(
-            host=socket_dir,
-            port=port,
-            user="postgres",
-            dbname=database,
-            application_name=APPLICATION,
-            connect_timeout=CONNECT_SECONDS,
-            # The owner of a database chooses its search_path, and this is a superuser.
-            options="-c search_path=pg_catalog -c statement_timeout=0 -c client_connection_check_interval=0",
-        )
-        connection.autocommit = True
-        return connection
+        # The owner of a database chooses its search_path, and this is a superuser.
+        options = "-c search_path=pg_catalog -c statement_timeout=0 -c client_connection_check_interval=0"
+        return reader.connect(socket_dir, port, database=database, application_name=APPLICATION, options=options)
 
     for database, keys in locks.items():
         try:

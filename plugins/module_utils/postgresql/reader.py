@@ -115,6 +115,26 @@ def find_driver() -> Any:
     return driver_library
 
 
+def connect(host: str, port: int, user: str = "postgres", database: str = "postgres", **parameters: Any) -> Any:
+    """Return a connection in autocommit mode. parameters are libpq's. Raises Refusal and the driver's errors."""
+    connection = find_driver().connect(
+        host=host, port=port, user=user, dbname=database, connect_timeout=CONNECT_SECONDS, **parameters
+    )
+    connection.autocommit = True
+    return connection
+
+
+def login(params: Mapping[str, Any], database: str = "postgres", **parameters: Any) -> Any:
+    """Connect as the module options login_unix_socket, login_port and login_user specify."""
+    return connect(params["login_unix_socket"], params["login_port"], params["login_user"], database, **parameters)
+
+
+def verified_tls(options: Mapping[str, Any]) -> dict[str, str]:
+    """Return libpq's parameters for the module options ca_cert and client_cert. The latter file includes the key."""
+    pem = options["client_cert"]
+    return {"sslmode": "verify-full", "sslrootcert": options["ca_cert"], "sslcert": pem, "sslkey": pem}
+
+
 def read_settings(socket: str, port: int, user: str) -> dict[str, Setting] | None:
     """Return the settings of this host's server, None where there is none that answers.
 
@@ -126,9 +146,7 @@ def read_settings(socket: str, port: int, user: str) -> dict[str, Setting] | Non
         # Nothing is installed here yet.
         return None
     try:
-        connection = driver.connect(
-            host=socket, port=port, user=user, dbname="postgres", connect_timeout=CONNECT_SECONDS
-        )
+        connection = connect(socket, port, user)
     except driver.OperationalError:
         return None
     try:
@@ -154,17 +172,18 @@ def _read(target: Target, access: Mapping[str, Any], driver: Any) -> Server:
     try:
         connection = driver.connect(host=target.host, port=target.port, **access)
     except driver.Error as error:
-        return Server(target.name, target.address, error=_line(error))
+        return Server(target.name, target.address, error=one_line(error))
     try:
         with connection.cursor() as cursor:
             cursor.execute(QUERY)
             row = json.loads(cursor.fetchone()[0])
     except driver.Error as error:
-        return Server(target.name, target.address, error=_line(error))
+        return Server(target.name, target.address, error=one_line(error))
     finally:
         connection.close()
     return server_from_row(target.name, target.address, row)
 
 
-def _line(error: Exception) -> str:
+def one_line(error: Exception) -> str:
+    """Return a driver's error message without its line breaks."""
     return " ".join(str(error).split()) or type(error).__name__

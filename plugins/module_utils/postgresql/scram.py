@@ -10,6 +10,7 @@ import base64
 import hashlib
 import hmac
 import re
+import secrets
 
 ITERATIONS = 4096
 SALT_BYTES = 16
@@ -25,6 +26,11 @@ def verifier(password: str, salt: bytes, iterations: int = ITERATIONS) -> str:
     salted = hashlib.pbkdf2_hmac("sha256", password.encode(), salt, iterations)
     stored = hashlib.sha256(_hmac(salted, b"Client Key")).digest()
     return f"SCRAM-SHA-256${iterations}:{_text(salt)}${_text(stored)}:{_text(_hmac(salted, b'Server Key'))}"
+
+
+def new_verifier(password: str) -> str:
+    """Return a verifier with a random salt, or the password itself if it is a verifier already."""
+    return password if is_verifier(password) else verifier(password, secrets.token_bytes(SALT_BYTES))
 
 
 def matches(found: str | None, password: str) -> bool:

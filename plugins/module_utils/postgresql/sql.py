@@ -3,6 +3,9 @@
 
 from __future__ import annotations
 
+# With these options psql prints only the rows, unaligned, and fails at the first error.
+PSQL_OPTIONS = ("--no-psqlrc", "--no-align", "--tuples-only", "--quiet", "--set=ON_ERROR_STOP=1")
+
 
 def identifier(name: str) -> str:
     """Return a name as SQL takes it."""

@@ -66,6 +66,11 @@ def known_version(note: str) -> str:
     return match[1] if match else ""
 
 
+def installed_packages(status: str) -> list[str]:
+    """Return the names of the installed packages in dpkg's status file (dpkg-query(1), "db:Status-Status")."""
+    return re.findall(r"^Package: (\S+)\n(?:.+\n)*?Status: \S+ \S+ installed$", status, re.MULTILINE)
+
+
 def memory_mib(meminfo: str, cgroup_limit: str) -> int:
     """Return the memory a host may use, in MiB: /proc/meminfo's total, or the control group's limit if lower."""
     match = re.search(r"^MemTotal:\s+(\d+) kB", meminfo, re.MULTILINE)

@@ -16,7 +16,7 @@ _KEYWORDS = ("none", "public")
 _PREDEFINED = "pg_"
 
 
-@rule("postgresql_user_reserved", reads=("cluster_monitoring", "patroni_users", *_CONSOLE))
+@rule("postgresql_user_reserved", reads=("monitoring_enabled", "patroni_users", *_CONSOLE))
 def postgresql_users(inventory: Inventory) -> Iterator[Problem]:
     """Refuse users who would take over, or lose, password and rights of a user of the tier's own."""
     yield from _reserved("postgresql_user_reserved", "patroni_users", inventory.members("postgresql"), _of_postgresql)
@@ -49,7 +49,7 @@ def valkey_users(inventory: Inventory) -> Iterator[Problem]:
 
 def _of_postgresql(host: Host) -> Collection[str]:
     """Return the tier's own users of PostgreSQL. Without the collection's metrics the exporters' name is free."""
-    return own_users.POSTGRESQL - (set() if host.value("cluster_monitoring") else {own_users.MONITOR})
+    return own_users.POSTGRESQL - (set() if host.value("monitoring_enabled") else {own_users.MONITOR})
 
 
 def _of_console(host: Host) -> Collection[str]:

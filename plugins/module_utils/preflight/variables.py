@@ -66,20 +66,6 @@ _VALIDATOR_KEYS = (
 )
 
 
-def merge_specs(specs: Mapping[str, Mapping[str, Any]]) -> dict[str, dict[str, Any]]:
-    """Merge the argument specifications of roles into one mapping of variable to option.
-
-    Parameter: specs, by role name, each the content of `argument_specs` (entry point to specification).
-    Where several roles name a variable the first one counts.
-    """
-    merged: dict[str, dict[str, Any]] = {}
-    for entry_points in specs.values():
-        for entry_point in entry_points.values():
-            for name, option in (entry_point.get("options") or {}).items():
-                merged.setdefault(name, option)
-    return merged
-
-
 def nearest(name: str, known: Any, cutoff: float = 0.6) -> str:
     """Return the known name that is most like a name, or an empty string."""
     close = difflib.get_close_matches(name, list(known), n=1, cutoff=cutoff)

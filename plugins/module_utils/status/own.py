@@ -20,7 +20,7 @@ ARGUMENTS: dict[str, Any] = {
 
 
 def look(run: Run, options: Mapping[str, Any]) -> dict[str, Any]:
-    """Return what the module host_status returns. Parameters: options, as ARGUMENTS have them."""
+    """Return the host's units, addresses, certificates and running operations. options are those of ARGUMENTS."""
     units, folder = options["units"], options["certificates"]
     return {
         "units": reading.units(run, units),

@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Collection, Mapping, Sequence
 
 # What every host tells of itself, and what one host of a group tells of the whole.
@@ -27,3 +28,8 @@ def questions(
         return [*OWN, *(OWN_RULES if rules else ()), *(question for question in whole if first[question] == host)]
     left = [question for question in whole if first[question] in silent]
     return [each for each in left if host == next((one for one in groups[whole[each]] if one not in silent), "")]
+
+
+def single_query(name: str, **options: object) -> dict[str, str]:
+    """Return the arguments with which the module `status` runs one query on its own host."""
+    return {"questions": json.dumps({name: {"candidates": [{}], "options": options}})}

@@ -4,7 +4,7 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from dataclasses import replace
 from typing import Any
 
@@ -169,10 +169,11 @@ def expected(status: Status, plan: Plan, takes_over: bool = False) -> dict[str, 
     return {"state": state, "enabled": enabled}
 
 
-def keep_unit(module: AnsibleModule, options: Mapping[str, Any]) -> dict[str, Any]:
+def keep_unit(module: AnsibleModule, options: Mapping[str, Any], defer: Collection[str] = ()) -> dict[str, Any]:
     """Read, plan, act, remember. Raises Refusal and OSError.
 
-    Parameters: options, those of UNIT; what is left out has its default. Returns what the module `unit` does.
+    Parameters: options, those of UNIT; what is left out has its default. Returns `changed`, `actions`, `reasons`, `state` and `diff`.
+    If the plan has one of the actions in defer, nothing is done and the result has `deferred`.
     """
     params = {**{name: option.get("default") for name, option in UNIT.items()}, **options}
     wish = Wish(
@@ -194,6 +195,8 @@ def keep_unit(module: AnsibleModule, options: Mapping[str, Any]) -> dict[str, An
     record = read_record(wish.name)
     plan = make_plan(wish, before, files, record)
     after = before
+    if not module.check_mode and set(defer) & set(plan.actions):
+        return {**result(Plan(), before, after, takes_over=False), "deferred": True}
     if not module.check_mode:
         if "restart" in plan.actions and params["guard"]:
             wait_for_guard(module, wish.name, params["guard"], params["guard_timeout"])
@@ -213,6 +216,5 @@ def result(plan: Plan, before: Status, after: Status, takes_over: bool) -> dict[
         "actions": list(actions),
         "reasons": list(plan.reasons) if actions else [],
         "state": after.active_state,
-        "skipped_by_condition": skipped,
         "diff": {"before": describe(before), "after": expected(before, done, takes_over)},
     }

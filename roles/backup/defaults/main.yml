@@ -1,8 +1,5 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# What runs when. Times are those of the backup host.
-backup_jobs: "{{ __backup_default_jobs }}"
-
 # Where dumps, Valkey's backups and archives of events are kept, and for how long.
 backup_dir: /var/lib/holdfast/backup
 backup_retention:

@@ -1,15 +1,14 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# First, so that no job starts while its program is being deleted.
+# This comes first, so that no job starts while its program is being deleted.
 - name: remove | Stop the timers
   holdfast.persistence.backup_schedule:
     jobs: []
 
-- name: remove | Delete the program and the configuration
-  holdfast.persistence.program:
-    programs: "{{ __backup_own_programs | map('combine', {'state': 'absent'}) }}"
-
-# Backups are what is left when all else is gone: only `destroy_repositories` deletes them.
-- name: remove | Delete what the jobs keep
-  holdfast.persistence.teardown:
-    paths: "{{ __backup_removed + ([backup_dir] if __options.destroy_repositories | default(false) else []) }}"
+# Backups are deleted only with destroy_repositories.
+- name: remove | Delete the program, its configuration and its state
+  holdfast.persistence.service:
+    programs: "{{ cluster_plan.backup.programs | map('combine', {'state': 'absent'}) }}"
+    absent_paths: >-
+      {{ ['/etc/holdfast/backup-jobs.json', cluster_plan.backup.state_dir, cluster_plan.backup.metrics_file] | select
+         + ([cluster_plan.backup.dir] if __options.destroy_repositories | default(false) else []) }}

@@ -10,3 +10,5 @@ galaxy_info:
     - name: Debian
       versions: [bookworm, trixie]
 dependencies: []
+# Each role that depends on this one may bring parameters of its own.
+allow_duplicates: true

@@ -5,7 +5,7 @@
   ansible.builtin.file:
     path: "{{ item }}"
     state: absent
-  loop: "{{ __cluster_retired_files }}"
+  loop: "{{ cluster_plan.applications.retired_files }}"
   delegate_to: localhost
   vars:
     ansible_become: false
@@ -13,11 +13,10 @@
 
 - name: applications_retire | Note whose users and certificates are left
   ansible.builtin.lineinfile:
-    path: "{{ __cluster_record }}"
+    path: "{{ cluster_plan.applications.record }}"
     line: "{{ item }}"
     state: absent
-  # Also what the inventory lists itself by now: that is no application's any more.
-  loop: "{{ __cluster_recorded | difference(cluster_declared.added) }}"
+  loop: "{{ cluster_plan.applications.obsolete }}"
   delegate_to: localhost
   vars:
     ansible_become: false

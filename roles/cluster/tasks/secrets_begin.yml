@@ -4,7 +4,7 @@
 # NAME is the current one, NAME.next the coming, NAME.previous the one before.
 - name: secrets_begin | See whether a rotation is under way
   ansible.builtin.find:
-    paths: "{{ cluster_secrets_dir }}"
+    paths: "{{ cluster_plan.secrets_dir }}"
     patterns: "{{ __cluster_rotating | map('regex_replace', '$', '.previous') }}"
   register: __cluster_secrets_rotated
   delegate_to: localhost
@@ -16,7 +16,7 @@
   ansible.builtin.debug:
     msg: >-
       No new passwords are made: a rotation is under way, {{ __cluster_secrets_rotated.files | map(attribute='path') | map('basename') | sort | join(', ') }} in
-      {{ cluster_secrets_dir }} are the old ones and valid as well. This run finishes what an interruption left. To end the old ones run it with
+      {{ cluster_plan.secrets_dir }} are the old ones and valid as well. This run finishes what an interruption left. To end the old ones run it with
       rotate_passwords_finish=true, then run it again for new ones.
   run_once: true
   when: __cluster_secrets_rotated.matched > 0
@@ -30,7 +30,7 @@
     force: false
   diff: false
   # Those that exist, not those that the inventory gives.
-  loop: "{{ query('ansible.builtin.fileglob', *(__cluster_beginning | map('regex_replace', '^', cluster_secrets_dir ~ '/'))) }}"
+  loop: "{{ query('ansible.builtin.fileglob', *(__cluster_beginning | map('regex_replace', '^', cluster_plan.secrets_dir ~ '/'))) }}"
   loop_control:
     label: "{{ item | basename }}"
   delegate_to: localhost

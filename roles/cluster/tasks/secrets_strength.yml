@@ -8,7 +8,7 @@
       Nothing was changed. {{ __cluster_weak | join('; ') }}. Write a better password, or delete the file to have a password made.
     quiet: true
   vars:
-    __cluster_coming: "{{ query('ansible.builtin.fileglob', *(__cluster_rotating | map('regex_replace', '^(.*)$', cluster_secrets_dir ~ '/\\1.next'))) }}"
+    __cluster_coming: "{{ query('ansible.builtin.fileglob', *(__cluster_rotating | map('regex_replace', '^(.*)$', cluster_plan.secrets_dir ~ '/\\1.next'))) }}"
     __cluster_weak: >-
       {{ (__cluster_given | combine(dict(__cluster_coming | zip(query('ansible.builtin.file', *__cluster_coming)))))
          | holdfast.persistence.weak_passwords }}

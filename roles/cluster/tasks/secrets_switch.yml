@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 - name: secrets_switch | Find the new passwords
   ansible.builtin.find:
-    paths: "{{ cluster_secrets_dir }}"
+    paths: "{{ cluster_plan.secrets_dir }}"
     patterns: "{{ __cluster_rotating | map('regex_replace', '$', '.next') }}"
   register: __cluster_next
   delegate_to: localhost

@@ -1,6 +1,5 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-etcd_timing: "{{ patroni_timing | default('fast') }}"
 etcd_data_dir: "/var/lib/etcd/{{ cluster_name }}"
 etcd_quota_mebibytes: 2048
 etcd_compaction_retention: 1h

@@ -15,8 +15,7 @@ argument_specs:
       etcd_timing:
         type: str
         choices: [fast, standard, patient]
-        default: "{{ patroni_timing | default('fast') }}"
-        description: Profile of heartbeat and election timeout; the same as Patroni's.
+        description: Profile of heartbeat and election timeout; the same as Patroni's. Computed if not given, from C(patroni_timing).
       etcd_data_dir:
         type: path
         default: "/var/lib/etcd/{{ cluster_name }}"

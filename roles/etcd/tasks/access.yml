@@ -1,13 +1,11 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-- name: access | Keep the users, their rights, and authentication on
+- name: access | Manage users and permissions, and enable authentication
   holdfast.persistence.etcd_auth:
-    root_password: "{{ cluster_etcd_root_password }}"
-    # A run that was killed in a rotation left one of these in force.
-    previous_root_passwords: "{{ etcd_previous_root_passwords + __etcd_rotating_root }}"
-    users: "{{ etcd_users + __etcd_rotating_users }}"
-    absent_users: "{{ [] if __etcd_keep_rotating else ['patroni-rotating'] }}"
-    patience: "{{ etcd_restart_patience }}"
+    patience: "{{ cluster_plan.etcd.restart_patience }}"
+    # The temporary user of a rotation is removed as soon as Patroni no longer logs in with it.
+    absent_users: "{{ ['patroni-rotating'] if __etcd_rotated | default(false) else lookup('holdfast.persistence.reveal', cluster_plan.etcd.access.absent_users) }}"
   module_defaults:
-    group/holdfast.persistence.etcd: "{{ cluster_etcd_connection }}"
+    group/holdfast.persistence.etcd: "{{ lookup('holdfast.persistence.reveal', cluster_plan.etcd.connection) }}"
+    holdfast.persistence.etcd_auth: "{{ lookup('holdfast.persistence.reveal', cluster_plan.etcd.access) }}"
   run_once: true

@@ -10,29 +10,31 @@
 
 # Below /run: a host that restarts has forgotten the detour, and the next run of the playbook makes it again.
 - name: detour | Write the rules and their unit
-  holdfast.persistence.files:
+  holdfast.persistence.service:
     files:
       - path: "{{ __etcd_detour_rules }}"
-        content: "{{ lookup('ansible.builtin.template', 'detour.nft.j2') }}"
+        template: detour.nft.j2
       - path: "{{ __etcd_detour_unit }}"
-        content: "{{ lookup('ansible.builtin.template', 'detour.service.j2') }}"
+        template: detour.service.j2
 
 - name: detour | Lead connections from the old addresses to the new ones
-  holdfast.persistence.unit:
-    name: "{{ __etcd_detour_unit | basename }}"
-    restart_on: ["{{ __etcd_detour_unit }}", "{{ __etcd_detour_rules }}"]
+  holdfast.persistence.service:
+    units:
+      - name: "{{ __etcd_detour_unit | basename }}"
+        restart_on: ["{{ __etcd_detour_unit }}", "{{ __etcd_detour_rules }}"]
 
 # All at once: the cluster has stopped already, and becomes ready only when most members are there.
 - name: detour | Start the members at their new addresses
-  holdfast.persistence.unit:
-    name: etcd.service
-    restart_on: ["{{ __etcd_settings }}"]
-    no_block: true
+  holdfast.persistence.service:
+    units:
+      - name: etcd.service
+        restart_on: ["{{ __etcd_settings }}"]
+        no_block: true
 
 - name: detour | Wait until the cluster can decide again
   holdfast.persistence.etcd_cluster_info:
-    endpoints: "{{ __etcd_any_endpoints }}"
-    patience: "{{ etcd_join_patience }}"
+    endpoints: "{{ cluster_plan.etcd.possible_endpoints }}"
+    patience: "{{ cluster_plan.etcd.join_patience }}"
   module_defaults:
-    group/holdfast.persistence.etcd: "{{ cluster_etcd_connection }}"
+    group/holdfast.persistence.etcd: "{{ lookup('holdfast.persistence.reveal', cluster_plan.etcd.connection) }}"
   run_once: true

@@ -3,10 +3,10 @@
 # __etcd_patience: for how many seconds members may come back.
 - name: healthy | Wait until all members are healthy
   holdfast.persistence.etcd_cluster_info:
-    declared_members: "{{ cluster_groups.etcd }}"
+    declared_members: "{{ cluster_plan.groups.etcd }}"
     fail_on: none
   module_defaults:
-    group/holdfast.persistence.etcd: "{{ cluster_etcd_connection }}"
+    group/holdfast.persistence.etcd: "{{ lookup('holdfast.persistence.reveal', cluster_plan.etcd.connection) }}"
   register: __etcd_health
   until: __etcd_health.findings | map(attribute='rule') | intersect(__etcd_unhealthy) == []
   retries: "{{ __etcd_patience }}"

@@ -6,21 +6,21 @@
   any_errors_fatal: true
   when: inventory_hostname == __etcd_joiner
   module_defaults:
-    group/holdfast.persistence.etcd: "{{ cluster_etcd_connection }}"
+    group/holdfast.persistence.etcd: "{{ lookup('holdfast.persistence.reveal', cluster_plan.etcd.connection) }}"
     holdfast.persistence.etcd_member:
       name: "{{ inventory_hostname }}"
-      peer_url: "{{ cluster_address | holdfast.persistence.url(cluster_ports.etcd_peer) }}"
-      endpoints: "{{ __etcd_other_endpoints }}"
-      patience: "{{ etcd_join_patience }}"
+      peer_url: "{{ cluster_plan.etcd.peer_url }}"
+      endpoints: "{{ cluster_plan.etcd.other_endpoints }}"
+      patience: "{{ cluster_plan.etcd.join_patience }}"
   block:
     - name: join_member | Add the member as a learner
       holdfast.persistence.etcd_member:
         state: joined
-        data_dir: "{{ etcd_data_dir }}"
+        data_dir: "{{ cluster_plan.etcd.data_dir }}"
       register: __etcd_joined
 
     - name: join_member | Write which cluster the member joins
-      holdfast.persistence.files:
+      holdfast.persistence.service:
         files:
           - path: "{{ __etcd_join }}"
             content: |
@@ -29,17 +29,18 @@
       when: __etcd_joined.starts_as | length > 0
 
     - name: join_member | Start the member
-      holdfast.persistence.unit:
-        name: etcd.service
-        enabled: true
-        no_block: true
-        # One that could not start so far waits for a while before each attempt.
-        restart_on: "{{ [__etcd_join] if __etcd_joined.starts_as | length > 0 else [] }}"
+      holdfast.persistence.service:
+        units:
+          - name: etcd.service
+            enabled: true
+            no_block: true
+            # One that could not start so far waits for a while before each attempt.
+            restart_on: "{{ [__etcd_join] if __etcd_joined.starts_as | length > 0 else [] }}"
 
     - name: join_member | Promote the learner to a voter when caught up
       holdfast.persistence.etcd_member:
         state: voting
 
     - name: join_member | Delete the settings for joining
-      holdfast.persistence.teardown:
-        paths: ["{{ __etcd_join }}"]
+      holdfast.persistence.service:
+        absent_paths: ["{{ __etcd_join }}"]

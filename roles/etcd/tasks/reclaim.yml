@@ -2,9 +2,9 @@
 # SPDX-License-Identifier: Apache-2.0
 - name: reclaim | Compact, defragment every member, disarm the alarm last
   holdfast.persistence.etcd_space:
-    quota_mebibytes: "{{ etcd_quota_mebibytes }}"
+    quota_mebibytes: "{{ cluster_plan.etcd.quota_mebibytes }}"
   module_defaults:
-    group/holdfast.persistence.etcd: "{{ cluster_etcd_connection }}"
+    group/holdfast.persistence.etcd: "{{ lookup('holdfast.persistence.reveal', cluster_plan.etcd.connection) }}"
   register: __etcd_space
   run_once: true
 

@@ -5,7 +5,7 @@
 - name: refuse_full | Ask etcd for alarms
   holdfast.persistence.ask:
     module: holdfast.persistence.etcd_cluster_info
-    options: "{{ cluster_etcd_connection | combine({'fail_on': 'none'}) }}"
+    options: "{{ lookup('holdfast.persistence.reveal', cluster_plan.etcd.connection) | combine({'fail_on': 'none'}) }}"
   register: __etcd_alarms
 
 - name: refuse_full | Refuse beside an alarm

@@ -1,10 +1,10 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
 - name: remove | Stop etcd, delete configuration and data
-  holdfast.persistence.teardown:
-    units: [etcd.service]
-    paths:
-      - "{{ etcd_data_dir }}"
+  holdfast.persistence.service:
+    absent_units: [etcd.service]
+    absent_paths:
+      - "{{ cluster_plan.etcd.data_dir }}"
       - "{{ __etcd_settings }}"
       - "{{ __etcd_bootstrap }}"
       - "{{ __etcd_drop_in }}"

@@ -5,21 +5,22 @@
   any_errors_fatal: true
   when: inventory_hostname == __etcd_mover
   module_defaults:
-    group/holdfast.persistence.etcd: "{{ cluster_etcd_connection | combine({'endpoints': __etcd_any_endpoints}) }}"
+    group/holdfast.persistence.etcd: "{{ lookup('holdfast.persistence.reveal', cluster_plan.etcd.connection) | combine({'endpoints': cluster_plan.etcd.possible_endpoints}) }}"
   block:
     - name: renumber_member | Tell the cluster the member's new address
       holdfast.persistence.etcd_member:
         name: "{{ inventory_hostname }}"
-        peer_url: "{{ cluster_address | holdfast.persistence.url(cluster_ports.etcd_peer) }}"
+        peer_url: "{{ cluster_plan.etcd.peer_url }}"
         state: moved
 
     - name: renumber_member | Start the member there
-      holdfast.persistence.unit:
-        name: etcd.service
-        restart_on: ["{{ __etcd_settings }}"]
-        no_block: true
+      holdfast.persistence.service:
+        units:
+          - name: etcd.service
+            restart_on: ["{{ __etcd_settings }}"]
+            no_block: true
 
     - name: renumber_member | Wait until the member answers there
       holdfast.persistence.etcd_cluster_info:
-        endpoints: ["{{ cluster_address | holdfast.persistence.url(cluster_ports.etcd_client) }}"]
-        patience: "{{ etcd_join_patience }}"
+        endpoints: ["{{ cluster_plan.etcd.client_url }}"]
+        patience: "{{ cluster_plan.etcd.join_patience }}"

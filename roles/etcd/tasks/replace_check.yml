@@ -3,9 +3,9 @@
 - name: replace_check | Ask etcd's members
   holdfast.persistence.etcd_cluster_info:
     fail_on: critical
-    patience: "{{ etcd_restart_patience }}"
+    patience: "{{ cluster_plan.etcd.restart_patience }}"
   module_defaults:
-    group/holdfast.persistence.etcd: "{{ cluster_etcd_connection }}"
+    group/holdfast.persistence.etcd: "{{ lookup('holdfast.persistence.reveal', cluster_plan.etcd.connection) }}"
   register: __etcd_left
   run_once: true
 

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 - name: update | Look at the packages, and at the program that runs
   holdfast.persistence.package_status:
-    programs: "{{ __etcd_programs }}"
+    programs: [{name: etcd.service, packages: "{{ cluster_plan.platform.packages.etcd }}"}]
     upgrades: "{{ __options.update_packages }}"
   register: __etcd_status
 
@@ -10,8 +10,15 @@
   holdfast.persistence.etcd_cluster_info:
     fail_on: none
   module_defaults:
-    group/holdfast.persistence.etcd: "{{ cluster_etcd_connection }}"
+    group/holdfast.persistence.etcd: "{{ lookup('holdfast.persistence.reveal', cluster_plan.etcd.connection) }}"
   register: __etcd_now
+  run_once: true
+
+- name: update | Order the outdated members, with the leader last
+  ansible.builtin.set_fact:
+    __etcd_update_order: "{{ __etcd_outdated | reject('eq', __etcd_now.cluster.leader) + __etcd_outdated | select('eq', __etcd_now.cluster.leader) }}"
+  vars:
+    __etcd_outdated: "{{ ansible_play_hosts | map('extract', hostvars) | selectattr('__etcd_status.reasons') | map(attribute='inventory_hostname') }}"
   run_once: true
 
 - name: update | Show which members are updated, in this order, and why

@@ -22,7 +22,7 @@
     # Also true where somebody else upgraded the package and nobody restarted the member.
     - name: update_member | Read whether the member runs an old program now
       holdfast.persistence.package_status:
-        programs: "{{ __etcd_programs }}"
+        programs: [{name: etcd.service, packages: "{{ cluster_plan.platform.packages.etcd }}"}]
         upgrades: false
       register: __etcd_upgraded
 

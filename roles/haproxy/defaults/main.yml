@@ -1,11 +1,9 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-haproxy_timing: "{{ patroni_timing | default('fast') }}"
 haproxy_listen_address: "*"
 haproxy_max_connections: 4000
 haproxy_source_max_connections: "{{ haproxy_max_connections | int // 2 }}"
 haproxy_member_max_connections: 0
-haproxy_hold: "{{ cluster_timings[haproxy_timing].patroni.ttl + cluster_timings[haproxy_timing].patroni.loop_wait + 10 }}"
 haproxy_read_only_max_lag: 16MB
 haproxy_read_only_fallback: true
 haproxy_synchronous_check: "{{ '/quorum' if cluster_platform.patroni.quorum else '/sync' }}"
@@ -16,6 +14,3 @@ haproxy_liveness_port: 5009
 haproxy_vip_router_id: 51
 haproxy_vip_preempt: false
 haproxy_vip_advert_interval: 0.5
-haproxy_vip_check_ttl: >-
-  {{ ':' not in cluster_vip and cluster_groups.balancer | map('extract', cluster_addresses)
-     | map('holdfast.persistence.in_networks', [cluster_vip ~ '/' ~ cluster_vip_prefix]) is all }}

@@ -12,10 +12,9 @@ argument_specs:
     version_added: 0.1.0
     options:
       haproxy_timing:
-        description: Timing profile for the checks, see C(cluster_timings).
+        description: Timing profile for the checks, see C(cluster_timings). Computed if not given, from C(patroni_timing).
         type: str
         choices: [fast, standard, patient]
-        default: "{{ patroni_timing | default('fast') }}"
       haproxy_listen_address:
         description: Address to listen on; C(*) is every IPv4 address, which the virtual address needs.
         type: str

@@ -1,7 +1,37 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-- name: Configure
-  ansible.builtin.import_tasks: configure.yml
+- name: Configure and start HAProxy, and keepalived if there is a virtual IP address
+  holdfast.persistence.service:
+    files:
+      - {path: /etc/haproxy/hold.lua, src: hold.lua}
+      - {path: /etc/haproxy/haproxy.cfg, template: haproxy.cfg.j2, validate: [haproxy, -c, -f, "%s"]}
+      - {path: /etc/systemd/system/haproxy.service.d/sandbox.conf, template: haproxy.sandbox.conf.j2}
+      - {path: /etc/keepalived/vip, template: vip.j2, mode: "0755", only_if: &vip "{{ cluster_plan.vip | length > 0 }}"}
+      - {path: /etc/keepalived/keepalived.conf, template: keepalived.conf.j2, only_if: *vip}
+      - {path: /etc/systemd/system/keepalived.service.d/holdfast.conf, template: keepalived.service.conf.j2, only_if: *vip}
+      - {path: /etc/systemd/system/keepalived.service.d/sandbox.conf, template: keepalived.sandbox.conf.j2, only_if: *vip}
+    units:
+      - name: haproxy.service
+        enabled: true
+        # After a reload the old worker keeps its connections. A restart would close them.
+        reload_on:
+          - /etc/haproxy/haproxy.cfg
+          - /etc/haproxy/hold.lua
+          - "{{ cluster_plan.tls_dir }}/haproxy.pem"
+          - "{{ cluster_plan.ca_cert }}"
+          - "{{ cluster_plan.tls_dir }}/both-ca.crt"
+          - "{{ cluster_plan.tls_dir }}/revoked.crl"
+      - name: keepalived.service
+        enabled: true
+        restart_on: [/etc/systemd/system/keepalived.service.d/holdfast.conf]
+        reload_on: [/etc/keepalived/keepalived.conf]
+        defer: [restart, reload]
+        only_if: *vip
+  register: __haproxy_configured
 
-- name: Run the services
-  ansible.builtin.import_tasks: service.yml
+# There is then always another host that can take the virtual IP address.
+- name: Restart or reload keepalived on one host at a time
+  holdfast.persistence.service:
+    units: "{{ __haproxy_configured.deferred }}"
+  throttle: 1
+  when: __haproxy_configured.deferred | length > 0

@@ -1,10 +1,10 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
 - name: remove | Stop routing and delete the configuration
-  holdfast.persistence.teardown:
+  holdfast.persistence.service:
     # Units stop in this order: the address moves to another balancer before routing ends here.
-    units: [keepalived.service, haproxy.service]
-    paths:
+    absent_units: [keepalived.service, haproxy.service]
+    absent_paths:
       - /etc/keepalived/vip
       - /etc/keepalived/keepalived.conf
       - /etc/systemd/system/keepalived.service.d/holdfast.conf

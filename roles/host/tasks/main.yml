@@ -1,26 +1,68 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# Before the firewall's file is written, which a boot would load.
-- name: Keep the operator's connection
-  ansible.builtin.import_tasks: connection.yml
+# This comes before the rules are written, because a reboot would load them.
+- name: Check that the firewall admits the operator's connection
+  ansible.builtin.include_tasks: connection.yml
+  when: cluster_plan.host.firewall
 
-- name: See whether the tier is new
-  ansible.builtin.import_tasks: marks.yml
-
-- name: Know where packages come from
+- name: Add the source of Valkey's packages
   ansible.builtin.import_tasks: sources.yml
 
-- name: Install the packages
-  ansible.builtin.import_tasks: packages.yml
+- name: Install packages and create users
+  ansible.builtin.include_tasks: packages.yml
+  when: (cluster_plan.host.missing_packages + cluster_plan.host.missing_users) | length > 0
 
-- name: Keep packages from restarting services
-  ansible.builtin.import_tasks: restarts.yml
+- name: Configure the host
+  holdfast.persistence.service:
+    files:
+      - {path: "{{ __host_firewall_rules }}", template: firewall.nft.j2, only_if: &rules "{{ cluster_plan.host.has_rules }}"}
+      - {path: "{{ __host_firewall_unit }}", template: holdfast-firewall.service.j2, only_if: *rules}
+      - {path: "{{ __host_firewall_stands }}", src: firewall-stands, mode: "0755", only_if: *rules}
+      - {path: "{{ __host_firewall_back }}", src: firewall-back, mode: "0755", only_if: *rules}
+      - {path: /etc/sysctl.d/60-holdfast.conf, template: sysctl.conf.j2}
+      - {path: /etc/tmpfiles.d/holdfast-hugepages.conf, template: hugepages.conf.j2}
+      - path: /etc/postgresql-common/createcluster.d/holdfast.conf
+        template: createcluster.conf.j2
+        only_if: "{{ 'postgresql' in group_names or 'backup' in group_names }}"
+      - "{{ cluster_plan.host.exporter_conditions }}"
+      - {path: /etc/needrestart/conf.d/holdfast.conf, template: needrestart.conf.j2, only_if: "{{ cluster_plan.host.hold_restarts }}"}
+      - path: /usr/sbin/policy-rc.d
+        template: policy-rc.d.j2
+        mode: "0755"
+        only_if: "{{ cluster_plan.host.hold_restarts and not cluster_plan.host.foreign_policy }}"
+      # Without time servers in the inventory, the distribution's configuration stays.
+      - path: /etc/chrony/chrony.conf
+        template: chrony.conf.j2
+        only_if: "{{ cluster_plan.host.time_sync and cluster_plan.host.time_servers | length > 0 }}"
+    units:
+      - {name: chrony.service, enabled: true, restart_on: [/etc/chrony/chrony.conf], only_if: "{{ cluster_plan.host.time_sync }}"}
+      # A reload replaces the rules in one transaction. Stopping the unit deletes only its own table.
+      - name: holdfast-firewall.service
+        enabled: *rules
+        state: "{{ 'started' if cluster_plan.host.has_rules else 'stopped' }}"
+        restart_on: ["{{ __host_firewall_unit }}"]
+        reload_on: ["{{ __host_firewall_rules }}"]
+        defer: [daemon_reload, enable, disable, start, stop, restart, reload]
+        only_if: "{{ cluster_plan.host.has_rules or cluster_plan.host.had_rules }}"
+  register: __host_configured
 
-- name: Set the kernel
-  ansible.builtin.import_tasks: kernel.yml
+- name: Apply the kernel settings
+  holdfast.persistence.kernel_settings:
+    settings: "{{ cluster_plan.host.sysctl | combine(cluster_plan.host.hugepages) }}"
 
-- name: Keep the clock
-  ansible.builtin.import_tasks: time.yml
+# The unit stays active if someone changes the rules in the kernel.
+- name: Compare the active firewall rules with their file
+  ansible.builtin.command:
+    argv: ["{{ __host_firewall_stands }}"]
+    removes: "{{ __host_firewall_stands }}"
+  register: __host_compared
+  check_mode: false
+  changed_when: ansible_check_mode and __host_compared.rc == 1
+  failed_when: __host_compared.rc not in [0, 1]
+  when: cluster_plan.host.has_rules and __host_configured.deferred | length == 0
 
-- name: Close what is not needed
-  ansible.builtin.import_tasks: firewall.yml
+- name: Load or delete the firewall rules
+  ansible.builtin.include_tasks: firewall.yml
+  when: >-
+    (__host_configured.deferred | length > 0 or __host_compared.rc | default(0) == 1) and not ansible_check_mode
+    or cluster_plan.host.had_rules and not cluster_plan.host.has_rules

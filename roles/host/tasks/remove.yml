@@ -1,14 +1,21 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# Time service and packages stay; what the kernel runs with stays until the next boot.
-- name: remove | See whether packages are kept from restarting services by this role
-  ansible.builtin.find:
-    paths: /usr/sbin
-    patterns: policy-rc.d
-    contains: '# Managed by Ansible \(holdfast'
-  register: __host_policy_ours
-
+# The time service and the packages stay. Kernel settings stay until the next reboot.
 - name: remove | Delete the host's own files
-  holdfast.persistence.teardown:
-    units: [holdfast-firewall-back.timer, holdfast-firewall.service]
-    paths: "{{ __host_removed + (['/usr/sbin/policy-rc.d'] if __host_policy_ours.matched > 0 else []) }}"
+  holdfast.persistence.service:
+    absent_units: [holdfast-firewall-back.timer, holdfast-firewall.service]
+    absent_paths: "{{ __host_paths + ([] if cluster_plan.host.foreign_policy else ['/usr/sbin/policy-rc.d']) }}"
+  vars:
+    __host_paths:
+      - /etc/needrestart/conf.d/holdfast.conf
+      - /etc/holdfast
+      - /usr/local/lib/holdfast
+      - "{{ __host_firewall_unit }}"
+      - /etc/sysctl.d/60-holdfast.conf
+      - /etc/tmpfiles.d/holdfast-hugepages.conf
+      - /etc/postgresql-common/createcluster.d/holdfast.conf
+      - /etc/apt/sources.list.d/holdfast-backports.sources
+      - /etc/apt/preferences.d/holdfast-backports
+      - /run/holdfast
+      - "{{ __host_firewall_kept }}"
+      - /var/lib/holdfast/settled.json

@@ -1,6 +1,5 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-monitoring_enabled: "{{ cluster_groups.monitoring | length > 0 }}"
 monitoring_scrape_interval: 15
 monitoring_runbooks: docs/runbooks
 

@@ -5,7 +5,7 @@
     path: "{{ item }}"
     state: directory
     mode: u=rwx
-  loop: ["{{ monitoring_export_dir }}", "{{ monitoring_export_dir }}/dashboards"]
+  loop: ["{{ cluster_plan.monitoring.export_dir }}", "{{ cluster_plan.monitoring.export_dir }}/dashboards"]
   register: __monitoring_export_folder
   delegate_to: localhost
   run_once: true
@@ -15,14 +15,14 @@
 - name: export | Write what a Prometheus elsewhere needs
   ansible.builtin.copy:
     content: "{{ item.content }}"
-    dest: "{{ monitoring_export_dir }}/{{ item.name }}"
+    dest: "{{ cluster_plan.monitoring.export_dir }}/{{ item.name }}"
     mode: "0600"
   diff: false
   loop:
     - name: scrape.yml
-      content: "{{ lookup('ansible.builtin.template', 'scrape.yml.j2', template_vars={'__monitoring_files': '', '__monitoring_pem': 'scraper.pem'}) }}"
+      content: "{{ lookup('ansible.builtin.template', 'scrape.yml.j2', template_vars={'directory': '', 'pem': 'scraper.pem'}) }}"
     - name: alerts.yml
-      content: "{{ __monitoring_alerts }}"
+      content: "{{ lookup('ansible.builtin.template', 'alerts.yml.j2') }}"
   loop_control:
     label: "{{ item.name }}"
   # In check mode the folder is still missing.
@@ -35,7 +35,7 @@
 - name: export | Write the dashboards for Grafana
   ansible.builtin.copy:
     content: "{{ item.content }}"
-    dest: "{{ monitoring_export_dir }}/dashboards/{{ item.path }}"
+    dest: "{{ cluster_plan.monitoring.export_dir }}/dashboards/{{ item.path }}"
     mode: "0644"
   diff: false
   loop: "{{ query('holdfast.persistence.dashboards', 'grafana') }}"
@@ -51,12 +51,12 @@
   ansible.builtin.copy:
     # In check mode certificates that are not issued yet are still missing.
     content: "{{ lookup('ansible.builtin.file', item, rstrip=false) if item is ansible.builtin.exists or not ansible_check_mode else '' }}"
-    dest: "{{ monitoring_export_dir }}/{{ item | basename }}"
+    dest: "{{ cluster_plan.monitoring.export_dir }}/{{ item | basename }}"
     mode: "0600"
   diff: false
   loop:
-    - "{{ tls_folder }}/ca.crt"
-    - "{{ tls_folder }}/hosts/{{ cluster_hosts | first }}/scraper.pem"
+    - "{{ cluster_plan.tls.folder }}/ca.crt"
+    - "{{ cluster_plan.tls.folder }}/hosts/{{ cluster_plan.managed_hosts | first }}/scraper.pem"
   loop_control:
     label: "{{ item | basename }}"
   when: not (ansible_check_mode and __monitoring_export_folder is changed)

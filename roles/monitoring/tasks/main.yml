@@ -1,21 +1,9 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-- name: Tell of the host
-  ansible.builtin.include_tasks: exporters.yml
-  when: cluster_monitoring
+- name: Export the host's metrics, or remove the exporters
+  ansible.builtin.include_tasks: "{{ 'configure.yml' if cluster_plan.monitoring.enabled else 'remove.yml' }}"
+  when: cluster_plan.monitoring.enabled or cluster_plan.monitoring.has_exporters
 
-- name: Watch all hosts
-  ansible.builtin.include_tasks: server.yml
-  when: __monitoring_here
-
-- name: Stop watching from a host that has left the group
-  ansible.builtin.include_tasks: leave.yml
-  when: cluster_monitoring and not __monitoring_here
-
-- name: Prepare a Prometheus elsewhere
+- name: Prepare an external Prometheus
   ansible.builtin.include_tasks: export.yml
-  when: monitoring_export_dir | length > 0
-
-- name: Remove what nobody asks for any more
-  ansible.builtin.include_tasks: remove.yml
-  when: not cluster_monitoring
+  when: cluster_plan.monitoring.export_dir | length > 0

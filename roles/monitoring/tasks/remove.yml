@@ -1,25 +1,22 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# Only what this role has set up: a host may have exporters of somebody else.
-- name: remove | See whether exporters are ours
-  ansible.builtin.stat:
-    path: "{{ __monitoring_mark }}"
-    get_checksum: false
-  register: __monitoring_ours
+# A host may have exporters that belong to someone else.
+- name: remove | Remove what the role has installed
+  when: cluster_plan.monitoring.has_exporters
+  block:
+    - name: remove | Stop the exporters, Prometheus and Alertmanager, and delete their files
+      holdfast.persistence.service:
+        programs: "{{ cluster_plan.monitoring.programs | map('combine', {'state': 'absent'}) }}"
+        absent_units: >-
+          {{ cluster_plan.monitoring.exporter_units | map(attribute='name') + cluster_plan.monitoring.obsolete_units
+             + ['prometheus.service', 'prometheus-alertmanager.service'] }}
+        # The collected data is deleted only with the cluster.
+        absent_paths: >-
+          {{ cluster_plan.monitoring.exporter_files | map(attribute='path') + cluster_plan.monitoring.obsolete_files
+             + [__monitoring_passwords, __monitoring_textfiles ~ '/holdfast.prom', __monitoring_folder]
+             + ['/etc/systemd/system/prometheus.service.d/holdfast.conf', '/etc/systemd/system/prometheus-alertmanager.service.d/holdfast.conf']
+             + (['/var/lib/prometheus/metrics2', '/var/lib/prometheus/alertmanager'] if __options.confirm_destroy | default('') else []) }}
 
-- name: remove | Stop and delete the program that judges this host
-  holdfast.persistence.program:
-    programs: "{{ __monitoring_own_programs | map('combine', {'state': 'absent', 'settings': {}}) }}"
-  when: __monitoring_ours.stat.exists
-
-- name: remove | Stop exporters, Prometheus and Alertmanager, and delete their files
-  holdfast.persistence.teardown:
-    units: "{{ __monitoring_units }}"
-    # What was measured goes with the cluster alone.
-    paths: "{{ __monitoring_removed + (__monitoring_data if __options.confirm_destroy | default('') else []) }}"
-  when: __monitoring_ours.stat.exists
-
-- name: remove | Delete the file that tells that exporters were ours
-  holdfast.persistence.teardown:
-    paths: ["{{ __monitoring_mark }}"]
-  when: __monitoring_ours.stat.exists
+    - name: remove | Delete the file that marks the exporters as the collection's
+      holdfast.persistence.service:
+        absent_paths: [/etc/holdfast/web.yml]

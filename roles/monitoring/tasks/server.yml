@@ -1,22 +1,51 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-- name: server | Write the files of Prometheus and Alertmanager
-  holdfast.persistence.files:
-    files: "{{ __monitoring_server_files + __monitoring_pages }}"
+- name: server | Configure and start Prometheus and Alertmanager
+  holdfast.persistence.service:
+    files:
+      - {path: "{{ __monitoring_folder }}"}
+      - {path: "{{ __monitoring_folder }}/web.yml", template: web.yml.j2, vars: {pem: monitoring.pem}}
+      - {path: "{{ __monitoring_folder }}/alerts.yml", template: alerts.yml.j2, validate: [promtool, check, rules, "%s"]}
+      # These two belong to the user, because the units have no supplementary groups with PrivateUsers=.
+      - path: "{{ __monitoring_folder }}/prometheus.yml"
+        template: prometheus.yml.j2
+        owner: prometheus
+        mode: "0600"
+        sensitive: true
+        validate: [promtool, check, config, "%s"]
+      - path: "{{ __monitoring_folder }}/alertmanager.yml"
+        template: alertmanager.yml.j2
+        owner: prometheus
+        mode: "0600"
+        sensitive: true
+        validate: [amtool, check-config, "%s"]
+      - {path: "{{ __monitoring_folder }}/peers.yml", template: peers.yml.j2}
+      - {path: /etc/systemd/system/prometheus.service.d/holdfast.conf, template: prometheus.conf.j2}
+      - {path: /etc/systemd/system/prometheus-alertmanager.service.d/holdfast.conf, template: alertmanager.conf.j2}
+      - {path: "{{ __monitoring_folder }}/consoles"}
+      - {path: "{{ __monitoring_folder }}/user"}
+      - "{{ query('holdfast.persistence.dashboards', 'console', prefix=__monitoring_folder ~ '/') }}"
+    # Until it is reloaded, Prometheus keeps connections that use an old certificate (prometheus#9512).
+    units:
+      - name: prometheus-alertmanager.service
+        enabled: true
+        restart_on: [/etc/systemd/system/prometheus-alertmanager.service.d/holdfast.conf]
+        reload_on: ["{{ __monitoring_folder }}/alertmanager.yml", "{{ cluster_plan.tls_dir }}/monitoring.pem", "{{ cluster_plan.ca_cert }}"]
+        defer: [restart, reload]
+      - name: prometheus.service
+        enabled: true
+        restart_on: [/etc/systemd/system/prometheus.service.d/holdfast.conf]
+        reload_on:
+          - "{{ __monitoring_folder }}/prometheus.yml"
+          - "{{ __monitoring_folder }}/alerts.yml"
+          - "{{ cluster_plan.tls_dir }}/monitoring.pem"
+          - "{{ cluster_plan.ca_cert }}"
+        defer: [restart, reload]
   register: __monitoring_configured
 
-# Prometheus keeps connections that were made with an old certificate until it is reloaded (prometheus#9512).
-- name: server | Run Prometheus and Alertmanager
-  holdfast.persistence.unit:
-    name: "{{ item.unit }}"
-    enabled: true
-    restart_on: ["/etc/systemd/system/{{ item.unit }}.d/holdfast.conf"]
-    reload_on: "{{ item.files | map('regex_replace', '^', __monitoring_folder ~ '/') | list + [__monitoring_certificate, __monitoring_ca] }}"
-    pending: "{{ __monitoring_configured.changed_paths }}"
-  loop:
-    - {unit: prometheus-alertmanager.service, files: [alertmanager.yml]}
-    - {unit: prometheus.service, files: [prometheus.yml, alerts.yml]}
-  loop_control:
-    label: "{{ item.unit }}"
-  # Of two that watch each other, one does so meanwhile.
+# Of two monitoring hosts, one keeps running.
+- name: server | Restart or reload on one host at a time
+  holdfast.persistence.service:
+    units: "{{ __monitoring_configured.deferred }}"
   throttle: 1
+  when: __monitoring_configured.deferred | length > 0

@@ -11,3 +11,4 @@ galaxy_info:
       versions: [bookworm, trixie]
 dependencies:
   - role: holdfast.persistence.cluster
+    when: cluster_unresolved

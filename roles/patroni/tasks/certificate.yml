@@ -1,27 +1,15 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# Where its configuration changed as well, Patroni overlooks a new certificate (Patroni.reload_config of 3.0 to 4.1).
-- name: certificate | See whether Patroni shows the certificate on disk
+# Patroni misses a new certificate if its configuration has changed too (Patroni.reload_config, 3.0 to 4.1).
+- name: certificate | Check that Patroni presents the certificate on disk
   holdfast.persistence.tls_check:
-    endpoints: "{{ __patroni_endpoints }}"
-    ca_cert: "{{ __patroni_ca_file }}"
-    # More than one attempt, of 5 s each: a Patroni that is busy has not overlooked anything.
+    endpoints: "{{ cluster_plan.tls.endpoints | selectattr('name', 'eq', 'Patroni') }}"
+    ca_cert: "{{ cluster_plan.ca_cert }}"
+    # An attempt takes up to 5 s, and a busy Patroni may need more than one.
     patience: 12
     fail: false
-  register: __patroni_shown
-  when: not ansible_check_mode or __patroni_unit.state == 'active'
+  register: __patroni_presented
 
 - name: certificate | Reload the certificate
-  when: __patroni_shown.problems | default({}) | length > 0
-  block:
-    - name: certificate | Reload Patroni once more
-      ansible.builtin.systemd_service:
-        name: patroni.service
-        state: reloaded
-
-    - name: certificate | Wait until the server shows the certificate
-      holdfast.persistence.tls_check:
-        endpoints: "{{ __patroni_endpoints }}"
-        ca_cert: "{{ __patroni_ca_file }}"
-        patience: 30
-      when: not ansible_check_mode
+  ansible.builtin.include_tasks: reload.yml
+  when: __patroni_presented.problems | default({}) | length > 0

@@ -1,15 +1,17 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-- name: coming | Look at the certificates
-  ansible.builtin.import_tasks: certificates.yml
+# __patroni_version: the major version. Nothing reads the file until the running version has stopped.
+- name: coming | Resolve the inventory for another version of PostgreSQL
+  holdfast.persistence.resolve:
+    variables: {cluster_postgresql_version: "{{ __patroni_version | string }}"}
+  register: __patroni_resolved
 
-# For an upgrade of PostgreSQL, which gives cluster_postgresql_version: nothing reads the file until the version that runs has stopped.
 - name: coming | Write Patroni's configuration for another version of PostgreSQL
-  holdfast.persistence.files:
+  holdfast.persistence.service:
     files:
-      - path: /var/lib/holdfast/upgrade
-        mode: "0700"
-      - path: "/var/lib/holdfast/upgrade/{{ __upgrade_config_name | default('config.yml') }}"
-        content: "{{ lookup('ansible.builtin.template', 'config.yml.j2') }}"
+      - {path: /var/lib/holdfast/upgrade, mode: "0700"}
+      - path: "/var/lib/holdfast/upgrade/{{ __patroni_config_name | default('config.yml') }}"
+        template: config.yml.j2
+        vars: {certificates: upgrade, cluster_plan: "{{ __patroni_resolved.plans[inventory_hostname] }}"}
         mode: "0600"
         sensitive: true

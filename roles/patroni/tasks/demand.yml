@@ -4,17 +4,17 @@
 # in failsafe mode, so nobody demands anything before every host has told.
 - name: demand | Wait until the member shows certificates of users
   community.postgresql.postgresql_query:
-    login_unix_socket: "{{ __patroni_socket_dir }}"
-    login_port: "{{ cluster_ports.postgresql }}"
+    login_unix_socket: "{{ cluster_plan.postgresql_login.login_unix_socket }}"
+    login_port: "{{ cluster_plan.ports.postgresql }}"
     login_user: postgres
     login_db: postgres
     # A row where Patroni has read its new configuration, and a replica no longer comes with the server's own certificate.
     query: >-
-      SELECT 1 AS ready WHERE current_setting('ssl_ca_file') = '{{ __patroni_both_ca_file }}'
-      AND (NOT pg_is_in_recovery() OR strpos(current_setting('primary_conninfo'), '{{ __patroni_tls_file }}') = 0)
+      SELECT 1 AS ready WHERE current_setting('ssl_ca_file') = '{{ cluster_plan.tls_dir }}/both-ca.crt'
+      AND (NOT pg_is_in_recovery() OR strpos(current_setting('primary_conninfo'), '{{ cluster_plan.patroni.certificate }}') = 0)
   register: __patroni_shows
   until: __patroni_shows.query_result | default([]) | length > 0
-  retries: "{{ cluster_timings[patroni_timing].patroni.ttl }}"
+  retries: "{{ cluster_plan.timing.patroni.ttl }}"
   delay: 1
   when: "'postgresql' in group_names"
 
@@ -26,6 +26,18 @@
   register: __patroni_dumps
   when: "'backup' in group_names"
 
+- name: demand | Record whether the host is ready
+  ansible.builtin.set_fact:
+    __patroni_ready: "{{ __patroni_dumps.matched | default(1) > 0 }}"
+
+# A host that has failed, or that --limit leaves out, is not ready.
+- name: demand | Find the hosts that are not ready
+  ansible.builtin.set_fact:
+    __patroni_unready: >-
+      {{ (cluster_plan.groups.postgresql + cluster_plan.groups.backup) | unique
+         | reject('in', ansible_play_hosts | map('extract', hostvars) | selectattr('__patroni_ready') | map(attribute='inventory_hostname')) }}
+  run_once: true
+
 - name: demand | Show which hosts the others wait for
   ansible.builtin.debug:
     msg: >-
@@ -36,13 +48,13 @@
 
 - name: demand | Demand certificates of users, and the password of Patroni's REST API
   when: "'postgresql' in group_names and __patroni_unready | length == 0"
-  vars:
-    __patroni_demands: true
   block:
-    - name: demand | Write Patroni's configuration
-      holdfast.persistence.files:
-        files: "{{ __patroni_wanted_files }}"
-      register: __patroni_files
+    - name: demand | Resolve the inventory with the stricter rules
+      holdfast.persistence.resolve:
+        variables: {__patroni_strict: true}
+      register: __patroni_resolved
 
-    - name: demand | Run Patroni with the configuration
-      ansible.builtin.import_tasks: run.yml
+    - name: demand | Apply the configuration
+      ansible.builtin.include_tasks: configure.yml
+      vars:
+        cluster_plan: "{{ __patroni_resolved.plans[inventory_hostname] }}" # noqa: var-naming[no-role-prefix]

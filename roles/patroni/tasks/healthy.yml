@@ -3,11 +3,11 @@
 - name: healthy | Wait until every member leads or follows
   holdfast.persistence.patroni_cluster_info:
     wait: 10
-    expect: "{{ __patroni_all_well }}"
+    expect: "{{ cluster_plan.patroni.healthy }}"
     unit: patroni.service
   module_defaults:
-    group/holdfast.persistence.patroni: "{{ cluster_patroni_connection }}"
+    group/holdfast.persistence.patroni: "{{ cluster_plan.patroni.connection }}"
   register: __patroni_health
   until: __patroni_health is succeeded or __patroni_health.unmet | default([]) | length == 0
-  retries: "{{ [1, patroni_start_timeout | int // 10] | max }}"
+  retries: "{{ [1, cluster_plan.patroni.start_timeout | int // 10] | max }}"
   delay: 0

@@ -1,22 +1,23 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-- name: Write the configuration
+- name: Configure and start Patroni
   ansible.builtin.import_tasks: configure.yml
   tags: [patroni]
 
-- name: Run Patroni
-  ansible.builtin.import_tasks: run.yml
+- name: Wait for the members and apply the dynamic configuration
   tags: [patroni]
+  when: not ansible_check_mode or __patroni_configured.units['patroni.service'].state == 'active'
+  block:
+    - name: Wait for the members and apply the dynamic configuration
+      ansible.builtin.import_tasks: cluster.yml
 
-# While a new cluster forms, which is mostly a wait for Patroni's next turn.
-- name: Run the programs beside Patroni
-  ansible.builtin.import_tasks: programs.yml
-  tags: [patroni]
+    - name: Manage roles and databases
+      ansible.builtin.import_tasks: objects.yml
 
-- name: Wait for the members, and declare their settings
-  ansible.builtin.import_tasks: service.yml
+- name: Show what check mode cannot inspect
+  ansible.builtin.debug:
+    msg: >-
+      Patroni does not run here yet: would wait for the member, declare the dynamic configuration,
+      {{ cluster_plan.patroni.roles | length }} users and {{ cluster_plan.patroni.databases | length }} databases.
   tags: [patroni]
-
-- name: Declare what the cluster holds
-  ansible.builtin.import_tasks: content.yml
-  tags: [patroni]
+  when: ansible_check_mode and __patroni_configured.units['patroni.service'].state != 'active'

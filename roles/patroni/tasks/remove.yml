@@ -1,11 +1,22 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# First: none of them acts on a Patroni that ends.
-- name: remove | Stop and delete the programs beside Patroni
-  holdfast.persistence.program:
-    programs: "{{ __patroni_own_programs | map('combine', {'state': 'absent'}) }}"
+# This comes first, so that none of them reacts to Patroni stopping.
+- name: remove | Stop and delete the helper programs
+  holdfast.persistence.service:
+    programs: "{{ cluster_plan.patroni.programs | map('combine', {'state': 'absent'}) }}"
 
-- name: remove | Stop Patroni and PostgreSQL, delete configuration and data
-  holdfast.persistence.teardown:
-    units: [patroni.service]
-    paths: "{{ __patroni_removed }}"
+- name: remove | Stop Patroni and PostgreSQL, and delete their configuration and data
+  holdfast.persistence.service:
+    absent_units: [patroni.service]
+    absent_paths:
+      - "{{ cluster_plan.patroni.data_dir }}"
+      - "{{ cluster_plan.patroni.wal_path or cluster_plan.patroni.data_dir }}"
+      - /etc/patroni/config.yml
+      - /etc/systemd/system/patroni.service.d/holdfast.conf
+      - /usr/local/lib/holdfast/role-changed
+      - /usr/local/lib/holdfast/restore-wal
+      - /usr/local/lib/holdfast/archive-wal
+      - /usr/local/lib/holdfast/copy-site
+      - /run/patroni-guard
+      - /var/lib/postgresql/.pgpass-patroni
+      - /var/lib/holdfast/restore

@@ -3,11 +3,11 @@
 - name: remove_member | Wait until Patroni has forgotten {{ remove_node_host }}
   holdfast.persistence.patroni_cluster_info:
   module_defaults:
-    group/holdfast.persistence.patroni: "{{ cluster_patroni_connection }}"
+    group/holdfast.persistence.patroni: "{{ cluster_plan.patroni.connection }}"
   register: __patroni_forgotten
   until: remove_node_host not in __patroni_forgotten.members | map(attribute='name')
   # A member is forgotten when its key in etcd expires, after ttl.
-  retries: "{{ cluster_timings[patroni_timing].patroni.ttl * 3 }}"
+  retries: "{{ cluster_plan.timing.patroni.ttl * 3 }}"
   delay: 1
   run_once: true
 
@@ -17,14 +17,14 @@
     config:
       member_slots_ttl: 0
   module_defaults:
-    group/holdfast.persistence.patroni: "{{ cluster_patroni_connection }}"
+    group/holdfast.persistence.patroni: "{{ cluster_plan.patroni.connection }}"
   run_once: true
-  when: cluster_platform.patroni.quorum
+  when: cluster_plan.platform.patroni.quorum
 
 - name: remove_member | Wait until the member's slot is gone
   community.postgresql.postgresql_query:
-    login_unix_socket: "{{ __patroni_socket_dir }}"
-    login_port: "{{ cluster_ports.postgresql }}"
+    login_unix_socket: "{{ cluster_plan.postgresql_login.login_unix_socket }}"
+    login_port: "{{ cluster_plan.ports.postgresql }}"
     login_user: postgres
     login_db: postgres
     query: SELECT slot_name FROM pg_replication_slots WHERE slot_name = %s

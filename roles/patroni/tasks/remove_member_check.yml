@@ -2,10 +2,10 @@
 # SPDX-License-Identifier: Apache-2.0
 - name: remove_member_check | Refuse where too few replicas would confirm commits
   ansible.builtin.assert:
-    that: patroni_synchronous_mode == 'asynchronous' or cluster_groups.postgresql | length > patroni_synchronous_node_count
+    that: cluster_plan.patroni.synchronous_mode == 'asynchronous' or cluster_plan.groups.postgresql | length > cluster_plan.patroni.synchronous_node_count
     fail_msg: >-
-      Nothing was changed. Without {{ remove_node_host }}, only {{ cluster_groups.postgresql | join(', ') }} would be left, but each commit
-      waits for {{ patroni_synchronous_node_count }} replica(s) (patroni_synchronous_mode {{ patroni_synchronous_mode }}).
+      Nothing was changed. Without {{ remove_node_host }}, only {{ cluster_plan.groups.postgresql | join(', ') }} would be left, but each commit
+      waits for {{ cluster_plan.patroni.synchronous_node_count }} replica(s) (patroni_synchronous_mode {{ cluster_plan.patroni.synchronous_mode }}).
       Add a host first (site.yml), or lower patroni_synchronous_node_count.
     quiet: true
   run_once: true
@@ -13,20 +13,20 @@
 - name: remove_member_check | Wait until the others are healthy
   holdfast.persistence.patroni_cluster_info:
     # A lost primary is followed by another one after Patroni's ttl.
-    wait: "{{ cluster_timings[patroni_timing].patroni.ttl * 2 }}"
+    wait: "{{ cluster_plan.timing.patroni.ttl * 2 }}"
     expect:
-      members: "{{ cluster_groups.postgresql }}"
+      members: "{{ cluster_plan.groups.postgresql }}"
   module_defaults:
-    group/holdfast.persistence.patroni: "{{ cluster_patroni_connection }}"
+    group/holdfast.persistence.patroni: "{{ cluster_plan.patroni.connection }}"
   register: __patroni_left
   run_once: true
 
 - name: remove_member_check | See whether the host answers
   holdfast.persistence.ask:
     module: holdfast.persistence.patroni_cluster_info
-    options: "{{ cluster_patroni_connection }}"
+    options: "{{ cluster_plan.patroni.connection }}"
     candidates:
-      url: ["{{ cluster_addresses[remove_node_host] | holdfast.persistence.url(cluster_ports.patroni) }}"]
+      url: ["{{ cluster_plan.addresses[remove_node_host] | holdfast.persistence.url(cluster_plan.ports.patroni) }}"]
   register: __patroni_leaving
   run_once: true
 

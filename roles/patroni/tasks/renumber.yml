@@ -1,10 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-- name: renumber | Write the configuration
+- name: renumber | Apply the configuration
   ansible.builtin.import_tasks: configure.yml
-
-- name: renumber | Run Patroni with the configuration
-  ansible.builtin.import_tasks: run.yml
 
 # A running Patroni takes new addresses of etcd from etcd alone (reload_config in dcs/etcd.py of Patroni 4.0): one that lost all members
 # at once never finds them again. A new process does, and takes PostgreSQL over as it runs.
@@ -15,14 +12,15 @@
   block:
     - name: renumber | Use the certificate that names the new address
       ansible.builtin.import_tasks: certificate.yml
+      when: not ansible_check_mode
 
     - name: renumber | Wait until Patroni finds etcd
       holdfast.persistence.patroni_cluster_info:
       module_defaults:
-        group/holdfast.persistence.patroni: "{{ cluster_patroni_connection }}"
+        group/holdfast.persistence.patroni: "{{ cluster_plan.patroni.connection }}"
       register: __patroni_found
       until: __patroni_found is succeeded
-      retries: "{{ cluster_timings[patroni_timing].patroni.ttl // 2 }}"
+      retries: "{{ cluster_plan.timing.patroni.ttl // 2 }}"
       delay: 2
       when: not ansible_check_mode
   rescue:

@@ -2,19 +2,19 @@
 # SPDX-License-Identifier: Apache-2.0
 - name: replace_check | Wait until another member leads
   holdfast.persistence.patroni_cluster_info:
-    wait: "{{ cluster_timings[patroni_timing].patroni.ttl * 2 }}"
+    wait: "{{ cluster_plan.timing.patroni.ttl * 2 }}"
     expect:
-      members: "{{ cluster_groups.postgresql | difference([replace_node_host]) }}"
+      members: "{{ cluster_plan.groups.postgresql | difference([replace_node_host]) }}"
   module_defaults:
-    group/holdfast.persistence.patroni: "{{ cluster_patroni_connection }}"
+    group/holdfast.persistence.patroni: "{{ cluster_plan.patroni.connection }}"
   run_once: true
 
 - name: replace_check | See whether the host answers
   holdfast.persistence.ask:
     module: holdfast.persistence.patroni_cluster_info
-    options: "{{ cluster_patroni_connection }}"
+    options: "{{ cluster_plan.patroni.connection }}"
     candidates:
-      url: ["{{ cluster_addresses[replace_node_host] | holdfast.persistence.url(cluster_ports.patroni) }}"]
+      url: ["{{ cluster_plan.addresses[replace_node_host] | holdfast.persistence.url(cluster_plan.ports.patroni) }}"]
   register: __patroni_lost
   run_once: true
 

@@ -2,16 +2,18 @@
 # SPDX-License-Identifier: Apache-2.0
 - name: update | Look at the packages, and at the programs that run
   holdfast.persistence.package_status:
-    programs: "{{ __patroni_programs }}"
+    programs:
+      - {name: patroni.service, packages: "{{ cluster_plan.platform.packages.postgresql }}"}
+      - {name: postgresql, packages: [], pid_file: "{{ cluster_plan.patroni.data_dir }}/postmaster.pid"}
     upgrades: "{{ __options.update_packages }}"
   register: __patroni_status
 
 - name: update | Begin only while the cluster is healthy
   holdfast.persistence.patroni_cluster_info:
     wait: 30
-    expect: "{{ __patroni_all_well }}"
+    expect: "{{ cluster_plan.patroni.healthy }}"
   module_defaults:
-    group/holdfast.persistence.patroni: "{{ cluster_patroni_connection }}"
+    group/holdfast.persistence.patroni: "{{ cluster_plan.patroni.connection }}"
   register: __patroni_now
   run_once: true
   # One host asks for all; its failure must end the play for all.

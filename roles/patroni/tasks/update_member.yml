@@ -5,12 +5,12 @@
   any_errors_fatal: true
   when: inventory_hostname == __patroni_step.name
   module_defaults:
-    group/holdfast.persistence.patroni: "{{ cluster_patroni_connection }}"
+    group/holdfast.persistence.patroni: "{{ cluster_plan.patroni.connection }}"
   block:
     - name: update_member | Begin only while the cluster is healthy
       holdfast.persistence.patroni_cluster_info:
         wait: 60
-        expect: "{{ __patroni_all_well }}"
+        expect: "{{ cluster_plan.patroni.healthy }}"
       register: __patroni_before
 
     - name: update_member | Leave the primary alone
@@ -48,7 +48,7 @@
     - name: update_member | Find out why PostgreSQL did not start
       holdfast.persistence.ask:
         module: holdfast.persistence.patroni_cluster_info
-        options: "{{ cluster_patroni_connection | combine({'expect': __patroni_all_well, 'unit': 'patroni.service'}) }}"
+        options: "{{ cluster_plan.patroni.connection | combine({'expect': cluster_plan.patroni.healthy, 'unit': 'patroni.service'}) }}"
       register: __patroni_why
       when: ansible_failed_task.action == 'holdfast.persistence.patroni_member'
 

@@ -4,9 +4,9 @@
 - name: update_pending | See whether the primary still waits for a restart
   holdfast.persistence.patroni_cluster_info:
     wait: 30
-    expect: "{{ __patroni_all_well }}"
+    expect: "{{ cluster_plan.patroni.healthy }}"
   module_defaults:
-    group/holdfast.persistence.patroni: "{{ cluster_patroni_connection }}"
+    group/holdfast.persistence.patroni: "{{ cluster_plan.patroni.connection }}"
   register: __patroni_now
   run_once: true
   any_errors_fatal: true

@@ -1,9 +1,19 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-- name: Write the configuration
-  ansible.builtin.import_tasks: configure.yml
-  when: cluster_archiving
-
-- name: Run the servers
-  ansible.builtin.import_tasks: service.yml
-  when: cluster_archiving
+- name: Configure pgBackRest and start its TLS server
+  holdfast.persistence.service:
+    files:
+      - {path: /etc/pgbackrest.conf, template: pgbackrest.conf.j2, group: postgres, mode: "0640", sensitive: true}
+      - {path: /etc/systemd/system/pgbackrest-server.service, template: pgbackrest-server.service.j2}
+      - {path: /etc/systemd/system/pgbackrest-server.service.d/sandbox.conf, template: pgbackrest-server.sandbox.conf.j2}
+      - {path: /var/log/pgbackrest, owner: postgres, mode: "0750"}
+      - {path: "{{ cluster_plan.pgbackrest.spool_dir }}", owner: postgres, mode: "0750"}
+      - "{{ cluster_plan.pgbackrest.directories }}"
+    programs: "{{ cluster_plan.pgbackrest.programs }}"
+    units:
+      - name: pgbackrest-server.service
+        enabled: true
+        restart_on: [/etc/systemd/system/pgbackrest-server.service]
+        # SIGHUP rereads certificates and repositories. A restart would abort a running backup.
+        reload_on: [/etc/pgbackrest.conf, "{{ cluster_plan.tls_dir }}/pgbackrest.pem", "{{ cluster_plan.ca_cert }}"]
+  when: cluster_plan.archiving

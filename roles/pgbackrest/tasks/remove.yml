@@ -1,11 +1,11 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# Repositories are what is left when all else is gone: only `destroy_repositories` deletes them.
-- name: remove | Stop pgBackRest's server and delete the configuration
-  holdfast.persistence.teardown:
-    units: [pgbackrest-server.service]
-    paths: "{{ __pgbackrest_removed + (__pgbackrest_folders if __options.destroy_repositories | default(false) else []) }}"
-
-- name: remove | Delete the program that makes replicas from a backup
-  holdfast.persistence.program:
-    programs: "{{ __pgbackrest_own_programs | map('combine', {'state': 'absent'}) }}"
+# Repositories are deleted only with destroy_repositories.
+- name: remove | Stop pgBackRest's server and delete its configuration
+  holdfast.persistence.service:
+    programs: "{{ cluster_plan.pgbackrest.programs | map('combine', {'state': 'absent'}) }}"
+    absent_units: [pgbackrest-server.service]
+    absent_paths: >-
+      {{ ['/etc/pgbackrest.conf', '/etc/systemd/system/pgbackrest-server.service', '/etc/systemd/system/pgbackrest-server.service.d/sandbox.conf']
+         + [cluster_plan.pgbackrest.spool_dir]
+         + (cluster_plan.pgbackrest.directories | map(attribute='path') if __options.destroy_repositories | default(false) else []) }}

@@ -1,8 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
 - name: renumber | Write the configuration
-  ansible.builtin.import_tasks: configure.yml
-  when: cluster_archiving
+  ansible.builtin.import_tasks: main.yml
 
 # A reload leaves the server listening at the old address.
 - name: renumber | Restart the server at the host's new address
@@ -10,5 +9,5 @@
     name: pgbackrest-server.service
     state: restarted
   when:
-    - cluster_archiving
-    - inventory_hostname in groups['__renumber_moving'] | default([])
+    - cluster_plan.archiving
+    - inventory_hostname in cluster_plan.former_addresses

@@ -3,13 +3,16 @@
 # On PostgreSQL hosts only for the repositories that no backup host has, and only where the primary is.
 - name: stanza | Create the stanza in every repository
   holdfast.persistence.pgbackrest_stanza:
-    stanza: "{{ cluster_name }}"
-    repositories: "{{ __pgbackrest_own }}"
-    postgresql_version: "{{ cluster_platform.postgresql.version | string }}"
+    stanza: "{{ cluster_plan.name }}"
+    repositories: "{{ cluster_plan.pgbackrest.own_repositories }}"
+    postgresql_version: "{{ cluster_plan.platform.postgresql.version | string }}"
     # A restore can bring back a cluster that a newer one had replaced in the stanza.
-    new_cluster: "{{ cluster_name in [__options.confirm_new_cluster | default(''), __options.confirm_restore | default('')] }}"
-    port: "{{ cluster_ports.postgresql }}"
+    new_cluster: "{{ cluster_plan.name in [__options.confirm_new_cluster | default(''), __options.confirm_restore | default('')] }}"
+    port: "{{ cluster_plan.ports.postgresql }}"
     primary_only: "{{ 'postgresql' in group_names }}"
-  when:
-    - cluster_archiving
-    - __pgbackrest_own | length > 0
+  # pgBackRest locks the stanza on every host that it contacts.
+  throttle: 1
+  when: cluster_plan.archiving and cluster_plan.pgbackrest.own_repositories | length > 0
+
+- name: stanza | Verify archiving
+  ansible.builtin.import_tasks: verify.yml

@@ -2,8 +2,8 @@
 # SPDX-License-Identifier: Apache-2.0
 - name: update | Look at the packages, and at the server that runs
   holdfast.persistence.package_status:
-    programs: "{{ __pgbackrest_programs }}"
-    upgrades: "{{ __pgbackrest_upgrades }}"
+    programs: [{name: pgbackrest-server.service, packages: "{{ cluster_plan.pgbackrest.packages }}"}]
+    upgrades: "{{ __pgbackrest_upgrades | default(__options.update_packages) }}"
   register: __pgbackrest_status
 
 - name: update | Show what is updated, and why
@@ -22,7 +22,7 @@
 
 - name: update | See whether the server runs an old program now
   holdfast.persistence.package_status:
-    programs: "{{ __pgbackrest_programs }}"
+    programs: [{name: pgbackrest-server.service, packages: "{{ cluster_plan.pgbackrest.packages }}"}]
     upgrades: false
   register: __pgbackrest_upgraded
 

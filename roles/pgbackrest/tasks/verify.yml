@@ -1,14 +1,9 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# `check` switches the WAL segment and waits for it, which nothing else proves. Check mode must not switch one.
-- name: verify | Check that WAL arrives in every repository and every member is reached
+# `check` switches the WAL segment and waits until it is archived, which check mode must not do.
+- name: verify | Check that WAL reaches every repository and that every member is reachable
   ansible.builtin.command:
-    argv: [runuser, --user, postgres, --, pgbackrest, "--stanza={{ cluster_name }}", --log-level-console=warn, check]
+    argv: [runuser, --user, postgres, --, pgbackrest, "--stanza={{ cluster_plan.name }}", --log-level-console=warn, check]
     chdir: /
   changed_when: false
-  when:
-    - cluster_archiving
-    - not ansible_check_mode
-    - "'postgresql' in group_names or __pgbackrest_own | length > 0"
-    # A host that takes backups checks every member.
-    - __pgbackrest_own | length == 0 or cluster_hosts_down | intersect(cluster_groups.postgresql) | length == 0
+  when: cluster_plan.pgbackrest.can_check and not ansible_check_mode

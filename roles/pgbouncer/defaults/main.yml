@@ -7,8 +7,6 @@ pgbouncer_stats_users: []
 
 # Pools.
 pgbouncer_databases: []
-pgbouncer_read_only_databases: "{{ cluster_declared.patroni_databases | map(attribute='name') }}"
-pgbouncer_session_databases: "{{ cluster_declared.patroni_databases | map(attribute='name') }}"
 pgbouncer_session_pool_size: 10
 pgbouncer_session_max_connections: 10
 pgbouncer_pool_mode: transaction
@@ -25,8 +23,6 @@ pgbouncer_ignore_startup_parameters: [extra_float_digits]
 pgbouncer_track_extra_parameters: [IntervalStyle, default_transaction_read_only]
 
 # Failover and timeouts.
-pgbouncer_timing: "{{ patroni_timing | default('fast') }}"
-pgbouncer_server_connect_timeout: "{{ cluster_timings[pgbouncer_timing].patroni.ttl + cluster_timings[pgbouncer_timing].patroni.loop_wait + 20 }}"
 pgbouncer_server_login_retry: 1
 pgbouncer_query_wait_timeout: 120
 pgbouncer_server_check_delay: 5

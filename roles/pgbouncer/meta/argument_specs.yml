@@ -67,18 +67,17 @@ argument_specs:
             description: Connections of all users together.
             type: int
       pgbouncer_read_only_databases:
-        description: Databases that get a second name with C(_ro), which leads to the replicas.
+        description: Databases that get a second name with C(_ro), which leads to the replicas. Computed if not given, as all declared databases.
         type: list
         elements: str
-        default: "{{ cluster_declared.patroni_databases | map(attribute='name') }}"
       pgbouncer_session_databases:
         description:
           - Databases that get a second name with C(_session), for clients that need a connection to PostgreSQL of their own for as long as
             they are connected, which are C(LISTEN), C(SET), session advisory locks, and drivers that a transaction pool disconnects.
           - Planned work such as C(switchover.yml) does not wait for them. It ends them last, and they can come back with the others.
+          - Computed if not given, as all declared databases.
         type: list
         elements: str
-        default: "{{ cluster_declared.patroni_databases | map(attribute='name') }}"
       pgbouncer_session_pool_size:
         description: Sessions of each pair of user and database, on this host. Who comes later waits.
         type: int
@@ -152,10 +151,9 @@ argument_specs:
         elements: str
         default: [IntervalStyle, default_transaction_read_only]
       pgbouncer_timing:
-        description: Timing profile that the timeouts are made for, see C(cluster_timings).
+        description: Timing profile that the timeouts are made for, see C(cluster_timings). Computed if not given, from C(patroni_timing).
         type: str
         choices: [fast, standard, patient]
-        default: "{{ patroni_timing | default('fast') }}"
       pgbouncer_server_connect_timeout:
         description:
           - Seconds until a connection to PostgreSQL has to be logged in. It has to be longer than C(haproxy_hold),

@@ -1,4 +1,18 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-- name: Issue and place the certificates
-  ansible.builtin.import_tasks: certificates.yml
+- name: Issue and install the host's certificates
+  holdfast.persistence.tls_files:
+    provider: "{{ cluster_plan.tls.provider }}"
+    folder: "{{ cluster_plan.tls.folder }}"
+    dest: "{{ cluster_plan.tls_dir }}"
+    host: "{{ inventory_hostname }}"
+    organization: "{{ cluster_plan.name }}"
+    certificates: "{{ cluster_plan.tls.certificates }}"
+    clients: "{{ cluster_plan.tls.clients }}"
+    forms: "{{ cluster_plan.tls.forms }}"
+    days: "{{ cluster_plan.tls.days }}"
+    client_days: "{{ cluster_plan.tls.client_days }}"
+    renew_days: "{{ cluster_plan.tls.renew_days }}"
+    ca_days: "{{ cluster_plan.tls.ca_days }}"
+    revoked: "{{ cluster_plan.tls.revoked }}"
+    keys_folder: "{{ cluster_plan.tls.keys_folder }}"

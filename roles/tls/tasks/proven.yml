@@ -3,9 +3,9 @@
 # The next step drops what the last one kept, so it is refused until this record exists: a killed or limited run can't lock hosts out.
 - name: proven | Record on the controller that every host has taken the step
   holdfast.persistence.tls_rotation:
-    folder: "{{ tls_folder }}"
-    organization: "{{ cluster_name }}"
+    folder: "{{ cluster_plan.tls.folder }}"
+    organization: "{{ cluster_plan.name }}"
     step: "{{ tls_rotation_step }}"
     proven: true
   run_once: true
-  when: tls_provider == 'internal'
+  when: cluster_plan.tls.provider == 'internal'

@@ -2,14 +2,14 @@
 # SPDX-License-Identifier: Apache-2.0
 - name: configure | Write and apply the configuration
   holdfast.persistence.valkey_config:
-    instances: "{{ valkey_instances }}"
+    instances: "{{ cluster_plan.valkey.instances }}"
     config: "{{ lookup('ansible.builtin.template', 'valkey.conf.j2') }}"
-    settings: "{{ valkey_settings }}"
+    settings: "{{ cluster_plan.valkey.settings }}"
     acl: "{{ lookup('ansible.builtin.template', 'users.acl.j2') }}"
-    password: "{{ cluster_valkey_admin_password }}"
+    password: "{{ lookup('holdfast.persistence.reveal', cluster_plan.valkey_admin_password) }}"
     # The servers still know the password from before the rotation, and the module has to log in to change it.
-    previous_passwords: "{{ (valkey_previous_passwords.admin | default([])) + __valkey_rotating_admin }}"
-    replication_password: "{{ cluster_valkey_replication_password }}"
-    version: "{{ cluster_platform.valkey.version }}"
-    memory_fraction: "{{ valkey_memory_fraction }}"
+    previous_passwords: "{{ lookup('holdfast.persistence.reveal', cluster_plan.valkey.other_admin_passwords) }}"
+    replication_password: "{{ lookup('holdfast.persistence.reveal', cluster_plan.valkey_replication_password) }}"
+    version: "{{ cluster_plan.platform.valkey.version }}"
+    memory_fraction: "{{ cluster_plan.valkey.memory_fraction }}"
   register: __valkey_configured

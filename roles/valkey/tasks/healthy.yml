@@ -3,11 +3,11 @@
 # __valkey_patience: for how many seconds nodes may come back.
 - name: healthy | Wait until every slot is served and every replica in sync (repair what is found, then run again)
   holdfast.persistence.valkey_replication_check:
-    nodes: "{{ __valkey_nodes }}"
-    replicas: "{{ valkey_replicas }}"
+    nodes: "{{ cluster_plan.valkey.nodes }}"
+    replicas: "{{ cluster_plan.valkey.replicas }}"
     fail_on: none
   module_defaults:
-    group/holdfast.persistence.valkey: "{{ cluster_valkey_connection }}"
+    group/holdfast.persistence.valkey: "{{ lookup('holdfast.persistence.reveal', cluster_plan.valkey.connection) }}"
   register: __valkey_health
   until: __valkey_health is not failed and __valkey_health.findings | map(attribute='rule') | intersect(__valkey_unhealthy) == []
   retries: "{{ __valkey_patience }}"

@@ -3,11 +3,11 @@
 # Before the host goes away. A replica that leads stays the primary: valkey-respread spreads them again when all hosts are back.
 - name: leave | Hand over to replicas on other hosts
   holdfast.persistence.valkey_failover:
-    host: "{{ cluster_address }}"
+    host: "{{ cluster_plan.address }}"
     port: "{{ item.port }}"
-    away_from: "{{ cluster_address | holdfast.persistence.uri_host }}:{{ item.port }}"
+    away_from: "{{ cluster_plan.address | holdfast.persistence.uri_host }}:{{ item.port }}"
   module_defaults:
-    group/holdfast.persistence.valkey: "{{ cluster_valkey_connection }}"
-  loop: "{{ valkey_instances }}"
+    group/holdfast.persistence.valkey: "{{ lookup('holdfast.persistence.reveal', cluster_plan.valkey.connection) }}"
+  loop: "{{ cluster_plan.valkey.instances }}"
   loop_control:
     label: "{{ item.port }}"

@@ -3,14 +3,35 @@
 - name: Write and apply the configuration
   ansible.builtin.import_tasks: configure.yml
 
-- name: Run the servers
+- name: Start the servers
   ansible.builtin.import_tasks: service.yml
 
-- name: Form the cluster
-  ansible.builtin.import_tasks: cluster.yml
+# Check mode can only inspect servers that are running.
+- name: Create the cluster, or change it to the declared topology
+  holdfast.persistence.valkey_cluster:
+    nodes: "{{ cluster_plan.valkey.declared_nodes }}"
+    replicas: "{{ cluster_plan.valkey.replicas }}"
+    migration: "{{ cluster_plan.valkey.migration }}"
+    keys_per_second: "{{ cluster_plan.valkey.migration_keys_per_second or omit }}"
+    max_p99: "{{ cluster_plan.valkey.migration_max_p99 or omit }}"
+    check_room: "{{ cluster_plan.valkey.migration_check_room }}"
+  module_defaults:
+    group/holdfast.persistence.valkey: "{{ lookup('holdfast.persistence.reveal', cluster_plan.valkey.connection) }}"
+  register: __valkey_cluster
+  # Two planners would undo each other's slot migrations.
+  run_once: true
+  when: not ansible_check_mode or __valkey_configured.running
+
+- name: Plan the restarts of instances with pending settings
+  ansible.builtin.set_fact:
+    __valkey_restart_steps: >-
+      {{ __valkey_cluster.nodes | default([]) | holdfast.persistence.valkey_restart_order(
+           dict(ansible_play_hosts | zip(ansible_play_hosts | map('extract', hostvars) | map(attribute='__valkey_configured.instances', default=[])))) }}
+  run_once: true
 
 - name: Restart instances with pending settings
-  ansible.builtin.import_tasks: rolling_restart.yml
+  ansible.builtin.include_tasks: rolling_restart.yml
+  when: __valkey_restart_steps | length > 0
 
-- name: Keep primaries spread over hosts
+- name: Keep the primaries spread over the hosts
   ansible.builtin.import_tasks: respread.yml

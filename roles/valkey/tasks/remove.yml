@@ -1,14 +1,11 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# First: valkey-respread could make a replica here a primary that is about to be deleted.
-- name: remove | Delete the programs of this role
-  holdfast.persistence.program:
-    programs: "{{ __valkey_own_programs | map('combine', {'state': 'absent'}) }}"
+# The programs stop first, because valkey-respread could promote a replica that is about to be deleted.
+- name: remove | Delete the helper programs
+  holdfast.persistence.service:
+    programs: "{{ [cluster_plan.valkey.respread_program, cluster_plan.valkey.yield_program] | map('combine', {'state': 'absent'}) }}"
 
-- name: remove | Stop Valkey, delete configuration and data
-  holdfast.persistence.teardown:
-    units: "{{ __valkey_units }}"
-    paths: >-
-      {{ ['/etc/valkey/users.acl']
-         + (__valkey_ports | map('regex_replace', '^(.*)$', '/etc/valkey/valkey-\1.conf'))
-         + (__valkey_ports | map('regex_replace', '^(.*)$', '/var/lib/valkey/\1')) }}
+- name: remove | Stop Valkey, and delete its configuration and data
+  holdfast.persistence.service:
+    absent_units: "{{ ['valkey-server.service'] + cluster_plan.valkey.units | map(attribute='name') }}"
+    absent_paths: "{{ ['/etc/valkey/users.acl'] + cluster_plan.valkey.paths }}"

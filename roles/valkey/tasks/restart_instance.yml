@@ -6,9 +6,9 @@
   any_errors_fatal: true
   when: inventory_hostname == __valkey_step.host
   module_defaults:
-    group/holdfast.persistence.valkey: "{{ cluster_valkey_connection }}"
+    group/holdfast.persistence.valkey: "{{ lookup('holdfast.persistence.reveal', cluster_plan.valkey.connection) }}"
     holdfast.persistence.valkey_failover:
-      host: "{{ cluster_address }}"
+      host: "{{ cluster_plan.address }}"
       port: "{{ __valkey_step.port }}"
   block:
     - name: restart_instance | Begin only while the cluster is healthy
@@ -18,7 +18,7 @@
 
     - name: restart_instance | Fail over to a replica for the restart
       holdfast.persistence.valkey_failover:
-        away_from: "{{ cluster_address | holdfast.persistence.uri_host }}:{{ __valkey_step.port }}"
+        away_from: "{{ cluster_plan.address | holdfast.persistence.uri_host }}:{{ __valkey_step.port }}"
       when: __valkey_step.hand_over
 
     - name: restart_instance | Restart the server
@@ -34,5 +34,5 @@
     # Primaries stay where the placement wants them: hosts would otherwise gather replicas with every restart.
     - name: restart_instance | Fail back to the restarted instance
       holdfast.persistence.valkey_failover:
-        target: "{{ cluster_address | holdfast.persistence.uri_host }}:{{ __valkey_step.port }}"
+        target: "{{ cluster_plan.address | holdfast.persistence.uri_host }}:{{ __valkey_step.port }}"
       when: __valkey_step.hand_over

@@ -12,12 +12,13 @@
 # A replica of a newer version that took over meanwhile would leave the old primary, which can't read its data, without a shard.
 # The timer is started again after the last restart, at the latest by the run that finishes an interrupted one.
 - name: rolling_restart | Stop the timer that spreads primaries
-  holdfast.persistence.unit:
-    name: valkey-respread.timer
-    state: stopped
+  holdfast.persistence.service:
+    units:
+      - name: valkey-respread.timer
+        state: stopped
   when:
     - not ansible_check_mode
-    - __valkey_newer_program | bool
+    - __valkey_restart_steps | map(attribute='why') | flatten is contains('program')
 
 - name: rolling_restart | Restart one after the other, and stop at the first that does not come back in sync
   ansible.builtin.include_tasks: restart_instance.yml
@@ -31,4 +32,4 @@
   ansible.builtin.include_tasks: configure.yml
   when:
     - not ansible_check_mode
-    - __valkey_newer_program | bool
+    - __valkey_restart_steps | map(attribute='why') | flatten is contains('program')

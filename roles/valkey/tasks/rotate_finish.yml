@@ -9,7 +9,7 @@
     name: holdfast.persistence.cluster
     tasks_from: secrets_finish.yml
   vars:
-    __cluster_rotating: "{{ __valkey_secrets }}"
+    __cluster_rotating: "{{ cluster_plan.valkey.secrets }}"
 
 - name: rotate_finish | Make the servers accept only the new passwords
   ansible.builtin.import_tasks: configure.yml

@@ -2,8 +2,8 @@
 # SPDX-License-Identifier: Apache-2.0
 - name: rotate_prove | Log in with the current password on every instance
   holdfast.persistence.valkey_replication_check:
-    nodes: "{{ __valkey_nodes }}"
-    replicas: "{{ valkey_replicas }}"
+    nodes: "{{ cluster_plan.valkey.nodes }}"
+    replicas: "{{ cluster_plan.valkey.replicas }}"
   module_defaults:
-    group/holdfast.persistence.valkey: "{{ cluster_valkey_connection }}"
+    group/holdfast.persistence.valkey: "{{ lookup('holdfast.persistence.reveal', cluster_plan.valkey.connection) }}"
   run_once: true

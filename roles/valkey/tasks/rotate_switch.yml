@@ -5,7 +5,7 @@
     name: holdfast.persistence.cluster
     tasks_from: secrets_switch.yml
   vars:
-    __cluster_rotating: "{{ __valkey_secrets }}"
+    __cluster_rotating: "{{ cluster_plan.valkey.secrets }}"
 
 - name: rotate_switch | Switch the replicas to the new password
   ansible.builtin.import_tasks: configure.yml

@@ -7,9 +7,9 @@ import os
 import pathlib
 import shutil
 import subprocess
-import sys
 
 import pytest
+from plans import probe, render_into
 from postgresql_releases import SUITES, unpack
 
 ROOT = pathlib.Path(__file__).parents[3]
@@ -46,17 +46,11 @@ def certificates(tmp_path_factory: pytest.TempPathFactory) -> pathlib.Path:
     return folder
 
 
-def render(suite: str, certificates: pathlib.Path, folder: pathlib.Path, *more: str) -> pathlib.Path:
-    """Render the files of the roles haproxy and pgbouncer into a folder; return it."""
-    playbook = shutil.which("ansible-playbook") or f"{os.path.dirname(sys.executable)}/ansible-playbook"
-    variables = f'{{"cluster_tls_dir": "{certificates}", "suite": "{suite}", "folder": "{folder}"}}'
-    platform = '{"cluster_platform": "{{ cluster_platforms[suite] }}"}'
-    play = str(pathlib.Path(__file__).parent / "render.yml")
-    # The folder of a lab is made for its secrets; this one is the test's own.
-    extra = ["-e", variables, "-e", platform, "-e", f"lab_dir={folder}", *more]
-    result = run(playbook, "-i", "inventories/lab", play, *extra)
-    assert result.returncode == 0, result.stdout + result.stderr
-    return folder
+def render(suite: str, certificates: pathlib.Path, folder: pathlib.Path, **variables: object) -> pathlib.Path:
+    """Render the files of the roles haproxy and pgbouncer into a directory, and return it."""
+    templates = ["haproxy/haproxy.cfg", "haproxy/keepalived.conf", "haproxy/vip", "pgbouncer/pgbouncer.ini"]
+    host = {"inventory": ROOT / "inventories/lab", "cluster_probe": probe(suite), "cluster_tls_dir": certificates}
+    return render_into(folder, templates, "node1", **host, **variables)
 
 
 @pytest.fixture(scope="module")

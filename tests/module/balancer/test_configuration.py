@@ -3,7 +3,6 @@
 
 from __future__ import annotations
 
-import json
 import pathlib
 import re
 
@@ -50,7 +49,7 @@ def test_chosen_ports_are_those_of_every_file(
     usual = {"pgbouncer": 6432, "haproxy_read_write": 5000, "haproxy_read_only": 5001, "haproxy_synchronous": 5002}
     usual["haproxy_statistics"] = 7000
     chosen = {f"cluster_port_{name}": port + 20000 for name, port in usual.items()}
-    folder = render(suite, certificates, tmp_path, "-e", json.dumps(chosen))
+    folder = render(suite, certificates, tmp_path, **chosen)
     text = "\n".join(path.read_text() for path in sorted(folder.iterdir()) if path.is_file())
     found = {int(number) for number in re.findall(r"(?:[:/]|port ?= ?)(\d{4,5})\b", text)}
     assert found & set(usual.values()) == set()

@@ -3,15 +3,13 @@
 
 from __future__ import annotations
 
-import json
 import pathlib
 from typing import Any
 
 import yaml
-from ansible.parsing.dataloader import DataLoader
 from ansible_collections.holdfast.persistence.plugins.module_utils.inventory import balancer, configuration
 from ansible_collections.holdfast.persistence.plugins.module_utils.inventory.model import Host, Part
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.roles import RoleFiles
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.model import definitions
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.templates import plain
 
 from .conftest import ROOT, render
@@ -42,7 +40,7 @@ def planned(folder: pathlib.Path) -> Part:
     }
     databases = yaml.safe_load((ROOT / "inventories/lab/group_vars/all/cluster.yml").read_text())["patroni_databases"]
     return balancer.plan(
-        {"node1": Host("node1", facts)}, [each["name"] for each in databases], plain(RoleFiles(DataLoader()).defaults)
+        {"node1": Host("node1", facts)}, [each["name"] for each in databases], plain(definitions.defaults())
     )
 
 
@@ -53,12 +51,11 @@ def test_defaults_come_back_as_nothing(rendered: pathlib.Path) -> None:
 
 
 def test_what_was_changed_comes_back(suite: str, certificates: pathlib.Path, tmp_path: pathlib.Path) -> None:
-    wish = json.dumps(CHANGED)
-    assert planned(render(suite, certificates, tmp_path, "-e", wish)).variables == CHANGED
+    assert planned(render(suite, certificates, tmp_path, **CHANGED)).variables == CHANGED
 
 
 def test_the_life_of_connections_is_not_seen_where_all_pools_are_of_sessions(
     suite: str, certificates: pathlib.Path, tmp_path: pathlib.Path
 ) -> None:
     wish = {"pgbouncer_pool_mode": "session"}
-    assert planned(render(suite, certificates, tmp_path, "-e", json.dumps(wish))).variables == wish
+    assert planned(render(suite, certificates, tmp_path, **wish)).variables == wish

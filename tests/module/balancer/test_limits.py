@@ -5,7 +5,6 @@ from __future__ import annotations
 
 import contextlib
 import csv
-import json
 import pathlib
 import socket
 import subprocess
@@ -53,7 +52,7 @@ def configure(suite: str, certificates: pathlib.Path, folder: pathlib.Path, limi
         "cluster_port_patroni": ports["members"],
         "haproxy_max_connections": limit,
     }
-    render(suite, certificates, folder, "-e", json.dumps(variables), "-e", "cluster_address=127.0.0.1")
+    render(suite, certificates, folder, **variables, cluster_address="127.0.0.1")
     text = local((folder / "haproxy.cfg").read_text()).replace("chroot /var/lib/haproxy", "")
     (folder / "local.cfg").write_text(text.replace("/run/haproxy", str(folder)))
     return ports

@@ -13,7 +13,7 @@ import yaml
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.monitoring.alerts import alerts, rule_file, timing_of
 from postgresql_releases import ROOT, unpack
 
-TIMINGS = yaml.safe_load((ROOT / "roles/cluster/vars/main/timings.yml").read_text())["cluster_timings"]
+TIMINGS = yaml.safe_load((ROOT / "roles/cluster/vars/main.yml").read_text())["cluster_timings"]
 TIMING = timing_of(TIMINGS["fast"], 15)
 # Minutes in which all is well, is not, and is again.
 WELL, BAD, AFTER = 30, 150, 60

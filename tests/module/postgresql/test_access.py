@@ -5,9 +5,8 @@ from __future__ import annotations
 
 import psycopg
 import pytest
-from ansible_collections.holdfast.persistence.plugins.filter.database_admission import database_admission
-from ansible_collections.holdfast.persistence.plugins.filter.schema_access import schema_access
 from ansible_collections.holdfast.persistence.plugins.module_utils.applications.declare import declare
+from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql import access, admission
 
 TABLES = """
 CREATE TABLE mt_streams (id int PRIMARY KEY, name text DEFAULT 'it''s');
@@ -37,8 +36,9 @@ def apply(connection):
     (database,) = lists["patroni_databases"]
 
     def run() -> bool:
-        before, *statements, after = schema_access(database, {"events.sql": TABLES})
-        # As community.postgresql does it: all in one transaction.
+        (entry,) = database["access"]
+        before = after = access.state([entry["schema"]])
+        statements = access.statements(entry, database.get("owner", "postgres"), TABLES)
         with connection.transaction():
             first = connection.execute(before).fetchone()
             for statement in statements:
@@ -105,7 +105,8 @@ def test_a_database_closes_to_new_users_and_locks_nobody_out(connection):
     newcomers = {"a 100% guest": "", "a reader": "", "a maker": "CREATEDB", "a stranger": ""}
 
     def changes(inherit):
-        before, *statements, after = database_admission([*databases, {"name": "missing"}], inherit)
+        before = after = admission.STATE
+        statements = (admission.inheriting if inherit else admission.declaring)([*databases, {"name": "missing"}])
         first = connection.execute(before).fetchone()
         for statement in statements:
             connection.execute(statement)

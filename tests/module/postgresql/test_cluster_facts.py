@@ -5,23 +5,18 @@ from __future__ import annotations
 
 import copy
 import json
-import os
-import shutil
-import subprocess
-import sys
-from pathlib import Path
 from typing import Any
 
 import pytest
 import yaml
-from ansible.parsing.dataloader import DataLoader
 from ansible_collections.holdfast.persistence.plugins.module_utils.inventory.model import Host, Plan
 from ansible_collections.holdfast.persistence.plugins.module_utils.inventory.plan import plan
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.roles import RoleFiles
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.model import definitions
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.templates import plain
+from plans import probe, render_into
 from run_module import fail_module, run_module
 
-from .conftest import PASSWORD, ROOT, patroni
+from .conftest import PASSWORD, patroni
 
 SECRET = "a-secret-of-an-application"
 ADDRESSES = {"node1": "127.0.0.1", "node2": "192.0.2.12", "node3": "192.0.2.13"}
@@ -113,9 +108,6 @@ def filled(cluster):
 def rendered(cluster, tmp_path_factory):
     """Return a function that renders the role's configuration for a port of Patroni's REST API."""
     folder = tmp_path_factory.mktemp("render")
-    for name in ("templates", "files"):
-        (folder / name).symlink_to(ROOT / "roles/patroni" / name)
-    shutil.copy(Path(__file__).parent / "render_patroni.yml", folder / "play.yml")
     hosts = {name: {"cluster_address": address} for name, address in ADDRESSES.items()}
     groups = {
         "postgresql": {"hosts": hosts},
@@ -123,16 +115,13 @@ def rendered(cluster, tmp_path_factory):
         "balancer": {"hosts": dict.fromkeys(hosts)},
     }
     (folder / "hosts.yml").write_text(yaml.safe_dump({"all": {"children": groups}}))
-    ports = {
-        **yaml.safe_load((ROOT / "roles/cluster/vars/main/ports.yml").read_text())["cluster_ports"],
-        "postgresql": cluster.primary.port,
-    }
 
     def _rendered(port: int) -> dict[str, Any]:
         extra = {
             **WISH["cluster"],
             **WISH["postgresql"],
-            "cluster_ports": {**ports, "patroni": port},
+            "cluster_port_postgresql": cluster.primary.port,
+            "cluster_port_patroni": port,
             "cluster_tls_dir": str(cluster.authority.ca.parent),
             "patroni_data_dir": str(cluster.primary.folder),
             "cluster_secrets_dir": str(folder / "secrets"),
@@ -141,26 +130,9 @@ def rendered(cluster, tmp_path_factory):
             "cluster_postgresql_rewind_password": SECRET,
             "cluster_etcd_patroni_password": SECRET,
             "cluster_patroni_password": SECRET,
-            "ansible_facts": {"distribution_release": "trixie", "memtotal_mb": MEMORY, "processor_vcpus": CPUS},
-            "roles": str(ROOT / "roles"),
-            "folder": str(folder),
+            "cluster_probe": probe("trixie", MEMORY, CPUS),
         }
-        platform = '{"cluster_platform": "{{ cluster_platforms[\'trixie\'] }}"}'
-        command = [
-            Path(sys.executable).parent / "ansible-playbook",
-            "-i",
-            folder / "hosts.yml",
-            "-e",
-            json.dumps(extra),
-            "-e",
-            platform,
-        ]
-        done = subprocess.run(
-            [*map(str, command), str(folder / "play.yml")],
-            env={**os.environ, "ANSIBLE_CONFIG": str(ROOT / "ansible.cfg"), "ANSIBLE_COLLECTIONS_PATH": str(ROOT / ".link")},
-            capture_output=True, text=True, check=False, timeout=600,
-        )  # fmt: skip
-        assert done.returncode == 0, done.stdout + done.stderr
+        render_into(folder, ["patroni/config.yml"], "node1", inventory=folder / "hosts.yml", **extra)
         return yaml.safe_load((folder / "config.yml").read_text())
 
     return _rendered
@@ -183,7 +155,6 @@ def found(cluster, filled, rendered, tmp_path_factory):
 
 def planned(result: dict[str, Any]) -> Plan:
     """Return the plan for three members, of which node1 was asked."""
-    roles = RoleFiles(DataLoader())
     hosts = []
     for name, address in ADDRESSES.items():
         facts = {
@@ -203,7 +174,7 @@ def planned(result: dict[str, Any]) -> Plan:
         if name != "node1":
             facts["postgresql"] = {**facts["postgresql"], "replica": True}
         hosts.append(Host(name, facts, MEMORY, CPUS, "trixie", connection={"ansible_host": address}))
-    return plan(hosts, plain(roles.defaults), plain(roles.fixed))
+    return plan(hosts, plain(definitions.defaults()), plain(definitions.constants()))
 
 
 def test_what_the_role_was_told_comes_back(cluster, found) -> None:

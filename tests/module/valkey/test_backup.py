@@ -18,9 +18,9 @@ from typing import Any
 
 import pytest
 import valkey_load
-import yaml
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup import store
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.saving.restore_source import left
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.valkey import RULES
 from run_module import ModuleFailedError, fail_module, finish, run_module, start
 from valkey_servers import ValkeyServers
 
@@ -275,11 +275,10 @@ def test_keys_that_are_there_are_kept_aside_and_come_back(
 
 def test_a_user_with_the_least_rights_is_enough(tmp_path: Path) -> None:
     """What the role lets its user `backup` do."""
-    declared = yaml.safe_load((Path(__file__).parents[3] / "roles/valkey/vars/main.yml").read_text())
     with ValkeyServers("8.1", 3, True, SETTINGS) as servers:
         form(servers)
         fill(servers)
-        servers.all("ACL", "SETUSER", "backup", "on", ">word", *declared["__valkey_backup_rules"].split())
+        servers.all("ACL", "SETUSER", "backup", "on", ">word", *RULES["backup"].split())
         wish = where(servers, tmp_path, username="backup", password="word")
         assert run_module("valkey_backup", wish)["key_count"] > KEYS
         assert run_module("valkey_backup", {**wish, "kind": "aof"})["key_count"] > KEYS

@@ -10,15 +10,13 @@ from collections.abc import Iterator
 from typing import Any
 
 import pytest
-from ansible.parsing.dataloader import DataLoader
 from ansible_collections.holdfast.persistence.plugins.module_utils.inventory.model import Host, Plan
 from ansible_collections.holdfast.persistence.plugins.module_utils.inventory.plan import plan
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.roles import RoleFiles
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.model import definitions
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.templates import plain
 from run_module import run_module
 from valkey_servers import PASSWORD, ValkeyServers
 
-ROLES = RoleFiles(DataLoader())
 APPLICATION = "correct-application-horse"
 WISH: dict[str, Any] = {
     "valkey_backlog_size": "8mb",
@@ -52,7 +50,7 @@ USERS = f"""user default off resetchannels -@all
 user admin on >{PASSWORD} ~* &* +@all
 user replication on >{PASSWORD} resetchannels -@all +psync +replconf +ping
 user respread on >{PASSWORD} resetchannels -@all +cluster|nodes +cluster|failover +info
-user shop on >{APPLICATION} {ROLES.defaults["valkey_user_rules"]}
+user shop on >{APPLICATION} {definitions.defaults()["valkey_user_rules"]}
 user web on >{APPLICATION} ~session:* resetchannels +@all -@admin -@dangerous
 """
 ADMIN = {"valkey_username": "admin", "valkey_password": PASSWORD}
@@ -91,7 +89,7 @@ def planned(servers: ValkeyServers, found: dict[str, Any]) -> Plan:
         hosts.append(
             Host(f"node{index + 1}", facts, MEMORY, 2, "trixie", connection={"ansible_host": f"192.0.2.{index + 11}"})
         )
-    return plan(hosts, plain(ROLES.defaults), plain(ROLES.fixed))
+    return plan(hosts, plain(definitions.defaults()), plain(definitions.constants()))
 
 
 def test_what_was_declared_comes_back(servers: ValkeyServers, read) -> None:

@@ -8,6 +8,7 @@ import time
 from pathlib import Path
 
 import pytest
+from ansible_collections.holdfast.persistence.plugins.module_utils.status.whom import single_query
 from run_module import run_module, start_play
 from valkey_servers import ValkeyServers
 
@@ -45,7 +46,9 @@ def test_a_reshard_of_a_million_keys_says_how_far_it_is(tmp_path: Path) -> None:
             for line in playbook.stdout:
                 text += line
                 if LINE.match(line) and "seen" not in locals():
-                    seen = run_module("host_status", {"certificates": ""})["work"]
+                    seen = run_module("status", single_query("host", certificates=""))["answers"]["host"]["result"][
+                        "work"
+                    ]
         assert playbook.returncode == 0, text
         told = [tuple(int(figure.replace(",", "")) for figure in found) for found in LINE.findall(text)]
         assert len(told) >= 2, text
@@ -57,6 +60,6 @@ def test_a_reshard_of_a_million_keys_says_how_far_it_is(tmp_path: Path) -> None:
         assert int(servers.cli(target, "DBSIZE")) == KEYS
         assert [
             work
-            for work in run_module("host_status", {"certificates": ""})["work"]
+            for work in run_module("status", single_query("host", certificates=""))["answers"]["host"]["result"]["work"]
             if work["operation"] == "Moving slots"
         ] == []

@@ -6,8 +6,6 @@ from __future__ import annotations
 from typing import Any
 
 import pytest
-from ansible.errors import AnsibleFilterError
-from ansible_collections.holdfast.persistence.plugins.filter.declared import declared
 from ansible_collections.holdfast.persistence.plugins.module_utils import own_users
 from ansible_collections.holdfast.persistence.plugins.module_utils.applications.declare import declare
 from ansible_collections.holdfast.persistence.plugins.module_utils.applications.model import LISTS
@@ -110,8 +108,6 @@ def test_daemons_get_sessions_that_nobody_shares() -> None:
 )  # fmt: skip
 def test_what_cannot_be_is_refused(given: dict[str, Any], found: str) -> None:
     assert found in clash(**given)
-    with pytest.raises(AnsibleFilterError):
-        declared(given)
 
 
 @pytest.mark.parametrize("name", sorted(own_users.ALL))
@@ -127,7 +123,7 @@ def test_an_empty_password_is_none(variable: str) -> None:
         {"name": "c", "password": "own"},
         {"name": "d"},
     ]
-    assert declared({variable: users})[variable] == [{"name": "a"}, {"name": "b"}, users[2], users[3]]
+    assert declare({variable: users}).lists[variable] == [{"name": "a"}, {"name": "b"}, users[2], users[3]]
 
 
 def test_only_what_applications_brought_goes_with_them() -> None:

@@ -28,7 +28,7 @@ DOCUMENTS = {
     "akka_export": "akka",
     "akka_import": "akka",
     "akka_azure_migrate": "leaving_azure",
-    "site": "settled",
+    "site": "install",
 }
 NAMES = [path.stem for path in PLAYBOOKS]
 CONTRACTS = {

@@ -3,7 +3,6 @@
 
 from __future__ import annotations
 
-import ast
 import copy
 import re
 from pathlib import Path
@@ -11,7 +10,6 @@ from typing import Any
 
 import pytest
 import yaml
-from ansible.parsing.dataloader import DataLoader
 from ansible_collections.holdfast.persistence.plugins.action.export_inventory import dump, refuse_other_content
 from ansible_collections.holdfast.persistence.plugins.module_utils.inventory import (
     balancer,
@@ -25,7 +23,8 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.inventory.mod
 from ansible_collections.holdfast.persistence.plugins.module_utils.inventory.plan import plan
 from ansible_collections.holdfast.persistence.plugins.module_utils.preflight import judge
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.roles import RoleFiles
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.model import definitions
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.computed import COMPUTED
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.templates import plain
 from hypothesis import given
 from hypothesis import strategies as st
@@ -232,13 +231,8 @@ def foreign() -> list[Host]:
 
 
 @pytest.fixture(scope="module")
-def roles() -> RoleFiles:
-    return RoleFiles(DataLoader())
-
-
-@pytest.fixture(scope="module")
-def made(roles: RoleFiles) -> Plan:
-    return plan(foreign(), plain(roles.defaults), plain(roles.fixed))
+def made() -> Plan:
+    return plan(foreign(), plain(definitions.defaults()), plain(definitions.constants()))
 
 
 def texts(found: Plan, kind: str) -> str:
@@ -337,12 +331,12 @@ def test_preflight_takes_what_was_written(read, made: Plan, tmp_path: Path) -> N
     assert inventory.hosts[0].value("patroni_max_connections") == 500
 
 
-def test_every_variable_is_one_of_a_role_or_of_ansible(made: Plan, roles: RoleFiles) -> None:
+def test_every_variable_is_one_of_a_role_or_of_ansible(made: Plan) -> None:
     names = {name for values in [*made.variables.values(), *made.hosts.values()] for name in values}
     assert [
         name
         for name in sorted(names)
-        if name not in roles.defaults and not name.startswith("ansible_") and name != "zone"
+        if name not in {*definitions.defaults(), *COMPUTED} and not name.startswith("ansible_") and name != "zone"
     ] == []
 
 
@@ -358,30 +352,32 @@ def test_every_note_names_a_place_and_stands_in_the_files(made: Plan, tmp_path: 
 # ---- what is refused
 
 
-def test_members_without_a_host_are_refused(roles: RoleFiles) -> None:
+def test_members_without_a_host_are_refused() -> None:
     with pytest.raises(Refusal, match="members that were not looked at: pg3; found were pg1, pg2"):
-        plan(foreign()[:2], plain(roles.defaults), plain(roles.fixed))
+        plan(foreign()[:2], plain(definitions.defaults()), plain(definitions.constants()))
 
 
-def test_two_clusters_are_refused(roles: RoleFiles) -> None:
+def test_two_clusters_are_refused() -> None:
     hosts = foreign()
     hosts[2].facts["patroni"]["config"]["scope"] = "other"
     with pytest.raises(Refusal, match=r"several clusters of Patroni: shop \(pg1\), shop \(pg2\), other \(pg3\)"):
-        plan(hosts, plain(roles.defaults), plain(roles.fixed))
+        plan(hosts, plain(definitions.defaults()), plain(definitions.constants()))
 
 
-def test_one_name_for_two_hosts_is_refused(roles: RoleFiles) -> None:
+def test_one_name_for_two_hosts_is_refused() -> None:
     hosts = foreign()
     hosts[2].facts["patroni"]["config"]["name"] = "pg1"
     with pytest.raises(Refusal, match="host1, host3 have one name, pg1"):
-        plan(hosts, plain(roles.defaults), plain(roles.fixed))
+        plan(hosts, plain(definitions.defaults()), plain(definitions.constants()))
 
 
-def test_hosts_without_a_cluster_are_refused(roles: RoleFiles) -> None:
+def test_hosts_without_a_cluster_are_refused() -> None:
     with pytest.raises(Refusal, match="neither Patroni nor a Valkey cluster runs on a, b"):
-        plan([Host("a", {}), Host("b", {})], plain(roles.defaults), plain(roles.fixed))
+        plan([Host("a", {}), Host("b", {})], plain(definitions.defaults()), plain(definitions.constants()))
     with pytest.raises(Refusal, match=r"adopt\.yml takes such a server"):
-        plan([Host("a", {"postgresql": {"version": 17}})], plain(roles.defaults), plain(roles.fixed))
+        plan(
+            [Host("a", {"postgresql": {"version": 17}})], plain(definitions.defaults()), plain(definitions.constants())
+        )
 
 
 def test_a_folder_with_something_else_is_refused(tmp_path: Path) -> None:
@@ -401,13 +397,13 @@ def test_a_folder_with_something_else_is_refused(tmp_path: Path) -> None:
 # ---- single decisions
 
 
-def test_a_store_that_is_not_etcd_is_told_of(roles: RoleFiles) -> None:
+def test_a_store_that_is_not_etcd_is_told_of() -> None:
     hosts = foreign()
     for host in hosts:
         del host.facts["patroni"]["config"]["etcd3"]
         host.facts["patroni"]["config"]["consul"] = {"host": "127.0.0.1:8500"}
         host.facts["etcd"] = False
-    found = plan(hosts, plain(roles.defaults), plain(roles.fixed))
+    found = plan(hosts, plain(definitions.defaults()), plain(definitions.constants()))
     assert "etcd" not in found.groups
     assert "the cluster's state is in consul" in texts(found, "decide")
 
@@ -424,32 +420,13 @@ def test_a_store_that_is_not_etcd_is_told_of(roles: RoleFiles) -> None:
         ((10, 1, 3), "fast", {}),
     ],
 )
-def test_timings_get_the_nearest_profile(
-    roles: RoleFiles, timings: tuple[int, int, int], profile: str, extra: dict[str, int]
-) -> None:
+def test_timings_get_the_nearest_profile(timings: tuple[int, int, int], profile: str, extra: dict[str, int]) -> None:
     dynamic = {**dict(zip(settings.TIMINGS, timings, strict=False)), "primary_start_timeout": 0}
-    found = settings.patroni_variables(dynamic, plain(roles.defaults), plain(roles.fixed)["cluster_timings"]).variables
+    found = settings.patroni_variables(
+        dynamic, plain(definitions.defaults()), plain(definitions.constants())["cluster_timings"]
+    ).variables
     assert found.get("patroni_timing", "fast") == profile
     assert found.get("patroni_dynamic_config", {}) == extra
-
-
-@given(memory=st.integers(256, 1 << 20), connections=st.integers(10, 5000))
-def test_memory_is_computed_as_the_role_computes(memory: int, connections: int) -> None:
-    """The role's formulas, evaluated as Python, give what the export compares with."""
-    text = yaml.safe_load((ROOT / "roles/patroni/vars/main.yml").read_text())
-    for name, formula in text["__patroni_memory_parameters"].items():
-        expression = formula.removesuffix("MB").strip("{} ")
-        expression = re.sub(r"\[(\[.*?\] \| max), (\d+)\] \| min", r"min(\1, \2)", expression)
-        expression = re.sub(r"\[(.*)\] \| max", r"max(\1)", expression)
-        expression = expression.replace("(patroni_max_connections | int)", str(connections)).replace(
-            "__patroni_memory", str(memory)
-        )
-        assert settings.memory_settings(memory, connections)[name] == f"{_evaluate(expression)}MB"
-
-
-def _evaluate(expression: str) -> int:
-    tree = ast.parse(expression, mode="eval")
-    return int(eval(compile(tree, "formula", "eval"), {"__builtins__": {}, "min": min, "max": max}))
 
 
 @pytest.mark.parametrize(
@@ -511,9 +488,9 @@ def test_rules_mean_the_same_in_any_order() -> None:
     assert configuration.rules_key("~* +@all -get") != configuration.rules_key("~* -get +@all")
 
 
-def test_a_role_that_differs_from_pgbouncers_own_default_is_written(roles: RoleFiles) -> None:
+def test_a_role_that_differs_from_pgbouncers_own_default_is_written() -> None:
     host = Host("a", {"pgbouncer": configuration.pgbouncer("[databases]\n[pgbouncer]\nlisten_port = 6432\n")})
-    found = balancer.plan({"a": host}, [], plain(roles.defaults)).variables
+    found = balancer.plan({"a": host}, [], plain(definitions.defaults())).variables
     assert found["pgbouncer_pool_mode"] == "session"
     assert found["pgbouncer_max_client_connections"] == 100
     assert "pgbouncer_default_pool_size" not in found

@@ -14,15 +14,14 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any
 
-import jinja2
 import pytest
-import yaml
 from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.cluster import parse_cluster
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql import checking
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.state import Server, WalSender
 from ansible_collections.holdfast.persistence.plugins.module_utils.progress.work import Work
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.topology import parse_info, parse_nodes
 from ansible_collections.holdfast.persistence.plugins.modules import run_lock
+from plans import plan
 
 ROOT = Path(__file__).resolve().parents[3]
 MEMBERS = [
@@ -45,8 +44,10 @@ ROUTE = {"balancer": "node1", "port": "read_write", "member": "node1", "replica"
 
 
 def declared() -> dict[str, Any]:
-    """Return what the role declares of PostgreSQL, with its expressions as they stand."""
-    return yaml.safe_load((ROOT / "roles/monitoring/vars/main.yml").read_text())["__monitoring_postgresql"]
+    """Return the PostgreSQL settings that the role writes for a member."""
+    found = plan(monitoring_enabled=True)["monitoring"]["programs"][0]["settings"]["postgresql"]
+    found["check"]["login_password"] = "password"
+    return found
 
 
 @pytest.fixture
@@ -211,23 +212,6 @@ def test_while_one_valkey_server_loads_the_others_tell(program: ModuleType, tmp_
     up = dict(re.findall(r'^holdfast_valkey_up\{port="(\d+)"\} (\d)$', text, re.MULTILINE))
     assert up == {"7001": "0", "7002": "1", "7004": "0"}
     assert json.loads((tmp_path / "findings.json").read_text())["errors"] == {"valkey 7003": "WRONGPASS no such user"}
-
-
-@pytest.mark.parametrize("mine", [["backup"], ["postgresql"], ["etcd"]])
-@pytest.mark.parametrize("backup", [[], ["vault"]])
-@pytest.mark.parametrize("archiving", [True, False])
-def test_backups_are_judged_where_their_jobs_run(mine: list[str], backup: list[str], archiving: bool) -> None:
-    def told(role: str, name: str) -> str:
-        text = yaml.safe_load((ROOT / f"roles/{role}/vars/main.yml").read_text())[name]
-        known = {
-            "group_names": mine,
-            "groups": {"backup": backup},
-            "__backup_hosts": backup,
-            "cluster_archiving": archiving,
-        }
-        return jinja2.Template(text, autoescape=True).render(known)
-
-    assert told("monitoring", "__monitoring_backups") == told("backup", "__backup_here")
 
 
 def test_a_valkey_server_that_stands_still_is_down(

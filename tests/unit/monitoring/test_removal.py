@@ -7,17 +7,17 @@ from pathlib import Path
 
 import pytest
 import yaml
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.monitoring import (
+    EXPORTER_MARKER,
+    SERVER_MARKER,
+)
 
 ROLE = Path(__file__).resolve().parents[3] / "roles/monitoring"
 
 
-@pytest.mark.parametrize(
-    ("name", "removed"), [("remove", "__monitoring_removed"), ("leave", "__monitoring_server_removed")]
-)
-def test_the_mark_goes_last(name: str, removed: str) -> None:
-    first, *_others, last = yaml.safe_load((ROLE / f"tasks/{name}.yml").read_text())
-    mark = first["ansible.builtin.stat"]["path"]
-    assert last["holdfast.persistence.teardown"] == {"paths": [mark]}
-    variables = yaml.safe_load((ROLE / "vars/main.yml").read_text())
-    assert mark.strip("{} ") not in str(variables[removed])
-    assert variables[mark.strip("{} ")] not in str(variables[removed])
+@pytest.mark.parametrize(("name", "marker"), [("remove", EXPORTER_MARKER), ("leave", SERVER_MARKER)])
+def test_marker_is_deleted_last(name: str, marker: str) -> None:
+    tasks = yaml.safe_load((ROLE / f"tasks/{name}.yml").read_text())
+    *others, last = tasks[0].get("block", tasks)
+    assert last["holdfast.persistence.service"] == {"absent_paths": [marker]}
+    assert marker not in str(others)

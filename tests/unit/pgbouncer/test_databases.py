@@ -3,7 +3,6 @@
 
 from __future__ import annotations
 
-from ansible_collections.holdfast.persistence.plugins.filter.pgbouncer_lines import pgbouncer_lines
 from ansible_collections.holdfast.persistence.plugins.module_utils.pgbouncer.databases import entries, lines
 from hypothesis import given
 from hypothesis import strategies as st
@@ -13,10 +12,8 @@ NAMES = st.lists(st.sampled_from(["a", "b", "a_ro", "a_session", "b_session", "a
 
 
 def test_second_names_of_a_database():
-    found = pgbouncer_lines(
-        [], ports=PORTS, real=["orderdb"], read_only=["orderdb"], sessions=["orderdb"], session_options={"pool_size": 10},
-        transaction_options={"server_lifetime": 900},
-    )  # fmt: skip
+    listed = entries([], ["orderdb"], ["orderdb"], ["orderdb"], {"pool_size": 10})
+    found = lines(listed, PORTS, {"server_lifetime": 900}, "transaction")
     assert found == [
         "orderdb = host=127.0.0.1 port=5000 dbname='orderdb' server_lifetime=900",
         "orderdb_ro = host=127.0.0.1 port=5001 dbname='orderdb' server_lifetime=900",
@@ -27,7 +24,7 @@ def test_second_names_of_a_database():
 
 def test_a_line_of_the_operator_comes_first_and_wins():
     own = [{"name": "orderdb_session", "database": "orderdb", "pool_mode": "transaction", "max_connections": 3}]
-    found = pgbouncer_lines(own, ports=PORTS, real=["orderdb"], sessions=["orderdb"])
+    found = lines(entries(own, ["orderdb"], [], ["orderdb"]), PORTS, {}, "transaction")
     assert found == [
         "orderdb_session = host=127.0.0.1 port=5000 dbname='orderdb' pool_mode=transaction max_db_connections=3",
         "orderdb = host=127.0.0.1 port=5000 dbname='orderdb'",

@@ -25,6 +25,7 @@ CONTROLLER = {
     "ansible.builtin.set_fact",
     "holdfast.persistence.contract",
     "holdfast.persistence.preflight",
+    "holdfast.persistence.resolve",
     "holdfast.persistence.screen",
 }
 PLAYS = [
@@ -152,6 +153,7 @@ def test_new_secrets_never_escalates_on_the_controller(tmp_path: Path) -> None:
         "hosts": "all",
         "gather_facts": False,
         "become": True,
+        "vars": {"cluster_plan": {"secrets_dir": str(secrets)}},
         "tasks": [{"ansible.builtin.include_role": begin, "vars": names}],
     }
     (tmp_path / "hosts.yml").write_text(yaml.safe_dump(inventory))

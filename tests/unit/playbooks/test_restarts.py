@@ -11,7 +11,7 @@ import pytest
 
 from .play_files import IMPORT_PLAYBOOK, PLAYBOOKS, ROOT, Task, content, playbook_files, plays, tasks, tasks_of
 
-UNIT = "holdfast.persistence.unit"
+SERVICE = "holdfast.persistence.service"
 SYSTEMD = "ansible.builtin.systemd_service"
 
 # Units that may restart on all hosts at the same moment, each with what goes on meanwhile.
@@ -22,7 +22,7 @@ NOBODY_MISSES = {
 }
 # Files whose loops restart nothing else.
 NOBODY_MISSES_OF = {
-    "roles/monitoring/tasks/exporters.yml": "a scrape finds nobody, and no alert follows from one scrape",
+    "roles/monitoring/tasks/server.yml": "Prometheus keeps the state of its alerts across a restart",
 }
 # Files in which a host restarts only while all others wait: the loop around them, or their play, names one host a turn.
 ONE_AT_A_TIME = {
@@ -37,7 +37,7 @@ ONE_AT_A_TIME = {
 DOWN_ALREADY = {
     "roles/etcd/tasks/detour.yml": "included only where etcd has no quorum, since most members look for each other in the old places",
 }
-SOURCES = [*sorted((ROOT / "roles").glob("*/tasks/*.yml")), *sorted((PLAYBOOKS / "tasks").glob("*.yml"))]
+SOURCES = [*sorted((ROOT / "roles").glob("*/tasks/*.yml")), *sorted(PLAYBOOKS.glob("*/tasks/*.yml"))]
 
 
 def all_tasks() -> list[tuple[str, Task]]:
@@ -49,15 +49,26 @@ def all_tasks() -> list[tuple[str, Task]]:
     return [(str(path.relative_to(ROOT)), task) for path, task in found]
 
 
+def units_of(task: Task) -> list[dict[str, Any]]:
+    """Return the units that a task names literally."""
+    listed = task.get(SERVICE, {}).get("units", []) if SYSTEMD not in task else [task[SYSTEMD]]
+    return [unit for unit in listed if isinstance(unit, dict)]
+
+
 def restarts() -> list[Any]:
-    """Return the tasks that restart a unit: where a file changed, or always."""
-    found = []
-    for place, task in all_tasks():
-        module = UNIT if task.get(UNIT, {}).get("restart_on") else SYSTEMD
-        options = task.get(module, {})
-        if options.get("restart_on") or options.get("state") == "restarted":
-            found.append(pytest.param(place, task, options["name"], id=f"{place}: {task['name']}"))
-    return found
+    """Return the tasks that restart a unit, or defer that to a later task."""
+    return [
+        pytest.param(place, {**task, "defer": unit.get("defer", [])}, unit["name"], id=f"{place}: {unit['name']}")
+        for place, task in all_tasks()
+        for unit in units_of(task)
+        if unit.get("restart_on") or unit.get("state") == "restarted"
+    ]
+
+
+def test_deferred_restarts_run_on_one_host_at_a_time() -> None:
+    deferred = [task for _place, task in all_tasks() if "deferred" in str(task.get(SERVICE, {}).get("units"))]
+    assert len(deferred) >= 4
+    assert [task["name"] for task in deferred if task.get("throttle") != 1] == ["firewall | Load or delete the rules"]
 
 
 def test_there_are_restarts() -> None:
@@ -68,7 +79,7 @@ def test_there_are_restarts() -> None:
 @pytest.mark.parametrize(("place", "task", "unit"), restarts())
 def test_a_service_restarts_on_one_host_after_the_other(place: str, task: Task, unit: str) -> None:
     elsewhere = {*NOBODY_MISSES_OF, *ONE_AT_A_TIME, *DOWN_ALREADY}
-    assert task.get("throttle") == 1 or unit in NOBODY_MISSES or place in elsewhere
+    assert task.get("throttle") == 1 or "restart" in task["defer"] or unit in NOBODY_MISSES or place in elsewhere
 
 
 def test_the_detour_is_made_only_while_etcd_cannot_decide() -> None:
@@ -114,8 +125,9 @@ def run_of(path: Path) -> Iterator[Task]:
 
 def ends_patroni(task: Task) -> bool:
     """Return whether a task stops, restarts or kills Patroni."""
-    options = task.get(UNIT) or task.get(SYSTEMD) or {}
-    ended = options.get("name") == "patroni.service" and options.get("state") in ("stopped", "restarted")
+    ended = any(
+        unit["name"] == "patroni.service" and unit.get("state") in ("stopped", "restarted") for unit in units_of(task)
+    )
     return ended or "patroni.service" in (task.get("ansible.builtin.command") or {}).get("argv", [])
 
 
@@ -132,9 +144,10 @@ def test_whoever_ends_patroni_has_asked_etcd_for_alarms() -> None:
 
 def test_a_balancer_that_needs_a_new_process_is_never_stopped() -> None:
     (options,) = [
-        task[UNIT]
+        unit
         for _place, task in all_tasks()
-        if task.get(UNIT, {}).get("name") == "pgbouncer.service" and task[UNIT].get("restart_on")
+        for unit in units_of(task)
+        if unit["name"] == "pgbouncer.service" and unit.get("restart_on")
     ]
     assert options["restart_by"] == ["{{ __pgbouncer_library }}/pgbouncer-takeover"]
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import json
 import os
+import platform
 import subprocess
 import sys
 from pathlib import Path
@@ -26,13 +27,9 @@ def test_facts_are_those_of_this_run(tmp_path: Path) -> None:
     """A cache that somebody else filled knows less, and knows the release before the last upgrade."""
     (tmp_path / "cache").mkdir()
     (tmp_path / "cache/node1").write_text(json.dumps({"ansible_distribution_release": "buster"}))
-    facts = {
-        "ansible.builtin.debug": {
-            "msg": "{{ ansible_facts['distribution_release'] }} {{ ansible_facts['memtotal_mb'] }}"
-        }
-    }
+    facts = {"ansible.builtin.debug": {"msg": "{{ cluster_plan.release }}"}}
     role = {"ansible.builtin.import_role": {"name": "holdfast.persistence.cluster", "rolespec_validate": False}}
-    play = {"hosts": "all", "gather_facts": False, "tasks": [role, facts, role]}
+    play = {"hosts": "all", "gather_facts": False, "tasks": [role, facts]}
     (tmp_path / "play.json").write_text(json.dumps([play]))
     inventory = {
         "all": {"hosts": {"node1": {"ansible_connection": "local", "ansible_python_interpreter": sys.executable}}}
@@ -58,9 +55,5 @@ def test_facts_are_those_of_this_run(tmp_path: Path) -> None:
         check=False,
     )
     assert done.returncode == 0, done.stdout + done.stderr
-    first, told, again = json.loads(done.stdout[done.stdout.index("{") :])["plays"][0]["tasks"]
-    release, memory = told["hosts"]["node1"]["msg"].split()
-    assert release != "buster"
-    assert int(memory) > 0
-    assert not first["hosts"]["node1"].get("skipped")
-    assert again["hosts"]["node1"]["skipped"]
+    shown = json.loads(done.stdout[done.stdout.index("{") :])["plays"][0]["tasks"][-1]
+    assert shown["hosts"]["node1"]["msg"] == platform.freedesktop_os_release()["VERSION_CODENAME"]

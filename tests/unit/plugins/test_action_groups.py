@@ -10,14 +10,11 @@ from typing import Any
 
 import pytest
 import yaml
+from plans import plan
 
 ROOT = Path(__file__).resolve().parents[3]
 GROUPS = yaml.safe_load((ROOT / "meta/runtime.yml").read_text())["action_groups"]
-CONNECTIONS = {
-    name: value
-    for name, value in yaml.safe_load((ROOT / "roles/cluster/vars/main/connections.yml").read_text()).items()
-    if name.endswith("_connection")
-}
+CONNECTIONS = {group: plan()[group]["connection"] for group in ("etcd", "patroni", "valkey")}
 MODULES = sorted(path.stem for path in (ROOT / "plugins/modules").glob("*.py"))
 
 
@@ -77,14 +74,13 @@ def used() -> list[tuple[str, Any]]:
 
 def test_defaults_of_a_group_are_the_connection_of_its_name() -> None:
     assert used()
-    strange = [(group, options) for group, options in used() if f"cluster_{group}_connection" not in options]
+    strange = [(group, options) for group, options in used() if f"cluster_plan.{group}.connection" not in options]
     assert strange == []
 
 
 @pytest.mark.parametrize("name", CONNECTIONS)
 def test_connections_are_options_of_their_group(name: str) -> None:
-    group = name.removeprefix("cluster_").removesuffix("_connection")
-    assert set(CONNECTIONS[name]) <= set(options_of_fragment(group))
+    assert set(CONNECTIONS[name]) <= set(options_of_fragment(name))
 
 
 def connection_options_of(task: dict[str, Any]) -> dict[str, set[str]]:

@@ -24,8 +24,8 @@ def test_the_modules_that_tell_are_there() -> None:
 @pytest.mark.parametrize(
     ("answer", "lines"),
     [
-        ({"work": [{"text": "one"}, {"text": "two"}]}, ["one", "two"]),
-        ({"work": []}, []),
+        ({"answers": {"host": {"result": {"work": [{"text": "one"}, {"text": "two"}]}}}}, ["one", "two"]),
+        ({"answers": {"host": {"result": {"work": []}}}}, []),
         ({"failed": True, "msg": "no python"}, ["at work; how far can't be read: no python"]),
         (AnsibleConnectionFailure("timed out"), ["at work; how far can't be read: timed out"]),
     ],

@@ -12,7 +12,7 @@ import sys
 from pathlib import Path
 
 import pytest
-from ansible_collections.holdfast.persistence.plugins.lookup.secret import read_or_make
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.reveal import read_or_create
 
 from .conftest import Evaluate
 
@@ -29,19 +29,19 @@ def names(folder: Path) -> set[str]:
 
 
 def ask(arguments: tuple[str, str]) -> str:
-    return read_or_make(arguments[0], arguments[1], 32)
+    return read_or_create(arguments[0], arguments[1], 32)
 
 
 def test_makes_a_secret_once_and_remembers_it(tmp_path: Path) -> None:
     folder = str(tmp_path / "secrets")
-    first = read_or_make(folder, "one", 32)
+    first = read_or_create(folder, "one", 32)
     assert re.fullmatch(r"[A-Za-z0-9]{32}", first)
-    assert read_or_make(folder, "one", 64) == first
-    assert read_or_make(folder, "two", 32) != first
+    assert read_or_create(folder, "one", 64) == first
+    assert read_or_create(folder, "two", 32) != first
 
 
 def test_length_counts_characters(tmp_path: Path) -> None:
-    assert len(read_or_make(str(tmp_path), "long", 100)) == 100
+    assert len(read_or_create(str(tmp_path), "long", 100)) == 100
 
 
 @pytest.mark.parametrize("umask", [0o000, 0o022, 0o077])
@@ -49,7 +49,7 @@ def test_files_and_folder_are_private_whatever_the_umask(tmp_path: Path, umask: 
     folder = tmp_path / "inventory" / ".secrets"
     before = os.umask(umask)
     try:
-        read_or_make(str(folder), "one", 32)
+        read_or_create(str(folder), "one", 32)
     finally:
         os.umask(before)
     assert mode(folder) == 0o700
@@ -58,7 +58,7 @@ def test_files_and_folder_are_private_whatever_the_umask(tmp_path: Path, umask: 
 
 def test_git_ignores_a_new_folder(tmp_path: Path) -> None:
     subprocess.run(["git", "init", "--quiet", tmp_path], check=True)
-    read_or_make(str(tmp_path / ".secrets"), "one", 32)
+    read_or_create(str(tmp_path / ".secrets"), "one", 32)
     status = subprocess.run(
         ["git", "status", "--porcelain", "--untracked-files=all"],
         cwd=tmp_path,
@@ -71,7 +71,7 @@ def test_git_ignores_a_new_folder(tmp_path: Path) -> None:
 
 def test_a_secret_that_a_person_wrote_is_used_without_its_line_end(tmp_path: Path) -> None:
     (tmp_path / "one").write_text("from the vault\n")
-    assert read_or_make(str(tmp_path), "one", 32) == "from the vault"
+    assert read_or_create(str(tmp_path), "one", 32) == "from the vault"
     assert names(tmp_path) == {"one"}
 
 
@@ -79,14 +79,14 @@ def test_a_secret_that_a_person_wrote_is_used_without_its_line_end(tmp_path: Pat
 def test_an_empty_file_is_an_error_and_stays(tmp_path: Path, content: str) -> None:
     (tmp_path / "one").write_text(content)
     with pytest.raises(ValueError, match=r"one is empty: write the secret into it, or delete it"):
-        read_or_make(str(tmp_path), "one", 32)
+        read_or_create(str(tmp_path), "one", 32)
     assert (tmp_path / "one").read_text() == content
 
 
 @pytest.mark.parametrize("name", ["", ".", "..", "../outside", "folder/one", ".gitignore"])
 def test_a_name_that_is_no_plain_file_name_is_refused(tmp_path: Path, name: str) -> None:
     with pytest.raises(ValueError, match="is not the name of a secret"):
-        read_or_make(str(tmp_path / "secrets"), name, 32)
+        read_or_create(str(tmp_path / "secrets"), name, 32)
     assert names(tmp_path) == set()
 
 
@@ -106,9 +106,9 @@ def test_processes_that_ask_at_once_get_one_secret(tmp_path: Path) -> None:
 # Stops a process for good in the middle of writing: after the bytes, before the name.
 KILLED = """
 import os, signal, sys
-from ansible_collections.holdfast.persistence.plugins.lookup import secret
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.model import reveal
 setattr(os, sys.argv[2], lambda *arguments: os.kill(os.getpid(), signal.SIGKILL))
-secret.read_or_make(sys.argv[1], "one", 32)
+reveal.read_or_create(sys.argv[1], "one", 32)
 """
 
 
@@ -121,7 +121,7 @@ def test_a_killed_process_leaves_no_half_secret(tmp_path: Path, step: str) -> No
     )
     assert killed.returncode == -signal.SIGKILL
     assert not (tmp_path / "one").exists()
-    assert re.fullmatch(r"[A-Za-z0-9]{32}", read_or_make(str(tmp_path), "one", 32))
+    assert re.fullmatch(r"[A-Za-z0-9]{32}", read_or_create(str(tmp_path), "one", 32))
 
 
 # What a run knows after preflight has judged.
@@ -162,12 +162,12 @@ def test_a_run_without_a_look_at_the_hosts_makes_no_secret(tmp_path: Path, evalu
 
 def test_check_mode_makes_no_secret(tmp_path: Path) -> None:
     folder = tmp_path / "secrets"
-    assert len(read_or_make(str(folder), "one", 40, check_mode=True)) == 40
+    assert len(read_or_create(str(folder), "one", 40, check_mode=True)) == 40
     assert not folder.exists()
-    made = read_or_make(str(folder), "one", 40)
-    assert read_or_make(str(folder), "one", 40, check_mode=True, may_make=False) == made
+    made = read_or_create(str(folder), "one", 40)
+    assert read_or_create(str(folder), "one", 40, check_mode=True, may_create=False) == made
 
 
 def test_check_mode_refuses_what_the_real_run_would(tmp_path: Path) -> None:
     with pytest.raises(ValueError, match="bring the folder"):
-        read_or_make(str(tmp_path), "one", 40, check_mode=True, may_make=False)
+        read_or_create(str(tmp_path), "one", 40, check_mode=True, may_create=False)

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 import pytest
-from ansible.parsing.dataloader import DataLoader
+from ansible_collections.holdfast.persistence.plugins.action import preflight as action
 from ansible_collections.holdfast.persistence.plugins.module_utils.preflight import judge
 from ansible_collections.holdfast.persistence.plugins.module_utils.preflight.model import (
     Collection,
@@ -17,7 +17,6 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.preflight.mod
     Inventory,
     Probe,
 )
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.roles import RoleFiles
 
 # Options as the roles specify them, kept here so that a change of a role doesn't change what a rule is tested on.
 OPTIONS: dict[str, Any] = {
@@ -151,16 +150,10 @@ def sound_host(name: str, last: int) -> Host:
     )
 
 
-@pytest.fixture(scope="session")
-def roles() -> RoleFiles:
-    """The collection's roles as they are on disk."""
-    return RoleFiles(DataLoader())
-
-
 @pytest.fixture
-def sample(roles) -> Sample:
+def sample() -> Sample:
     """Three machines that run everything, without a fault."""
-    real = roles.collection
+    real = action.collection()
     collection = Collection(
         platforms=real.platforms,
         ports=real.ports,

@@ -3,10 +3,8 @@
 
 from __future__ import annotations
 
-from ansible.parsing.dataloader import DataLoader
-from ansible_collections.holdfast.persistence.plugins.action.preflight import without_strangers
+from ansible_collections.holdfast.persistence.plugins.action.preflight import collection, without_strangers
 from ansible_collections.holdfast.persistence.plugins.module_utils.preflight.variables import wrong_places
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.roles import RoleFiles
 
 
 def test_an_application_without_users_is_named(sample) -> None:
@@ -41,6 +39,6 @@ def test_a_host_of_the_tier_is_no_applications_host() -> None:
 
 
 def test_an_unknown_language_is_refused_by_the_specification() -> None:
-    option = RoleFiles(DataLoader()).collection.options["applications"]
+    option = collection().options["applications"]
     assert wrong_places("applications", [{"name": "orders", "language": "cobol"}], option)
     assert not wrong_places("applications", [{"name": "orders", "language": "java"}], option)

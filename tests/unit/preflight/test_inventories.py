@@ -25,7 +25,6 @@ ARGUMENTS = {
     "extra_groups": [],
     "extra_variables": [],
     "free_mib": 2048,
-    "probe": "__preflight_probe",
     "packages": "__preflight_packages",
 }
 
@@ -39,6 +38,8 @@ def plausible(address: str) -> dict:
         "memory_mib": 16000,
         "memory_total_mib": 16000,
         "cpus": 4,
+        "cpus_total": 4,
+        "managed": {},
         "systemd": True,
         "container": "",
         "time": {"synchronized": True, "wall": 0.0, "elapsed": 0.01},
@@ -63,7 +64,7 @@ def plausible(address: str) -> dict:
 
 
 @pytest.fixture
-def read(roles):
+def read():
     """Return a function that reads an inventory as the action does, all hosts being plausible fresh machines."""
 
     def _read(source: pathlib.Path):
@@ -74,8 +75,8 @@ def read(roles):
         task_vars = {"groups": manager.get_groups_dict(), "hostvars": hostvars}
         for host in manager.hosts:
             address = hostvars[host].get("cluster_address") or hostvars[host].get("ansible_host") or ""
-            variables.set_nonpersistent_facts(host, {"__preflight_probe": plausible(str(address))})
-        return read_inventory(loader, task_vars, roles, ARGUMENTS)
+            variables.set_nonpersistent_facts(host, {"cluster_probe": plausible(str(address))})
+        return read_inventory(loader, task_vars, ARGUMENTS)
 
     return _read
 

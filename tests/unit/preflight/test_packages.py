@@ -9,7 +9,8 @@ from ansible.parsing.dataloader import DataLoader
 from ansible.vars.hostvars import HostVars
 from ansible.vars.manager import VariableManager
 from ansible_collections.holdfast.persistence.plugins.action.package_probe import wanted_packages
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.roles import HostScope
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.variables import of_inventory_host
+from plans import probe
 
 INVENTORY = """
 all:
@@ -23,7 +24,7 @@ all:
 
 
 @pytest.fixture
-def wanted(roles, tmp_path):
+def wanted(tmp_path):
     """Return a function that tells the options of package_probe for a host of a release."""
 
     def _wanted(host: str, release: str = "trixie", text: str = INVENTORY, noted: str = "", **variables):
@@ -31,18 +32,11 @@ def wanted(roles, tmp_path):
         loader = DataLoader()
         manager = InventoryManager(loader=loader, sources=[str(tmp_path / "hosts.yml")])
         known = VariableManager(loader=loader, inventory=manager)
-        seen = {
-            "os": {"codename": release},
-            "memory_total_mib": 4000,
-            "cpus": 2,
-            "architecture": "x86_64",
-            "python": "3.13",
-            "postgresql_version": noted,
-        }
+        seen = {**probe(release), "postgresql_version": noted}
         groups = manager.get_groups_dict()
-        facts = {"__preflight_probe": seen, "groups": groups, **variables}
+        facts = {"cluster_probe": seen, "groups": groups, **variables}
         known.set_nonpersistent_facts(host, facts)
-        return wanted_packages(HostScope(loader, HostVars(manager, known, loader), host, roles, "__preflight_probe"))
+        return wanted_packages(host, of_inventory_host(loader, HostVars(manager, known, loader), host))
 
     return _wanted
 

@@ -78,7 +78,10 @@ def test_a_name_of_a_module_is_no_module() -> None:
     ("text", "said"),
     [
         (f"from {HOME}.area import nothing", r"imports .*\.area\.nothing, which the collection does not have"),
-        ("from ansible_collections.holdfast.persistence.plugins.modules import files", "which is no code for hosts"),
+        (
+            "from ansible_collections.holdfast.persistence.plugins.modules import backup_info",
+            "which is no code for hosts",
+        ),
         ("from ansible_collections.community.postgresql.plugins.module_utils import x", "which is no code for hosts"),
         ("import importlib\nimportlib.import_module(name)", "imports by a name that only a run knows"),
         ("from ansible.module_utils.basic import AnsibleModule", "imports Ansible, which hosts do not have"),

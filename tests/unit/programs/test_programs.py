@@ -8,6 +8,7 @@ import configparser
 import re
 import subprocess
 import sys
+from functools import cache
 from pathlib import Path
 from typing import Any
 
@@ -15,6 +16,7 @@ import pytest
 import yaml
 from ansible_collections.holdfast.persistence.plugins.module_utils.programs import layout
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.programs import collection
+from plans import plan
 
 ROOT = Path(__file__).resolve().parents[3]
 SOURCES = {path.stem.replace("_", "-"): path for path in sorted(ROOT.glob("roles/*/files/*.py"))}
@@ -72,15 +74,17 @@ print(*(sys.modules[name].__file__ or "" for name in own if hasattr(sys.modules[
 """
 
 
+@cache
 def declared() -> dict[str, tuple[str, dict[str, Any]]]:
     """Every program that a role declares, with the role."""
-    found = {}
-    for path in sorted(ROOT.glob("roles/*/vars/main.yml")):
-        role = path.parts[-3]
-        for program in yaml.safe_load(path.read_text()).get(f"__{role}_own_programs", []):
-            assert program["name"] not in found
-            found[program["name"]] = (role, program)
-    return found
+    groups = {name: ["db1"] for name in ("etcd", "postgresql", "balancer", "valkey", "backup", "monitoring")}
+    return {
+        program["name"]: (role, program)
+        for role, section in plan(groups=groups).items()
+        if isinstance(section, dict)
+        for program in [*section.get("programs", ()), *(section[key] for key in section if key.endswith("_program"))]
+        if isinstance(program, dict)
+    }
 
 
 def write(name: str, folder: Path) -> Path:
@@ -130,9 +134,10 @@ def test_what_a_program_imports_is_on_its_hosts(name: str) -> None:
     packages = outside - sys.stdlib_module_names
     assert packages <= set(PACKAGES)
     role = SOURCES[name].parts[-3]
-    platforms = yaml.safe_load((ROOT / "roles/cluster/vars/main/platforms.yml").read_text())["cluster_platforms"]
-    for platform in platforms.values():
-        there = {package for tier in TIERS.get(role, (role,)) for package in platform["packages"][tier]}
+    constants = yaml.safe_load((ROOT / "roles/cluster/vars/main.yml").read_text())
+    for platform in constants["cluster_platforms"].values():
+        sets = {**constants["cluster_packages"], **platform.get("packages", {})}
+        there = {package for tier in TIERS.get(role, (role,)) for package in sets[tier]}
         assert [package for package in packages if not PACKAGES[package] & there] == []
 
 
@@ -162,7 +167,7 @@ def test_units_have_one_shape(name: str) -> None:
     assert parsed["Service"]["ExecStart"] == " ".join(layout.start_of(name))
     for file in program.get("files", ()):
         if f"/{name}.service.d/" in file["path"]:
-            parsed.read_string(file["content"])
+            parsed.read_string("\n".join(file["lines"]))
     assert parsed["Service"].get("User", "root") == program.get("user", "root")
     # What starts it at boot, and nothing else.
     assert [unit for unit, text in units.items() if "[Install]" in text] == [next(iter(units))]

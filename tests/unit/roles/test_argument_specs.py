@@ -9,6 +9,7 @@ from collections.abc import Iterator
 from typing import Any
 
 import pytest
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.computed import COMPUTED
 
 from .role_files import (
     ROLES,
@@ -83,9 +84,12 @@ def is_computed(option: dict[str, Any], default: Any) -> bool:
 @pytest.mark.parametrize("role", ROLES)
 def test_specification_and_defaults_agree(role: str) -> None:
     options, given = specification(role), defaults(role)
-    assert [name for name, option in options.items() if not option.get("required")] == list(given), (
-        "names or their order"
-    )
+    assert [name for name, option in options.items() if not option.get("required") and name not in COMPUTED] == list(
+        given
+    ), "names or their order"
+    for name in options.keys() & COMPUTED:
+        assert "default" not in options[name], name
+        assert "Computed if not given, " in text_of(options[name]), f"{name}: say how"
     for name, value in given.items():
         if is_computed(options[name], value):
             assert "default" not in options[name], name
@@ -136,7 +140,7 @@ def test_default_has_the_declared_type_and_is_a_choice(option: dict[str, Any]) -
 
 @pytest.mark.parametrize("role", ROLES)
 def test_roles_use_only_declared_variables(role: str) -> None:
-    known = declared() | role_bindings(role)
+    known = declared() | role_bindings(role) | {"cluster_plan"}
     undeclared = {
         f"{path.relative_to(ROOT)}: {name}"
         for path in role_sources(role)
@@ -166,6 +170,16 @@ def test_every_option_is_used(role: str) -> None:
     used = {name for path in sources for name in uses(path)}
     # The preflight looks variables up by name.
     used |= {word for path in (ROOT / "plugins").rglob("*.py") for word in re.findall(r'"(\w+)"', path.read_text())}
+    # Roles read their settings from the plan, which has those of the role `cluster` at the top level.
+    texts = "\n".join(path.read_text(encoding="utf-8") for path in sources)
+    used |= {f"{section or 'cluster'}_{key}" for section, key in re.findall(r"cluster_plan\.(?:(\w+)\.)?(\w+)", texts)}
+    used |= {f"cluster_{key}" for key in re.findall(r"cluster_plan\.(\w+)", texts)}
+    # The model composes these names.
+    used |= {
+        name
+        for name in specification(role)
+        if re.fullmatch(r"cluster_port_.*|cluster_.*_password|patroni_guard_.*", name)
+    }
     assert sorted(set(specification(role)) - used) == []
 
 

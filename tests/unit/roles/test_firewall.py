@@ -6,15 +6,13 @@ from __future__ import annotations
 import re
 
 import pytest
-
-from .rendering import ADDRESSES, play, render
-from .role_files import ROOT
+from plans import ADDRESSES, ROOT, play, render
 
 TIER = {"db1", "db2", "cache1", "backup1"}
 
 
 def rules(host: str = "db1", **variables: object) -> str:
-    return render("host", "firewall.nft.j2", host, __host_closes=True, cluster_archiving=True, **variables)
+    return render("host/firewall.nft", host, host_internal_ports="closed", **variables)
 
 
 def admitted(text: str, port: int) -> set[str]:
@@ -63,8 +61,7 @@ def test_rules_that_shut_the_run_out_are_refused(
 ) -> None:
     monkeypatch.setenv("SSH_CONNECTION", connection)
     done = play(
-        "host",
-        {"ansible.builtin.import_tasks": str(ROOT / "roles/host/tasks/connection.yml")},
+        [{"ansible.builtin.import_tasks": str(ROOT / "roles/host/tasks/connection.yml")}],
         ansible_port=2222,
         host_firewall=True,
         host_firewall_management=["198.51.100.0/24"],

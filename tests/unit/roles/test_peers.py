@@ -7,14 +7,12 @@ import subprocess
 from pathlib import Path
 
 import pytest
-
-from .rendering import play, render
-from .role_files import ROOT, load
+from plans import ADDRESSES, ROOT, play, render
 
 
 @pytest.mark.parametrize("name", ["", "peers.example.net"])
 def test_members_with_certificates_from_elsewhere_demand_the_chosen_name(name: str) -> None:
-    lines = render("etcd", "etcd.env.j2", tls_provider="own", etcd_peer_name=name).splitlines()
+    lines = render("etcd/etcd.env", tls_provider="own", etcd_peer_name=name).splitlines()
     demanded = [line.partition("=")[2] for line in lines if line.startswith("ETCD_PEER_CERT_ALLOWED_HOSTNAME=")]
     assert demanded == ([name] if name else [])
 
@@ -25,8 +23,8 @@ def test_a_name_that_the_certificate_lacks_is_refused(tmp_path: Path, name: str,
     key = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-noenc", "-keyout", pem]
     names = ["-subj", "/CN=db1", "-addext", "subjectAltName=DNS:db1,DNS:peers.example.net"]
     subprocess.run(["openssl", "req", "-x509", *key, *names, "-out", pem], capture_output=True, check=True)
-    task = load(ROOT / "roles/etcd/tasks/configure.yml")[0]
-    done = play("etcd", task, tls_provider="own", etcd_peer_name=name, cluster_tls_dir=str(tmp_path))
+    task = {"ansible.builtin.import_tasks": str(ROOT / "roles/etcd/tasks/validate.yml")}
+    done = play([task], tls_provider="own", etcd_peer_name=name, cluster_tls_dir=str(tmp_path))
     assert (done.returncode != 0, "lacks the name" in done.stdout) == (refused, refused), done.stdout
 
 
@@ -39,8 +37,8 @@ def test_a_name_that_the_certificate_lacks_is_refused(tmp_path: Path, name: str,
     ],
 )
 def test_adverts_count_from_declared_balancers_alone(vip: str, addresses: list[str], peer: str) -> None:
-    known = dict(zip(["db1", "db2"], addresses, strict=True))
-    text = render("haproxy", "keepalived.conf.j2", cluster_vip=vip, cluster_addresses=known)
+    known = {**ADDRESSES, **dict(zip(["db1", "db2"], addresses, strict=True))}
+    text = render("haproxy/keepalived.conf", cluster_vip=vip, cluster_addresses=known)
     lines = [line.strip() for line in text.splitlines()]
     assert "vrrp_check_unicast_src" in lines
     assert lines[lines.index("unicast_peer {") + 1 :][:2] == [peer, "}"]
@@ -48,6 +46,6 @@ def test_adverts_count_from_declared_balancers_alone(vip: str, addresses: list[s
 
 @pytest.mark.parametrize("revoked", [[], ["1F"]])
 def test_etcd_gets_the_list_of_revoked_certificates_if_there_is_one(revoked: list[str]) -> None:
-    lines = render("etcd", "etcd.env.j2", tls_provider="own", tls_revoked=revoked).splitlines()
+    lines = render("etcd/etcd.env", tls_provider="own", tls_revoked=revoked).splitlines()
     named = [line.partition("=")[0] for line in lines if line.endswith("/revoked.crl")]
     assert named == (["ETCD_CLIENT_CRL_FILE", "ETCD_PEER_CRL_FILE"] if revoked else [])

@@ -3,16 +3,15 @@
 
 from __future__ import annotations
 
-import re
 import subprocess
 from pathlib import Path
 
 import pytest
 from ansible_collections.holdfast.persistence.plugins.module_utils.status.reading import UNSEEN
+from plans import plan
 
 ROOT = Path(__file__).resolve().parents[3]
 POLICY = ROOT / "roles/host/templates/policy-rc.d.j2"
-UNITS = ROOT / "roles/cluster/vars/main/units.yml"
 
 
 @pytest.mark.parametrize("action", ["start", "restart", "stop", "reload"])
@@ -41,8 +40,9 @@ def test_the_clusters_services_are_left_alone_and_no_others(unit: str, action: s
 
 
 def test_each_unit_that_check_looks_at_is_held() -> None:
-    units = re.findall(r"'([a-z@-]+)(?:\\1)?\.(?:service|path)'", UNITS.read_text(encoding="utf-8"))
-    assert {"pgbouncer-renew", "valkey-server@"} < set(units)
+    groups = {name: ["db1"] for name in ("etcd", "postgresql", "balancer", "valkey", "backup", "monitoring")}
+    units = plan(groups=groups, cluster_vip="192.0.2.100", patroni_fencing_command=["/bin/off"])["units"]
+    assert {"pgbouncer-renew.service", "valkey-server@7001.service"} < set(units)
     held = [unit for unit in units if not unit.startswith(UNSEEN)]
     assert [
         unit for unit in held if subprocess.run(["sh", POLICY, unit, "restart"], check=False).returncode != 101

@@ -9,8 +9,8 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.backup import
 
 from .role_files import ROOT
 
-UNIT = "holdfast.persistence.unit"
-SHARED = set(yaml.safe_load((ROOT / "roles/cluster/vars/main/sandbox.yml").read_text())["cluster_sandbox"].splitlines())
+SERVICE = "holdfast.persistence.service"
+SHARED = set(yaml.safe_load((ROOT / "roles/cluster/vars/main.yml").read_text())["cluster_sandbox"].splitlines())
 UNITS = {path.name: path.read_text(encoding="utf-8").splitlines() for path in ROOT.glob("roles/*/files/*.service")}
 UNITS["a backup job"] = list(jobs.SANDBOX)
 # What a unit needs of it all the same.
@@ -41,8 +41,8 @@ def test_a_sandbox_leaves_out_what_no_service_needs(unit: str) -> None:
 )
 def test_a_sandbox_is_no_reason_to_end_sessions_backups_or_the_hold_of_an_address(role: str, unit: str) -> None:
     """These services take their sandbox at their next start: a restart for it would be felt."""
-    tasks = yaml.safe_load((ROOT / f"roles/{role}/tasks/service.yml").read_text(encoding="utf-8"))
-    (options,) = [task[UNIT] for task in tasks if task.get(UNIT, {}).get("name") == f"{unit}.service"]
+    tasks = yaml.safe_load((ROOT / f"roles/{role}/tasks/main.yml").read_text(encoding="utf-8"))
+    (options,) = [one for one in tasks[0][SERVICE]["units"] if one["name"] == f"{unit}.service"]
     loaded = [*options.get("restart_on", []), *options["reload_on"]]
     assert not [path for path in loaded if path.endswith("sandbox.conf")]
     with_sandbox = {

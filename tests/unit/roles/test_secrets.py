@@ -3,13 +3,10 @@
 
 from __future__ import annotations
 
-import json
 import re
-import subprocess
-import sys
 from pathlib import Path
 
-from .role_files import ROOT
+from plans import PASSWORDS, ROOT, render
 
 FOLDERS = ("roles", "playbooks", "inventories", "molecule")
 
@@ -25,28 +22,16 @@ def test_no_secret_is_the_argument_of_a_filter() -> None:
 def test_a_user_with_a_password_has_no_secret(tmp_path: Path) -> None:
     """The ACL file of Valkey as the role makes it: the secret of the user without a password is made, no other."""
     secrets = tmp_path / "secrets"
-    variables = {
-        # Only a run whose preflight looked at the hosts makes secrets.
-        "__preflight_verdict": {},
-        "cluster_monitoring": False,
-        "cluster_secrets_dir": str(secrets),
-        "cluster_valkey_admin_password": "a",
-        "cluster_valkey_replication_password": "b",
-        "valkey_previous_passwords": {},
-        "valkey_respread": False,
-        "valkey_user_rules": "~* +@all",
-        "cluster_declared": {
-            "valkey_users": [{"name": "given", "password": "word"}, {"name": "made"}, {"name": "empty", "password": ""}]
-        },
-    }
-    words = f"src={ROOT / 'roles/valkey/templates/users.acl.j2'} dest={tmp_path / 'users.acl'}"
-    command = [str(Path(sys.executable).parent / "ansible"), "localhost", "-i", "localhost,", "-c", "local"]
-    subprocess.run(
-        [*command, "-m", "ansible.builtin.template", "-a", words, "-e", json.dumps(variables)],
-        cwd=ROOT,
-        check=True,
-        capture_output=True,
+    given = [{"name": "given", "password": "word"}, {"name": "made"}, {"name": "empty", "password": ""}]
+    users = render(
+        "valkey/users.acl", valkey_users=given, valkey_respread=False, cluster_secrets_dir=secrets, **PASSWORDS
     )
     assert {path.name for path in secrets.iterdir()} == {".gitignore", "valkey_user_made", "valkey_user_empty"}
-    users = (tmp_path / "users.acl").read_text(encoding="utf-8")
-    assert re.findall(r"^user (\w+) on #", users, re.MULTILINE) == ["admin", "replication", "given", "made", "empty"]
+    assert re.findall(r"^user (\w+) on #", users, re.MULTILINE) == [
+        "admin",
+        "replication",
+        "backup",
+        "given",
+        "made",
+        "empty",
+    ]

@@ -68,7 +68,7 @@ def test_a_description_lists_units_and_paths():
 def run(paths, *, check=False):
     """Run the module without units; return its result, of a failure too."""
     try:
-        return run_module("teardown", {"paths": [str(path) for path in paths]}, check=check)
+        return run_module("service_apply", {"absent_paths": [str(path) for path in paths]}, check=check)
     except ModuleFailedError as failure:
         return failure.result
 
@@ -84,10 +84,10 @@ def test_it_deletes_files_folders_and_links_but_not_what_they_lead_to(tmp_path):
     paths = [folder, link, tmp_path / "nothing"]
     planned = run(paths, check=True)
     assert planned["changed"]
-    assert f"{folder}: 1 files, 5 bytes" in planned["diff"]["before"]
+    assert f"{folder}: 1 files, 5 bytes" in planned["diff"][0]["before"]
     assert (folder / "deep/file").exists()
     done = run(paths)
-    assert done["removed"] == [str(folder), str(link)]
+    assert done["changed"]
     assert os.listdir(tmp_path) == ["kept"]
     assert (kept / "file").read_text() == "kept"
     assert not run(paths)["changed"]
@@ -97,5 +97,5 @@ def test_a_refusal_deletes_nothing(tmp_path):
     (tmp_path / "file").write_text("kept")
     result = run([tmp_path / "file", "/etc"])
     assert result["failed"]
-    assert "Nothing was stopped or deleted: /etc belongs to the system" in result["msg"]
+    assert "/etc belongs to the system" in result["msg"]
     assert (tmp_path / "file").exists()

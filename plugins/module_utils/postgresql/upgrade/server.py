@@ -13,6 +13,7 @@ from typing import Any
 
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup import context
 from ansible_collections.holdfast.persistence.plugins.module_utils.files.rights import rights_of
+from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.sql import PSQL_OPTIONS
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 
 STOP_SECONDS = 300
@@ -81,9 +82,8 @@ class Server:
 
     def ask(self, statement: str, database: str = "postgres", **how: Any) -> str:
         """Return what a statement prints. how: options of context.run. Raises Refusal."""
-        options = ["--no-psqlrc", "-Atq", "--set=ON_ERROR_STOP=1"]
         what = f"a query in {database}"
-        return self.run("psql", *options, *self.reach(database), given=statement, what=what, **how).strip()
+        return self.run("psql", *PSQL_OPTIONS, *self.reach(database), given=statement, what=what, **how).strip()
 
     def read(self, question: str, database: str = "postgres") -> Any:
         """Return the JSON value that a question of questions.py is answered with. Raises Refusal."""

@@ -1,0 +1,120 @@
+# SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
+"""Plan the statements that create and update roles, memberships, databases, extensions and schemas. No I/O.
+
+What is not declared is left alone, and nothing is ever dropped.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql import scram
+from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.sql import identifier, literal
+from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+
+Entry = Mapping[str, Any]
+
+# The column of pg_authid for each attribute of CREATE ROLE.
+ATTRIBUTES = {
+    "SUPERUSER": "rolsuper",
+    "CREATEDB": "rolcreatedb",
+    "CREATEROLE": "rolcreaterole",
+    "INHERIT": "rolinherit",
+    "LOGIN": "rolcanlogin",
+    "REPLICATION": "rolreplication",
+    "BYPASSRLS": "rolbypassrls",
+}
+
+
+@dataclass(frozen=True)
+class Change:
+    """A statement, and a description of it that contains no secret."""
+
+    description: str
+    sql: str
+
+
+def role_changes(desired: Sequence[Entry], actual: Mapping[str, Entry]) -> Iterator[Change]:
+    """Yield the changes to roles, then to memberships. Raises Refusal for an unknown attribute.
+
+    actual has the rows of pg_authid by name, each with `member_of`, a list, and `expires_as_declared`, a boolean.
+    """
+    for role in desired:
+        name, row = role["name"], actual.get(role["name"])
+        options = _options(role, row)
+        password = role.get("password")
+        is_new_password = password and not (row and scram.matches(row["rolpassword"], password))
+        if options or is_new_password or not row:
+            # A verifier keeps the password out of the server's log.
+            secret = [f"PASSWORD {literal(scram.new_verifier(password))}"] if is_new_password else []
+            shown = ", ".join([*options, *(["password"] if secret else [])])
+            verb = "ALTER ROLE" if row else "CREATE USER"
+            description = f"{'alter' if row else 'create'} role {name}: {shown}"
+            yield Change(description, " ".join([verb, identifier(name), *options, *secret]))
+    for role in desired:
+        for group in role.get("member_of") or ():
+            if group not in actual.get(role["name"], {}).get("member_of", ()):
+                yield Change(
+                    f"grant {group} to {role['name']}", f"GRANT {identifier(group)} TO {identifier(role['name'])}"
+                )
+
+
+def _options(role: Entry, row: Entry | None) -> list[str]:
+    options = []
+    for flag in (str(flag).upper() for flag in role.get("flags") or ()):
+        column = ATTRIBUTES.get(flag.removeprefix("NO"))
+        if column is None:
+            choices = ", ".join(f"[NO]{attribute}" for attribute in ATTRIBUTES)
+            raise Refusal(f"The role {role['name']} has the unknown flag {flag}", f"Choose from {choices}")
+        if not row or row[column] == flag.startswith("NO"):
+            options.append(flag)
+    limit = role.get("connection_limit")
+    if limit is not None and not (row and row["rolconnlimit"] == limit):
+        options.append(f"CONNECTION LIMIT {int(limit)}")
+    if role.get("expires") and not (row and row["expires_as_declared"]):
+        options.append(f"VALID UNTIL {literal(role['expires'])}")
+    return options
+
+
+def database_changes(desired: Sequence[Entry], actual: Mapping[str, Entry]) -> Iterator[Change]:
+    """Yield the changes to databases. actual has `owner` and `connection_limit` by name."""
+    for database in desired:
+        name, owner, limit = database["name"], database.get("owner"), database.get("connection_limit")
+        row, quoted = actual.get(name), identifier(name)
+        if not row:
+            options = [
+                *([f"OWNER {identifier(owner)}"] if owner else []),
+                *([] if limit is None else [f"CONNECTION LIMIT {int(limit)}"]),
+            ]
+            yield Change(f"create database {name}", " ".join(["CREATE DATABASE", quoted, *options]))
+            continue
+        if owner and row["owner"] != owner:
+            yield Change(
+                f"alter database {name}: owner {owner}", f"ALTER DATABASE {quoted} OWNER TO {identifier(owner)}"
+            )
+        if limit is not None and row["connection_limit"] != limit:
+            yield Change(
+                f"alter database {name}: connection limit {limit}",
+                f"ALTER DATABASE {quoted} CONNECTION LIMIT {int(limit)}",
+            )
+
+
+def content_changes(database: Entry, extensions: Collection[str], schemas: Mapping[str, str]) -> Iterator[Change]:
+    """Yield the changes inside a database, given the extensions that need no action and the owner of each schema."""
+    where, owner = f"in {database['name']}", database.get("owner")
+    for name in database.get("extensions") or ():
+        if name not in extensions:
+            yield Change(f"create extension {name} {where}", f"CREATE EXTENSION {identifier(name)}")
+    # An entry of `access` has its own owner.
+    with_access = {entry["schema"] for entry in database.get("access") or ()}
+    for name in database.get("schemas") or ():
+        if name not in schemas:
+            authorization = f" AUTHORIZATION {identifier(owner)}" if owner else ""
+            yield Change(f"create schema {name} {where}", f"CREATE SCHEMA {identifier(name)}{authorization}")
+        elif owner and schemas[name] != owner and name not in with_access:
+            yield Change(
+                f"alter schema {name} {where}: owner {owner}",
+                f"ALTER SCHEMA {identifier(name)} OWNER TO {identifier(owner)}",
+            )

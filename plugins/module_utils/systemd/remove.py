@@ -1,0 +1,105 @@
+# SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
+"""Stop units and delete files on this host."""
+
+from __future__ import annotations
+
+import os
+import shutil
+from typing import Any
+
+from ansible.module_utils.basic import AnsibleModule
+from ansible_collections.holdfast.persistence.plugins.module_utils.files import mounts
+from ansible_collections.holdfast.persistence.plugins.module_utils.teardown import (
+    Unit,
+    check_paths,
+    describe,
+    parse_units,
+)
+
+PROPERTIES = "Id,LoadState,ActiveState,UnitFileState"
+
+
+def systemctl(module: AnsibleModule, *arguments: str) -> str:
+    """Return the output of systemctl; its failure ends the module."""
+    _code, out, _err = module.run_command([module.get_bin_path("systemctl", required=True), *arguments], check_rc=True)
+    return out
+
+
+def read_units(module: AnsibleModule, names: list[str]) -> list[Unit]:
+    """Return the state of the units, in the order of names."""
+    if not names:
+        return []
+    found = parse_units(systemctl(module, "show", f"--property={PROPERTIES}", *names))
+    return [found[name] for name in names if name in found]
+
+
+def there(path: str) -> bool:
+    """Whether there is something to delete: an empty mount point is none."""
+    if not os.path.lexists(path):
+        return False
+    return not os.path.ismount(path) or bool(os.listdir(path))
+
+
+def measure(path: str) -> tuple[int, int]:
+    """Return number and bytes of the files at a path."""
+    if os.path.islink(path) or not os.path.isdir(path):
+        return 1, os.lstat(path).st_size
+    sizes = [size(os.path.join(folder, name)) for folder, _folders, names in os.walk(path) for name in names]
+    return len(sizes), sum(sizes)
+
+
+def size(path: str) -> int:
+    """Return the bytes of a file, 0 for one that a running server has just deleted."""
+    try:
+        return os.lstat(path).st_size
+    except FileNotFoundError:
+        return 0
+
+
+def remove(path: str) -> None:
+    """Delete a file or a folder; a mount point is emptied. Raises OSError."""
+    if os.path.islink(path) or not os.path.isdir(path):
+        os.unlink(path)
+    elif os.path.ismount(path):
+        for name in os.listdir(path):
+            remove(os.path.join(path, name))
+    else:
+        shutil.rmtree(path)
+
+
+def remove_empty_folder(path: str) -> None:
+    """Delete the folder of drop-ins of a unit once the last drop-in is gone."""
+    folder = os.path.dirname(path)
+    if folder.endswith(".d") and os.path.dirname(folder) == "/etc/systemd/system" and not os.listdir(folder):
+        os.rmdir(folder)
+
+
+def tear_down(module: AnsibleModule, units: list[Unit], paths: list[str]) -> None:
+    """Stop, disable, delete."""
+    for unit in units:
+        if unit.runs:
+            systemctl(module, "stop", unit.name)
+        if unit.starts_at_boot:
+            systemctl(module, "disable", unit.name)
+    for path in paths:
+        remove(path)
+        remove_empty_folder(path)
+    if any(path.startswith("/etc/systemd/") for path in paths):
+        systemctl(module, "daemon-reload")
+    failed = [unit.name for unit in units if unit.active == "failed"]
+    if failed:
+        systemctl(module, "reset-failed", *failed)
+
+
+def remove_all(module: AnsibleModule, names: list[str], wanted: list[str]) -> dict[str, Any]:
+    """Stop and disable units, delete paths and return `changed` and `diff`. Raises Refusal and OSError."""
+    checked = check_paths(wanted, [mount.path for mount in mounts.read()]) if wanted else []
+    units = [unit for unit in read_units(module, names) if unit.load != "not-found" or unit.runs]
+    paths = [path for path in checked if there(path)]
+    before = describe(units, {path: measure(path) for path in paths}) if module._diff else ""
+    if not module.check_mode:
+        tear_down(module, units, paths)
+    return {
+        "changed": bool(paths) or any(unit.runs or unit.starts_at_boot for unit in units),
+        "diff": {"before": before, "after": "", "before_header": "on this host", "after_header": "nothing of it"},
+    }

@@ -1,0 +1,183 @@
+# SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
+"""The plans of the roles `pgbackrest` and `backup`: repositories, and the jobs that fill them. No I/O."""
+
+from __future__ import annotations
+
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.model import secrets
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.cluster import (
+    Cluster,
+    Host,
+    Plan,
+    Values,
+    only,
+    unique,
+)
+
+STATE_DIR = "/var/lib/holdfast/backup-jobs"
+# The engine that each kind of job backs up.
+ENGINES = {"pgbackrest": "postgresql", "logical": "logical", "valkey": "valkey", "events": "events"}
+LOCAL_TYPES = ("host", "disk")
+
+
+def repositories(host: Host) -> list[Plan]:
+    """Return the repositories as a host sees them.
+
+    number is the one that pgBackRest uses. direct: the host reaches the repository without another host. own: it takes the
+    repository's backups; a backup host also takes those for object stores.
+    """
+    first_backup_host, member = next(iter(host["groups"].get("backup", ())), ""), host.runs("postgresql")
+    listed = [
+        {
+            "host": first_backup_host if entry["type"] == "host" else "",
+            "path": "/var/lib/pgbackrest" if entry["type"] in LOCAL_TYPES else f"/{host['cluster_name']}",
+            "retention_full": 2,
+            "retention_full_type": "count",
+            "encrypt": True,
+            **entry,
+            "number": number,
+        }
+        for number, entry in enumerate(host["pgbackrest_repositories"], 1)
+    ]
+    has_backup_host = any(entry["host"] for entry in listed)
+    for entry in listed:
+        reachable = entry["type"] in ("s3", "azure", *only(member, "disk"))
+        entry["direct"] = entry["host"] == host.name if entry["host"] else reachable
+        delegated = member and has_backup_host and entry["type"] != "disk" and not entry["host"]
+        entry["own"] = entry["direct"] and not delegated
+    return listed
+
+
+def _without_secrets(entry: Values) -> Plan:
+    def given(key: str) -> Plan:
+        return secrets.variable("pgbackrest_repositories", entry["name"], key)
+
+    hidden = {key: given(key) for key in ("key", "key_secret", "options", "passphrase") if key in entry}
+    if entry["direct"] and entry["encrypt"] and not entry.get("passphrase"):
+        hidden["passphrase"] = secrets.generated(f"pgbackrest_{entry['name']}")
+    return {**entry, **hidden}
+
+
+def pgbackrest_plan(cluster: Cluster, host: Host) -> Plan:
+    """Return the section, which is empty except on probed PostgreSQL and backup hosts."""
+    if not (host.facts and host.runs("postgresql", "backup")):
+        return {}
+    listed, platform = repositories(host), host["cluster_platform"]
+    own = [entry["number"] for entry in listed if entry["own"]]
+    members = unique([*only(host.runs("postgresql"), host.name), *cluster.group("postgresql")])
+    sources = members if own else members[:1]
+    standby = {"prefer": "prefer" if platform["pgbackrest"]["prefer_standby"] else "n", "always": "y", "never": "n"}
+    # On a member, the role patroni updates PostgreSQL. A backup host has its servers only for drills.
+    sets = ["pgbackrest", *only(not host.runs("postgresql"), "backup", "backup_postgresql", "backup_valkey", "offsite")]
+    directories = unique(entry["path"] for entry in listed if entry["direct"] and entry["type"] in LOCAL_TYPES)
+    down = set(host["cluster_hosts_down"]).intersection(cluster.group("postgresql"))
+    return {
+        "repositories": [_without_secrets(entry) for entry in listed],
+        "own_repositories": own,
+        "directories": [{"path": path, "owner": "postgres", "mode": "0750"} for path in directories],
+        "sources": sources,
+        "peers": sorted({*cluster.group("postgresql"), *cluster.group("backup")} - {host.name}),
+        "standby_option": standby[host["pgbackrest_backup_standby"]] if len(sources) > 1 else "n",
+        "packages": [name for one in sets for name in platform["packages"][one]],
+        # A host that takes backups checks every member.
+        "can_check": host.archiving and (not down if own else host.runs("postgresql")),
+        # Patroni calls this path (create_replica_methods).
+        "programs": [
+            host.program(
+                "pgbackrest-replica",
+                command="/usr/local/lib/holdfast/pgbackrest-replica",
+                user="postgres",
+                settings={"wal_dir": host.wal_dir},
+            )
+        ],
+    }
+
+
+def plan(cluster: Cluster, host: Host) -> Plan:
+    """Return the section. Only probed PostgreSQL and backup hosts get the configuration."""
+    groups = host["groups"]
+    stores_files = host.name in groups.get("backup", ())[:1]
+    postgresql, valkey = bool(groups.get("postgresql")), bool(groups.get("valkey"))
+    kinds = [
+        *only(host.archiving and postgresql, "pgbackrest"),
+        *only(host["backup_metrics_file"], "metrics"),
+        *only(stores_files and postgresql, "logical", "events"),
+        *only(stores_files and valkey, "valkey"),
+        *only(stores_files, "prune", "upload", "drill"),
+    ]
+    jobs = [job for job in host["backup_jobs"] if job["kind"] in kinds]
+    common = {
+        "enabled": host.runs_backup_jobs,
+        "stores_files": stores_files,
+        "engines": [
+            ENGINES[kind] for kind in ("pgbackrest", "logical", "valkey") if kind in kinds and host.runs_backup_jobs
+        ],
+        "jobs": jobs,
+        "state_dir": STATE_DIR,
+        "user": "holdfast-backup" if host.runs("backup") else "postgres",
+    }
+    if not (host.facts and host.runs("postgresql", "backup")):
+        return common
+    certificate = "backup" if host.runs("backup") else "postgresql"
+    limits = {
+        ENGINES[job["kind"]]: host["backup_limits"].get(ENGINES[job["kind"]], {})
+        for job in jobs
+        if job["kind"] in ENGINES
+    }
+    patroni = {
+        "urls": cluster.urls(host, "postgresql", "patroni"),
+        "member": host.name if host.runs("postgresql") else "",
+        **host.client_tls(certificate),
+    }
+    dumps = {
+        "bin_dir": host["cluster_platform"]["postgresql"]["bin_dir"],
+        "port": host.ports["postgresql"],
+        "user": "dumper",
+        "password": secrets.password("postgresql_dump") if stores_files else "",
+        **host.client_tls("dumper" if host.runs("backup") else certificate),
+    }
+    snapshots = {
+        "username": "backup",
+        "password": secrets.password("valkey_backup"),
+        "nodes": cluster.valkey_nodes(cluster.group("valkey")),
+        **host.client_tls(certificate),
+    }
+    settings = {
+        "cluster": host["cluster_name"],
+        "user": common["user"],
+        "backup_dir": host["backup_dir"] if stores_files else "",
+        "state_dir": STATE_DIR,
+        "metrics_file": host["backup_metrics_file"],
+        "retention": host["backup_retention"],
+        "offsite": [_offsite(target) for target in host["backup_offsite"]] if stores_files else [],
+        "limits": {
+            engine: {key: int(hours.get(key, 0)) * 3600 for key in ("good", "proved")}
+            for engine, hours in limits.items()
+        },
+        "patroni": patroni if postgresql else {},
+        "postgresql": dumps if postgresql else {},
+        "pgbackrest": _physical(host) if "pgbackrest" in kinds else {},
+        "valkey": snapshots if "valkey" in kinds else {},
+    }
+    paths = {"settings_file": "/etc/holdfast/backup.json", "command": "/usr/local/sbin/holdfast-backup"}
+    return {**common, "programs": [host.program("holdfast-backup", settings=settings, sensitive=True, **paths)]}
+
+
+def _offsite(target: Values) -> Plan:
+    """Refer to an off-site target. Without encryption, its generated secret is the key of the digests."""
+    found = {key: secrets.variable("backup_offsite", target["name"], key) for key in target}
+    if not target.get("crypt_password"):
+        purpose = "crypt_password" if target.get("encrypt", True) else "digest_key"
+        found[purpose] = secrets.generated(f"offsite_{target['name']}")
+    return found
+
+
+def _physical(host: Host) -> Plan:
+    listed = [
+        {
+            **{key: entry[key] for key in ("number", "name", "path", "retention_full", "own")},
+            "retention_days": entry["retention_full"] if entry["retention_full_type"] == "time" else 0,
+            "local": entry["type"] in LOCAL_TYPES,
+        }
+        for entry in repositories(host)
+    ]
+    return {"stanza": host["cluster_name"], "repositories": listed}

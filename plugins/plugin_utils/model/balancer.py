@@ -1,0 +1,133 @@
+# SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
+"""The plans of the roles `pgbouncer` and `haproxy`. No I/O."""
+
+from __future__ import annotations
+
+import re
+
+from ansible_collections.holdfast.persistence.plugins.module_utils.pgbouncer import databases
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.model import secrets
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.cluster import (
+    Cluster,
+    Host,
+    Plan,
+    is_at_least,
+    names,
+    unique,
+)
+
+LIBRARY = "/usr/local/lib/holdfast/pgbouncer"
+TARGETS = ("read_write", "read_only", "synchronous")
+# What Patroni's answer must contain, in addition to status 200, for a server that accepts writes.
+PRIMARY_BODY = r'"\"postmaster_start_time\".*\"role\": *\"(primary|master)\""'
+
+
+def routes(cluster: Cluster, host: Host) -> Plan:
+    """Return the options of a check that connects through every balancer to the members."""
+    return {
+        "balancers": cluster.addresses(host, "balancer"),
+        "members": cluster.addresses(host, "postgresql"),
+        "ports": {**_ports(host), "pools": host.ports["pgbouncer"]},
+        "login_password": secrets.password("pgbouncer"),
+    }
+
+
+def _ports(host: Host) -> dict[str, int]:
+    return {target: host.ports[f"haproxy_{target}"] for target in TARGETS}
+
+
+def pgbouncer_plan(cluster: Cluster, host: Host) -> Plan:
+    """Return the section. Only a probed balancer gets the configuration."""
+    console = secrets.password("pgbouncer_console")
+    common = {
+        "socket": host.pgbouncer_socket,
+        "console_passwords": [console, secrets.existing("pgbouncer_console.previous")],
+    }
+    if not (host.facts and host.runs("balancer")):
+        return common
+    isolation, user = _isolation(host), host.pgbouncer_user
+    session = {
+        "pool_size": host["pgbouncer_session_pool_size"],
+        "reserve_pool": 0,
+        "max_db_connections": host["pgbouncer_session_max_connections"],
+    }
+    entries = databases.entries(
+        host.declared.lists["pgbouncer_databases"],
+        names(host.declared.lists["patroni_databases"]),
+        host["pgbouncer_read_only_databases"],
+        host["pgbouncer_session_databases"],
+        session,
+    )
+    shared = {"server_lifetime": host["pgbouncer_server_lifetime"]} if isolation["transaction_lifetime"] else {}
+    peers = {**cluster.addresses(host, "postgresql"), **cluster.addresses(host, "balancer")}
+    admins = ["127.0.0.1", "::1", *peers.values()]
+    renew = {
+        "port": host.ports["haproxy_read_write"],
+        "console": host.pgbouncer_socket,
+        "userlist": "/etc/pgbouncer/userlist.txt",
+        **host.client_tls("pgbouncer"),
+    }
+    drop_in = {
+        "path": "/etc/systemd/system/pgbouncer-renew.service.d/user.conf",
+        "lines": ["[Service]", f"User={user}"],
+    }
+    return {
+        **common,
+        **isolation,
+        "user": user,
+        "version": host["cluster_platform"]["pgbouncer"]["version"],
+        "lines": databases.lines(entries, _ports(host), shared, host["pgbouncer_pool_mode"]),
+        "admin_users": unique(["pgbouncer", "pgbouncer_console", *host["pgbouncer_admin_users"]]),
+        # PgBouncer's HBA file does not accept host names.
+        "console_networks": [f"{address}/{128 if ':' in address else 32}" for address in admins]
+        if all(re.match(r"[0-9.]+$|.*:", address) for address in admins)
+        else [],
+        "userlist": {"pgbouncer": secrets.password("pgbouncer"), "pgbouncer_console": console},
+        "programs": [
+            host.program("pgbouncer-hold"),
+            # ExecReload calls this path. Changing it would change the drop-in, and so restart PgBouncer.
+            host.program("pgbouncer-reload", command=f"{LIBRARY}/pgbouncer-reload"),
+            host.program("pgbouncer-renew", user=user, files=[drop_in], settings=renew),
+        ],
+    }
+
+
+def _isolation(host: Host) -> Plan:
+    """Return the settings that keep the clients of one server connection apart.
+
+    An empty simple query destroys the previous client's unnamed prepared statement (PostgreSQL manual, "Extended Query"), so a
+    driver that prepares and executes in separate round trips gets an error and not another client's rows. It runs after each
+    transaction if PgBouncer has a lifetime per database (1.24) to clean the session pools with, and otherwise before each one.
+    """
+    mode = host["pgbouncer_isolation"]
+    after = mode == "checked" and is_at_least(host["cluster_platform"]["pgbouncer"]["version"], (1, 24))
+    before = mode == "checked" and not after
+    return {
+        "server_reset_query": "/**/" if after else "DISCARD ALL",
+        "server_reset_query_always": int(after or mode == "clean"),
+        "transaction_lifetime": after,
+        "server_check_query": "/**/" if before else "select 1",
+        "server_check_delay": 0 if before else host["pgbouncer_server_check_delay"],
+    }
+
+
+def haproxy_plan(_cluster: Cluster, host: Host) -> Plan:
+    """Return the section, which is empty except on a probed balancer."""
+    if not (host.facts and host.runs("balancer")):
+        return {}
+    profile, lag = host["cluster_timings"][host["haproxy_timing"]]["haproxy"], host["haproxy_read_only_max_lag"]
+    # Replicas change less often than the primary, and each check costs Patroni a TLS handshake.
+    primary = {"body": PRIMARY_BODY, "balance": "first", "inter": profile["inter"], "downinter": profile["downinter"]}
+    replica = {"body": "", "balance": "leastconn", "inter": profile["inter"] * 2, "downinter": profile["inter"]}
+    listeners = (
+        (primary, "/primary", "Read-write, to the primary."),
+        (replica, f"/replica?lag={lag}", f"Read-only, to replicas that are at most {lag} behind."),
+        (replica, host["haproxy_synchronous_check"], "Read-only, to the replicas that Patroni counts as synchronous."),
+    )
+    return {
+        "profile": profile,
+        "listeners": [
+            {**options, "name": name, "port": port, "check": check, "comment": comment}
+            for (name, port), (options, check, comment) in zip(_ports(host).items(), listeners, strict=True)
+        ],
+    }

@@ -1,0 +1,82 @@
+# SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
+"""What status.yml, check.yml and report.yml query on a host. No I/O."""
+
+from __future__ import annotations
+
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.model import (
+    balancer,
+    etcd,
+    patroni,
+    secrets,
+    tls,
+    valkey,
+)
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.cluster import Cluster, Host, Plan, only
+
+# The parameters that are compared between members.
+PARAMETERS = [
+    *("max_connections", "shared_buffers", "effective_cache_size", "work_mem", "maintenance_work_mem"),
+    *("max_wal_size", "wal_keep_size", "max_parallel_workers"),
+]
+
+
+def plan(cluster: Cluster, host: Host) -> Plan:
+    """Return the options of each query of the module `status` that applies to the host, and what the report needs.
+
+    Any member can answer for its engine, so `candidates` lists them all and one that is down hides nothing.
+    """
+    queries: Plan = {
+        "host": {"certificates": host["cluster_tls_dir"], "held": host["host_hold_restarts"], "units": host.units},
+        "served": {"endpoints": tls.endpoints(host), "ca_cert": host.tls("ca.crt")},
+        "programs": {"names": host.programs},
+    }
+    if host.runs("balancer", "postgresql"):
+        pools = {
+            "users": patroni.user_passwords(host),
+            "tracked": host["pgbouncer_track_extra_parameters"],
+            "port": host.ports["pgbouncer"],
+            "socket": host.pgbouncer_socket,
+            **host.client_tls("pgbouncer"),
+        }
+        units = [*only(host.runs("postgresql"), "patroni.service"), *only(host.runs("balancer"), "pgbouncer.service")]
+        queries["clients"] = {"units": units, "pools": pools if host.runs("balancer") else None}
+    if host.runs("balancer"):
+        queries |= {"haproxy": {}, "pgbouncer": {"socket": host.pgbouncer_socket}}
+    if host.runs_backup_jobs:
+        queries["backup"] = {}
+    if host.runs("etcd"):
+        queries["etcd"] = etcd.connection(cluster, host)
+    if host.runs("postgresql"):
+        queries |= _postgresql(cluster, host)
+    if host.runs("valkey"):
+        nodes, connection = valkey.nodes(cluster, host), valkey.connection(host)
+        candidates = {"host": [node["address"] for node in nodes], "port": [node["port"] for node in nodes]}
+        queries["valkey"] = {**connection, "candidates": candidates}
+        queries["shards"] = {**connection, "nodes": nodes, "replicas": host["valkey_replicas"]}
+    if host.runs("monitoring") and host.variables.get("__trends"):
+        queries["trends"] = {"host": host.address, "port": host.ports["prometheus"], **host.client_tls("monitoring")}
+    return {
+        "queries": queries,
+        "timing": patroni.declared_timing(host),
+        "zones": {name: cluster.hosts[name]["cluster_zone"] for name in cluster.group("all")},
+        "engines": [
+            engine
+            for engine, group in (("etcd",) * 2, ("valkey",) * 2, ("patroni", "postgresql"))
+            if group in cluster.groups
+        ],
+    }
+
+
+def _postgresql(cluster: Cluster, host: Host) -> Plan:
+    without_quorum = [name for name, release in host["cluster_platforms"].items() if not release["patroni"]["quorum"]]
+    queries = {
+        "patroni": {
+            **patroni.connection(host),
+            "monitor_password": secrets.password("postgresql_rewind"),
+            "candidates": {"url": cluster.urls(host, "postgresql", "patroni")},
+        },
+        "replication": {**patroni.replication_check(cluster, host), "without_quorum": without_quorum},
+    }
+    if cluster.group("balancer"):
+        queries["routes"] = {**balancer.routes(cluster, host), "settings": PARAMETERS, **host.client_tls("postgresql")}
+    return queries

@@ -1,0 +1,290 @@
+# SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
+"""The cluster and its hosts: who runs what, where, and with which versions. No I/O."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass
+from functools import cached_property
+from typing import Any, TypeVar
+
+from ansible_collections.holdfast.persistence.plugins.module_utils.applications.declare import Declared, declare
+from ansible_collections.holdfast.persistence.plugins.module_utils.applications.model import LISTS, SOURCES
+from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal, Refusals
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.urls import url
+
+Item = TypeVar("Item")
+Values = Mapping[str, Any]
+Plan = dict[str, Any]
+
+GROUPS = ("etcd", "postgresql", "balancer", "valkey", "backup", "monitoring")
+# The collection knows the hosts of these groups, but does not configure them.
+UNMANAGED_GROUPS = ("standalone", "application")
+PORTS = (
+    *("etcd_client", "etcd_peer", "postgresql", "postgresql_copy", "patroni", "pgbackrest", "pgbouncer"),
+    *("haproxy_read_write", "haproxy_read_only", "haproxy_synchronous", "haproxy_statistics"),
+    *("node_exporter", "postgresql_exporter", "prometheus", "alertmanager", "alertmanager_peers"),
+)
+POSTGRESQL_SOCKET_DIR = "/var/run/postgresql"
+
+
+class VariableError(Refusal):
+    """An inventory variable cannot be evaluated."""
+
+    def __init__(self, name: str, reason: str) -> None:
+        super().__init__(f"{name} cannot be evaluated: {reason}", "Correct the variable in the inventory")
+        self.name, self.reason = name, reason
+
+
+@dataclass(frozen=True)
+class Facts:
+    """What the module host_probe observed on a host. Its documentation describes the fields from `packages` on."""
+
+    release: str
+    memory_mib: int = 4096
+    cpus: int = 2
+    architecture: str = ""
+    python: str = ""
+    postgresql_version: str = ""
+    packages: Sequence[str] = ()
+    users: Sequence[str] = ()
+    files: Sequence[str] = ()
+    pgbouncer_user: str = ""
+    closed_ports: bool = False
+    foreign_policy: bool = False
+    legacy_authentication: bool = False
+
+    @classmethod
+    def from_probe(cls, probe: Values) -> Facts:
+        """Return the facts in a result of host_probe."""
+        hardware = (probe["memory_total_mib"], probe["cpus_total"], probe["architecture"])
+        return cls(probe["os"]["codename"], *hardware, probe["python"], probe["postgresql_version"], **probe["managed"])
+
+    def as_ansible_facts(self) -> Plan:
+        """Return the facts that inventory variables can use, under Ansible's names."""
+        return {
+            "distribution_release": self.release,
+            "memtotal_mb": self.memory_mib,
+            "processor_vcpus": self.cpus,
+            "processor_nproc": self.cpus,
+            "architecture": self.architecture,
+            "python_version": self.python,
+        }
+
+
+def only(condition: object, *items: Item) -> list[Item]:
+    """Return the items if the condition holds, and an empty list otherwise."""
+    return list(items) if condition else []
+
+
+def unique(items: Iterable[Item]) -> list[Item]:
+    """Return the items in order, without duplicates."""
+    return list(dict.fromkeys(items))
+
+
+def names(entries: Iterable[Values]) -> list[str]:
+    """Return the names of a list of users, databases or the like."""
+    return [entry["name"] for entry in entries]
+
+
+def members(variables: Values, group: str) -> list[str]:
+    """Return the hosts of a group in inventory order, without the one that remove_node.yml is removing."""
+    return [name for name in variables["groups"].get(group, ()) if name != variables.get("remove_node_host")]
+
+
+def platform(variables: Values, facts: Facts) -> Plan:
+    """Return the versions and packages of a host's Debian release, with the PostgreSQL major version of the cluster.
+
+    A cluster keeps its major version when its hosts move to the next release, until upgrade_postgresql.yml changes it.
+    """
+    release = variables["cluster_platforms"][facts.release]
+    version = str(
+        variables["cluster_postgresql_version"] or facts.postgresql_version or release["postgresql"]["version"]
+    )
+    packages = {
+        name: [package.replace("VERSION", version) for package in listed]
+        for name, listed in {**variables["cluster_packages"], **release.get("packages", {})}.items()
+    }
+    server = {
+        "version": int(version) if version.isdigit() else version,
+        "bin_dir": f"/usr/lib/postgresql/{version}/bin",
+    }
+    return {**release, "postgresql": server, "packages": packages}
+
+
+def is_at_least(version: str, minimum: tuple[int, ...]) -> bool:
+    """Compare a dotted version number with a minimum."""
+    return tuple(map(int, version.split("."))) >= minimum
+
+
+@dataclass(frozen=True)
+class Host:
+    """An inventory host. `host[name]` is the value of a variable. facts is None until the host has been probed."""
+
+    name: str
+    groups: frozenset[str]
+    address: str
+    variables: Values
+    facts: Facts | None = None
+
+    def __getitem__(self, name: str) -> Any:
+        return self.variables[name]
+
+    def runs(self, *groups: str) -> bool:
+        """Return whether the host is in any of the groups."""
+        return not self.groups.isdisjoint(groups)
+
+    def tls(self, name: str) -> str:
+        """Return the path of a certificate file on the host."""
+        return f"{self['cluster_tls_dir']}/{name}"
+
+    def client_tls(self, service: str) -> Plan:
+        """Return the module options for a connection with the certificate of one of the host's services."""
+        return {"ca_cert": self.tls("ca.crt"), "client_cert": self.tls(f"{service}.pem")}
+
+    @cached_property
+    def ports(self) -> dict[str, int]:
+        """The configured ports, by service."""
+        return {name: int(self[f"cluster_port_{name}"]) for name in PORTS}
+
+    @property
+    def pgbouncer_socket(self) -> str:
+        """The Unix socket of PgBouncer's admin console."""
+        return f"/run/postgresql/.s.PGSQL.{self.ports['pgbouncer']}"
+
+    @property
+    def valkey_ports(self) -> list[int]:
+        """The ports of the host's Valkey instances."""
+        return [int(instance["port"]) for instance in self["valkey_instances"]] if self.runs("valkey") else []
+
+    @cached_property
+    def declared(self) -> Declared:
+        """The users, databases, pools and client certificates, including those of applications. Raises Refusals."""
+        found = declare({name: self[name] for name in (*SOURCES, *LISTS, "patroni_parameters")})
+        if found.clashes:
+            raise Refusals([f"{clash.found}: {clash.remedy}" for clash in found.clashes])
+        return found
+
+    @property
+    def timing(self) -> Plan:
+        """The timing profile of Patroni, etcd and HAProxy that patroni_timing selects."""
+        return dict(self["cluster_timings"][self["patroni_timing"]])
+
+    @property
+    def monitored(self) -> bool:
+        """Whether the host exports metrics."""
+        return bool(self["monitoring_enabled"])
+
+    @property
+    def archiving(self) -> bool:
+        """Whether the cluster archives WAL. A standby cluster leaves that to the site that it replicates from."""
+        return bool(self["pgbackrest_repositories"]) and not self["patroni_standby_cluster"]
+
+    @property
+    def runs_pgbackrest(self) -> bool:
+        """Whether the host is a source of backups or holds a repository."""
+        return self.runs("postgresql", "backup") and self.archiving
+
+    @property
+    def runs_backup_jobs(self) -> bool:
+        """Whether the host has backup timers. Without a backup host, the PostgreSQL hosts have them."""
+        return self.runs("backup") or (self.runs_pgbackrest and not self["groups"].get("backup"))
+
+    @property
+    def wal_dir(self) -> str:
+        """Where pg_wal points, if anywhere. patroni_wal_dir itself may be a mount point, which cannot be renamed."""
+        return f"{self['patroni_wal_dir']}/{self['cluster_name']}" if self["patroni_wal_dir"] else ""
+
+    @property
+    def pgbouncer_user(self) -> str:
+        """The system user of PgBouncer.
+
+        Processes of two users cannot share a port (SO_REUSEPORT, socket(7)), so one that runs as postgres keeps that user.
+        """
+        if self["cluster_pgbouncer_user"] != "auto":
+            return str(self["cluster_pgbouncer_user"])
+        return "postgres" if self.facts and self.facts.pgbouncer_user == "postgres" else "pgbouncer"
+
+    @cached_property
+    def programs(self) -> list[str]:
+        """The collection's helper programs that belong on the host."""
+        member, balancer, valkey = self.runs("postgresql"), self.runs("balancer"), self.runs("valkey")
+        return [
+            *only(member and self.runs("etcd") and self["patroni_etcd_leader_away"], "etcd-leader-away"),
+            *only(member and self["patroni_follow"], "patroni-follow"),
+            *only(member and self["patroni_guard"], "patroni-guard"),
+            *only(member and self["patroni_fencing_command"], "patroni-fencing"),
+            *only(balancer, "pgbouncer-hold", "pgbouncer-reload", "pgbouncer-renew"),
+            *only(member and self.archiving, "pgbackrest-replica"),
+            *only(self.runs_backup_jobs, "holdfast-backup"),
+            *only(valkey and self["valkey_respread"], "valkey-respread"),
+            *only(valkey, "valkey-yield"),
+            *only(self.monitored, "holdfast-metrics", "holdfast-check"),
+        ]
+
+    def program(self, name: str, **options: Any) -> Plan:
+        """Return a helper program as the module `service` takes it."""
+        return {"name": name, "state": "present" if name in self.programs else "absent", **options}
+
+    @property
+    def units(self) -> list[str]:
+        """The systemd units that must be active on the host."""
+        return [
+            *only(self.runs("etcd"), "etcd.service"),
+            *only(self.runs("postgresql"), "patroni.service"),
+            *only("etcd-leader-away" in self.programs, "etcd-leader-away.path"),
+            *(f"{name}.service" for name in self.programs if name.startswith("patroni-")),
+            *only(self.runs("balancer"), "haproxy.service", "pgbouncer.service", "pgbouncer-renew.service"),
+            *only(self.runs("balancer") and self["cluster_vip"], "keepalived.service"),
+            *only(self.runs_pgbackrest, "pgbackrest-server.service"),
+            *(f"valkey-server@{port}.service" for port in self.valkey_ports),
+            *only(self.monitored, "holdfast-metrics.service", "prometheus-node-exporter.service"),
+            *only(self.runs("monitoring"), "prometheus.service", "prometheus-alertmanager.service"),
+        ]
+
+
+@dataclass(frozen=True)
+class Cluster:
+    """All hosts of an inventory, and the members of its groups in inventory order."""
+
+    hosts: Mapping[str, Host]
+    groups: Mapping[str, Sequence[str]]
+
+    def group(self, name: str) -> list[str]:
+        """Return the members of a group, which need not exist."""
+        return list(self.groups.get(name, ()))
+
+    @cached_property
+    def managed(self) -> list[str]:
+        """The hosts that the collection configures."""
+        others = {name for group in UNMANAGED_GROUPS for name in self.group(group)}
+        return [name for name in self.group("all") if name not in others]
+
+    def addresses(self, host: Host, group: str) -> dict[str, str]:
+        """Return the addresses at which a host reaches the members of a group."""
+        return {name: str(host["cluster_addresses"][name]) for name in self.group(group)}
+
+    def urls(self, host: Host, group: str, port: str) -> list[str]:
+        """Return the URL of a port on each member of a group."""
+        return [url(address, host.ports[port]) for address in self.addresses(host, group).values()]
+
+    @cached_property
+    def former_addresses(self) -> dict[str, str]:
+        """The previous address of each host that renumber.yml is moving."""
+        former = {name: host.variables.get("__renumber_former") for name, host in self.hosts.items()}
+        return {name: address for name, address in former.items() if address and address != self.hosts[name].address}
+
+    def valkey_nodes(self, hosts: Iterable[str]) -> list[Plan]:
+        """Return the Valkey instances of the hosts, as the Valkey modules take them."""
+        return [
+            {
+                "address": host.address,
+                "port": int(instance["port"]),
+                "host": host.name,
+                "zone": host["cluster_zone"] or "",
+                "weight": instance.get("weight", 1),
+                **{key: instance[key] for key in ("role", "slots", "state") if key in instance},
+            }
+            for host in (self.hosts[name] for name in hosts)
+            for instance in host["valkey_instances"]
+        ]

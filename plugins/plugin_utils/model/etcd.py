@@ -1,0 +1,77 @@
+# SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
+"""The plan of the role `etcd`. No I/O."""
+
+from __future__ import annotations
+
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.model import secrets
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.cluster import Cluster, Host, Plan, unique
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.tls import ETCD_PEER_NAME
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.urls import url
+
+# While Patroni's password rotates, Patroni logs in as this user, which already has the new one.
+# Changing the password of the user that it is logged in as would cost it the leader lock.
+ROTATING_USER = "patroni-rotating"
+NEXT_PASSWORD = "etcd_patroni.next"
+
+
+def connection(cluster: Cluster, host: Host) -> Plan:
+    """Return the options with which the etcd modules connect from a host."""
+    return {
+        "endpoints": cluster.urls(host, "etcd", "etcd_client"),
+        "username": "root",
+        "password": secrets.password("etcd_root"),
+        **host.client_tls("etcd-client"),
+    }
+
+
+def patroni_login() -> Plan:
+    """Return the user name and password with which Patroni connects."""
+    rotating = {"username": ROTATING_USER, "password": secrets.generated(NEXT_PASSWORD)}
+    return secrets.if_exists(
+        [NEXT_PASSWORD], rotating, {"username": "patroni", "password": secrets.password("etcd_patroni")}
+    )
+
+
+def plan(cluster: Cluster, host: Host) -> Plan:
+    """Return the section. A host that is no member gets only the connection."""
+    common = {"connection": connection(cluster, host)}
+    if not host.runs("etcd"):
+        return common
+    endpoints, client_url = common["connection"]["endpoints"], url(host.address, host.ports["etcd_client"])
+    former = [address for name, address in cluster.former_addresses.items() if name in cluster.group("etcd")]
+    users = secrets.variable("etcd_users")
+    rotating = [
+        {**user, "name": ROTATING_USER, "password": secrets.generated(NEXT_PASSWORD)}
+        for user in host["etcd_users"]
+        if user["name"] == "patroni"
+    ]
+    pem = host.tls("etcd.pem")
+    return {
+        **common,
+        "certificate": pem,
+        "client_url": client_url,
+        "peer_url": url(host.address, host.ports["etcd_peer"]),
+        "peers": dict(zip(cluster.group("etcd"), cluster.urls(host, "etcd", "etcd_peer"), strict=True)),
+        "other_endpoints": [endpoint for endpoint in endpoints if endpoint != client_url],
+        "possible_endpoints": unique([*endpoints, *(url(address, host.ports["etcd_client"]) for address in former)]),
+        "profile": host["cluster_timings"][host["etcd_timing"]]["etcd"],
+        # Every member's certificate has had the name since members got a CA of their own.
+        "required_peer_name": host["etcd_peer_name"]
+        if host["tls_provider"] == "own"
+        else secrets.if_separate_cas(ETCD_PEER_NAME, ""),
+        "access": {
+            "root_password": secrets.password("etcd_root"),
+            # An interrupted rotation can leave one of these in force.
+            "previous_root_passwords": [
+                secrets.variable("etcd_previous_root_passwords"),
+                secrets.existing("etcd_root.previous"),
+            ],
+            "users": secrets.if_exists([NEXT_PASSWORD], [users, *rotating], users),
+            "absent_users": secrets.if_exists([NEXT_PASSWORD, "etcd_patroni.previous"], [], [ROTATING_USER]),
+        },
+        # The member's certificate is sufficient: even a denied request proves that the cluster has a quorum.
+        "health_check": [
+            *("etcdctl", f"--cacert={host.tls('ca.crt')}", f"--cert={pem}", f"--key={pem}"),
+            *(f"--endpoints={','.join(endpoints)}", "--command-timeout=5s", "endpoint", "health"),
+        ],
+    }

@@ -1,0 +1,207 @@
+# SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
+"""The plan of the role `host`: packages, system users, kernel settings and firewall. No I/O."""
+
+from __future__ import annotations
+
+import ipaddress
+import shlex
+from collections.abc import Iterable, Iterator
+
+from ansible_collections.holdfast.persistence.plugins.module_utils.preflight.model import (
+    VALKEY_BUS_OFFSET,
+    VALKEY_EXPORTER_OFFSET,
+)
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.cluster import (
+    Cluster,
+    Host,
+    Plan,
+    only,
+    unique,
+)
+
+FIREWALL_RULES = "/etc/holdfast/firewall.nft"
+# A host that has one of these files has been configured before.
+MARKERS = (FIREWALL_RULES, "/etc/sysctl.d/60-holdfast.conf")
+EXPORTER_UNITS = ("", "-alertmanager", "-node-exporter", "-postgres-exporter", "-redis-exporter")
+
+
+def plan(cluster: Cluster, host: Host) -> Plan:
+    """Return the section, which is empty until the host has been probed."""
+    if not host.facts:
+        return {}
+    hugepages, closes = host["host_transparent_hugepages"], _closes_internal_ports(cluster, host)
+    users = [*only(host.runs("balancer"), "pgbouncer"), *only(host.runs("backup"), "holdfast-backup")]
+    sets = host["cluster_platform"]["packages"]
+    return {
+        "missing_packages": [name for name in packages(host) if name not in host.facts.packages],
+        "removable_packages": unique(
+            name for one in _package_sets(host) if one not in ("common", "time", "firewall") for name in sets[one]
+        ),
+        "valkey_source": valkey_source(host),
+        "missing_users": [name for name in users if name not in host.facts.users],
+        "foreign_policy": host.facts.foreign_policy,
+        "sysctl": {
+            **host["host_sysctl"],
+            **(host["host_sysctl_valkey"] if host.runs("valkey") else {}),
+            **host["host_sysctl_extra"],
+        },
+        "hugepages": {} if hugepages == "unchanged" else {"/sys/kernel/mm/transparent_hugepage/enabled": hugepages},
+        # The packages enable these units, which must not listen without TLS after an interrupted run and a reboot.
+        "exporter_conditions": [
+            {
+                "path": f"/etc/systemd/system/prometheus{suffix}.service.d/holdfast-tls.conf",
+                "content": "[Unit]\nConditionPathExists=/etc/holdfast/web.yml\n",
+            }
+            for suffix in (EXPORTER_UNITS if host.monitored else ())
+        ],
+        "closes_internal_ports": closes,
+        "has_rules": closes or host["host_firewall"],
+        "had_rules": FIREWALL_RULES in host.facts.files,
+        "management_ports": _management_ports(host),
+        **_firewall(cluster, host),
+    }
+
+
+def packages(host: Host) -> list[str]:
+    """Return the packages that a probed host needs."""
+    sets = host["cluster_platform"]["packages"]
+    return unique([*(name for one in _package_sets(host) for name in sets[one]), *host["host_packages_extra"]])
+
+
+def valkey_source(host: Host) -> Plan:
+    """Return the additional suite that a probed host installs Valkey from, and the packages that are pinned to it, if any."""
+    platform, suite = host["cluster_platform"], host["host_valkey_suite"]
+    if not host.facts or {"valkey", "backup_valkey"}.isdisjoint(_package_sets(host)):
+        return {}
+    if suite:
+        return {
+            "suite": suite,
+            "packages": [one for one in platform["packages"]["valkey"] if one.startswith("valkey-")],
+        }
+    # Debian 12 has Valkey only in its backports.
+    return {"suite": f"{host.facts.release}-backports", "packages": []} if platform["valkey"]["backports"] else {}
+
+
+def _package_sets(host: Host) -> list[str]:
+    backup, groups = host.runs("backup"), host["groups"]
+    return [
+        "common",
+        *(name for name in ("etcd", "postgresql", "balancer", "valkey", "backup") if host.runs(name)),
+        *only(host.runs("balancer") and host["cluster_vip"], "virtual_address"),
+        *only(host.runs_pgbackrest, "pgbackrest"),
+        *only(backup and groups.get("postgresql"), "backup_postgresql"),
+        *only(backup and groups.get("valkey"), "backup_valkey"),
+        *only(backup and host["backup_offsite"], "offsite"),
+        *only(
+            backup and any("recipients" in job.get("options", {}) for job in host["backup_jobs"]), "encrypted_archives"
+        ),
+        *only(host.monitored, "exporters"),
+        *only(host.monitored and host.runs("postgresql"), "exporters_postgresql"),
+        *only(host.monitored and host.runs("valkey"), "exporters_valkey"),
+        *only(host.runs("monitoring"), "monitoring"),
+        *only(host["host_time_sync"], "time"),
+        *only(host["host_firewall"] or host["host_internal_ports"] != "open", "firewall"),
+    ]
+
+
+def _closes_internal_ports(cluster: Cluster, host: Host) -> bool:
+    """With `auto`, a new cluster closes its internal ports. An existing one does not, because unknown clients may use them."""
+    if host["host_internal_ports"] != "auto":
+        return bool(host["host_internal_ports"] == "closed")
+    observed = [cluster.hosts[name].facts for name in cluster.managed]
+    # A host that was not probed, as with --limit, may belong to an existing cluster.
+    is_new = all(facts and set(MARKERS).isdisjoint(facts.files) for facts in observed)
+    return is_new or any(facts and facts.closed_ports for facts in observed)
+
+
+def _management_ports(host: Host) -> list[int]:
+    return unique(map(int, [*host["host_firewall_management_ports"], host.variables.get("ansible_port") or 22]))
+
+
+def _firewall(cluster: Cluster, host: Host) -> Plan:
+    """Return the nftables rules that always apply, those that only host_firewall adds, and those that replace the latter."""
+
+    def ports(condition: object, *services: str) -> list[int]:
+        return only(condition, *(host.ports[service] for service in services))
+
+    def addresses(group: str) -> list[str]:
+        return list(cluster.addresses(host, group).values())
+
+    etcd, member, balancer = host.runs("etcd"), host.runs("postgresql"), host.runs("balancer")
+    vrrp = "meta l4proto vrrp" if balancer and host["cluster_vip"] else ""
+    internal = [*ports(etcd, "etcd_client", "etcd_peer"), *ports(member, "patroni", "postgresql_copy")]
+    internal += ports(host.runs_pgbackrest, "pgbackrest")
+    bus = [port + VALKEY_BUS_OFFSET for port in host.valkey_ports]
+    clients = ports(balancer, "pgbouncer", "haproxy_read_write", "haproxy_read_only", "haproxy_synchronous")
+    clients += host.valkey_ports
+    direct = [*ports(member, "postgresql"), *ports(balancer, "haproxy_statistics")]
+    metrics = [*ports(True, "node_exporter"), *ports(etcd, "etcd_client"), *ports(balancer, "haproxy_statistics")]
+    metrics += ports(member, "patroni", "postgresql_exporter")
+    metrics += [port + VALKEY_EXPORTER_OFFSET for port in host.valkey_ports]
+    watchers, watching = addresses("monitoring"), host.monitored and host.runs("monitoring")
+    management = host["host_firewall_management"]
+    databases = [*host["patroni_application_networks"], *host["patroni_replication_networks"]]
+    return {
+        "accepted": [
+            *_accept([host["cluster_addresses"][name] for name in cluster.managed], _tcp(internal)),
+            *_accept(addresses("valkey"), _tcp(bus)),
+            *_accept(addresses("balancer"), vrrp),
+            *_accept([*watchers, *host["monitoring_scrapers"]], _tcp(metrics if host.monitored else [])),
+            *(
+                rule
+                for entry in host["host_firewall_open"]
+                for rule in _accept(entry["networks"], _tcp([entry["port"]]))
+            ),
+        ],
+        "accepted_by_firewall": [
+            *_accept(management, _tcp(_management_ports(host))),
+            *_accept(addresses("all"), _tcp(direct + clients)),
+            *_accept(host["host_firewall_clients"], _tcp(clients)),
+            *_accept([*watchers, *management], _tcp(ports(watching, "prometheus", "alertmanager"))),
+            *_accept(watchers, _tcp(ports(watching, "alertmanager_peers"))),
+            *_accept([*databases, *hba_networks(host["patroni_hba"])], _tcp(ports(member, "postgresql"))),
+        ],
+        "dropped": [f"{match} drop" for match in (_tcp(internal + bus), vrrp) if match],
+    }
+
+
+def _tcp(ports: Iterable[int]) -> str:
+    listed = ", ".join(map(str, sorted({int(port) for port in ports})))
+    return f"tcp dport {{ {listed} }}" if listed else ""
+
+
+def _accept(networks: Iterable[str], match: str) -> Iterator[str]:
+    # Sorted, so that reordering the inventory does not reload the firewall.
+    ordered = sorted(set(networks), key=str.lower)
+    for family, is_ipv6 in (("ip", False), ("ip6", True)):
+        sources = ", ".join(network for network in ordered if (":" in network) == is_ipv6)
+        if sources and match:
+            yield f"{family} saddr {{ {sources} }} {match} accept"
+
+
+def hba_networks(lines: Iterable[str]) -> list[str]:
+    """Return the networks that lines of pg_hba.conf admit, without loopback, host names, samehost and samenet.
+
+    A line is TYPE DATABASE USER ADDRESS [MASK] METHOD [OPTIONS] (PostgreSQL manual, "The pg_hba.conf File").
+    """
+    networks = []
+    for words in (shlex.split(str(line), comments=True) for line in lines):
+        if len(words) < 5 or words[0] == "local":
+            continue
+        has_mask = _is_address(words[3]) and _is_address(words[4])
+        if words[5 if has_mask else 4 :][:1] == ["reject"]:
+            continue
+        if words[3] == "all":
+            networks += ["0.0.0.0/0", "::/0"]
+        elif _is_address(words[3].partition("/")[0]):
+            network = ipaddress.ip_network(f"{words[3]}/{words[4]}" if has_mask else words[3], strict=False)
+            networks += only(not network.is_loopback, str(network))
+    return unique(networks)
+
+
+def _is_address(text: str) -> bool:
+    try:
+        ipaddress.ip_address(text)
+    except ValueError:
+        return False
+    return True

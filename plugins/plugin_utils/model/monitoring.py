@@ -1,0 +1,158 @@
+# SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
+"""The plan of the role `monitoring`: exporters, the settings of holdfast-metrics, and Prometheus' targets. No I/O."""
+
+from __future__ import annotations
+
+import re
+
+from ansible_collections.holdfast.persistence.plugins.module_utils.preflight.model import VALKEY_EXPORTER_OFFSET
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.model import (
+    backup,
+    balancer,
+    etcd,
+    patroni,
+    secrets,
+    valkey,
+)
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.cluster import (
+    POSTGRESQL_SOCKET_DIR,
+    Cluster,
+    Host,
+    Plan,
+    only,
+    unique,
+)
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.urls import uri_host, url
+
+UNITS = "/etc/systemd/system"
+VALKEY_PASSWORDS = "/etc/holdfast/valkey-exporter.json"
+# The role deletes each of these files last, because it shows that the rest was installed by the collection.
+EXPORTER_MARKER = "/etc/holdfast/web.yml"
+SERVER_MARKER = f"{UNITS}/prometheus.service.d/holdfast.conf"
+_EXPORTER_FILE = re.compile(
+    rf"{UNITS}/((?:valkey-exporter-\d+|prometheus-postgres-exporter)\.service)(?:\.d/holdfast\.conf)?"
+)
+
+
+def targets(cluster: Cluster, host: Host) -> dict[str, list[Plan]]:
+    """Return what Prometheus scrapes, by job. Each target has a host, an address, a port and labels."""
+
+    def target(name: str, port: int, /, **labels: str) -> Plan:
+        labels = {"cluster": host["cluster_name"], "host": name, **labels}
+        return {"host": name, "address": str(host["cluster_addresses"][name]), "port": port, "labels": labels}
+
+    jobs = {
+        "node": (cluster.managed, "node_exporter"),
+        "patroni": (cluster.group("postgresql"), "patroni"),
+        "postgresql": (cluster.group("postgresql"), "postgresql_exporter"),
+        "etcd": (cluster.group("etcd"), "etcd_client"),
+        "haproxy": (cluster.group("balancer"), "haproxy_statistics"),
+        "prometheus": (cluster.group("monitoring"), "prometheus"),
+        "alertmanager": (cluster.group("monitoring"), "alertmanager"),
+    }
+    found = {job: [target(name, host.ports[port]) for name in hosts] for job, (hosts, port) in jobs.items()}
+    found["valkey"] = [
+        target(node["host"], node["port"] + VALKEY_EXPORTER_OFFSET, port=str(node["port"]))
+        for node in cluster.valkey_nodes(cluster.group("valkey"))
+    ]
+    return {job: listed for job, listed in found.items() if listed}
+
+
+def plan(cluster: Cluster, host: Host) -> Plan:
+    """Return the section, which is empty until the host has been probed."""
+    if not host.facts:
+        return {}
+    exporters = {
+        f"prometheus-{name}-exporter.service": {
+            "path": f"{UNITS}/prometheus-{name}-exporter.service.d/holdfast.conf",
+            "template": f"{name}-exporter.conf.j2",
+        }
+        for name in ("node", *only(host.runs("postgresql"), "postgres"))
+    }
+    for port in host.valkey_ports:
+        unit = f"valkey-exporter-{port}.service"
+        exporters[unit] = {"path": f"{UNITS}/{unit}", "template": "valkey-exporter.service.j2", "vars": {"port": port}}
+    paths = [file["path"] for file in exporters.values()]
+    # An instance or a whole engine may have left this host.
+    obsolete = [match for path in host.facts.files if path not in paths and (match := _EXPORTER_FILE.fullmatch(path))]
+    address = uri_host(host.address)
+    settings = _metrics(cluster, host) if host.monitored else {}
+    return {
+        "uri_host": address,
+        "exporter_files": list(exporters.values()),
+        "exporter_units": [
+            {"name": unit, "enabled": True, "restart_on": [file["path"], *only("vars" in file, VALKEY_PASSWORDS)]}
+            for unit, file in exporters.items()
+        ],
+        "obsolete_units": [match[1] for match in obsolete],
+        "obsolete_files": [*(match[0] for match in obsolete), *only(not host.runs("valkey"), VALKEY_PASSWORDS)],
+        # The exporter sends a password only to the address that it is listed for: without the user in Debian 12, with it later.
+        "valkey_passwords": {
+            f"rediss://{user}{address}:{port}": secrets.password("valkey_monitor")
+            for user in ("", "monitor@")
+            for port in host.valkey_ports
+        },
+        "has_exporters": EXPORTER_MARKER in host.facts.files,
+        "has_server": SERVER_MARKER in host.facts.files,
+        "jobs": targets(cluster, host) if host.runs("monitoring") or host["monitoring_export_dir"] else {},
+        "servers": {name: uri_host(one) for name, one in cluster.addresses(host, "monitoring").items()},
+        "programs": [
+            host.program("holdfast-metrics", sensitive=True, settings=settings),
+            host.program("holdfast-check", command="/usr/local/sbin/holdfast-check"),
+        ],
+    }
+
+
+def _metrics(cluster: Cluster, host: Host) -> Plan:
+    """Return the settings of holdfast-metrics, with a section for each service on the host."""
+    member, client = host.runs("postgresql"), host.client_tls("postgresql" if host.runs("postgresql") else "exporter")
+    settings = {
+        "host": host.name,
+        "cluster": host["cluster_name"],
+        "file": "/var/lib/prometheus/node-exporter/holdfast.prom",
+        "interval": 10,
+        "units": host.units,
+        "held": host["host_hold_restarts"],
+        "certificates": host["cluster_tls_dir"],
+        "certificate_days": [30, 7],
+        "vip": host["cluster_vip"] if host.runs("balancer") else "",
+        "timing": host["patroni_timing"],
+        "declared": patroni.declared_timing(host),
+    }
+    if host.runs("postgresql", "balancer"):
+        own_first = [*only(member, patroni.connection(host)["url"]), *cluster.urls(host, "postgresql", "patroni")]
+        settings["patroni"] = {"urls": unique(own_first), **client}
+    if host.runs("balancer"):
+        login = {"login_user": "pgbouncer", "login_db": "postgres", "settings": [], "timeout": 3, **client}
+        routes = {**balancer.routes(cluster, host), "balancers": {host.name: host.address}, **login}
+        settings["balancer"] = {
+            "haproxy": "/run/haproxy/admin.sock",
+            "pgbouncer": host.pgbouncer_socket,
+            "routes": routes,
+        }
+    if member:
+        check = patroni.replication_check(cluster, host)
+        check |= {"login_db": "postgres", "ssl_mode": "verify-full", "timeout": 5, "settle": 1}
+        if check["synchronous_mode"] == "quorum" and not host["cluster_platform"]["patroni"]["quorum"]:
+            check["synchronous_mode"] = "on"
+        settings["postgresql"] = {"socket": POSTGRESQL_SOCKET_DIR, "port": host.ports["postgresql"], "check": check}
+    if "patroni-fencing" in host.programs:
+        settings["fencing"] = True
+    if host.runs("etcd"):
+        settings["etcd"] = {
+            "own": url(host.address, host.ports["etcd_client"]),
+            "quota": int(host["etcd_quota_mebibytes"]) << 20,
+            "connection": etcd.connection(cluster, host),
+        }
+    if host.runs("valkey"):
+        settings["valkey"] = {
+            "servers": [list(pair) for pair in zip(host.valkey_ports, valkey.sockets(host), strict=True)],
+            "nodes": cluster.valkey_nodes(cluster.group("valkey")),
+            "replicas": int(host["valkey_replicas"]),
+            "username": "watcher",
+            "password": secrets.password("valkey_watcher"),
+            **host.client_tls("valkey"),
+        }
+    if host.runs_backup_jobs:
+        settings["backup"] = f"{backup.STATE_DIR}/findings"
+    return settings

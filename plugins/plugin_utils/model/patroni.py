@@ -1,0 +1,402 @@
+# SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
+"""The plan of the role `patroni`: Patroni's and PostgreSQL's configuration, HBA rules, users and databases. No I/O."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+
+from ansible_collections.holdfast.persistence.plugins.module_utils.pgbouncer.databases import (
+    READ_ONLY_SUFFIX,
+    SESSION_SUFFIX,
+)
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.model import etcd, secrets
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.cluster import (
+    POSTGRESQL_SOCKET_DIR,
+    Cluster,
+    Facts,
+    Host,
+    Plan,
+    Values,
+    is_at_least,
+    names,
+    only,
+    unique,
+)
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.urls import uri_host, url
+
+LIBRARY = "/usr/local/lib/holdfast"
+# Every attribute is listed, so that a privilege that someone adds by hand is revoked again.
+PLAIN_FLAGS = ["LOGIN", "NOSUPERUSER", "NOCREATEDB", "NOCREATEROLE", "NOREPLICATION", "NOBYPASSRLS"]
+# The name of each system user's secret, and its attributes.
+SYSTEM_USERS = {
+    "postgres": ("postgresql_superuser", ["LOGIN", "SUPERUSER"]),
+    "replicator": ("postgresql_replication", ["LOGIN", "REPLICATION", "NOSUPERUSER", "NOCREATEDB", "NOCREATEROLE", "NOBYPASSRLS"]),
+    "rewinder": ("postgresql_rewind", PLAIN_FLAGS),
+    "pgbouncer": ("pgbouncer", PLAIN_FLAGS),
+    "dumper": ("postgresql_dump", ["LOGIN", "BYPASSRLS", "NOSUPERUSER", "NOCREATEDB", "NOCREATEROLE", "NOREPLICATION"]),
+}  # fmt: skip
+# The exporter's user has no password, because it connects only through the Unix socket.
+MONITOR = {
+    "name": "monitor",
+    "flags": PLAIN_FLAGS,
+    "connection_limit": 4,
+    "member_of": ["pg_monitor"],
+}
+MONITOR_SETTINGS = {"statement_timeout": "5s", "lock_timeout": "1s", "default_transaction_read_only": "on"}
+
+
+def connection(host: Host) -> Plan:
+    """Return the options with which the Patroni modules connect to the host's own member."""
+    return {"url": url(host.address, host.ports["patroni"]), **host.client_tls("postgresql")}
+
+
+def replication_check(cluster: Cluster, host: Host) -> Plan:
+    """Return the options of the module postgresql_replication_check."""
+    port = host.ports["postgresql"]
+    return {
+        "members": [
+            {"name": name, "host": address, "port": port}
+            for name, address in cluster.addresses(host, "postgresql").items()
+        ],
+        "patroni_urls": cluster.urls(host, "postgresql", "patroni"),
+        "synchronous_mode": {"quorum": "quorum", "synchronous": "on", "asynchronous": "off"}[
+            host["patroni_synchronous_mode"]
+        ],
+        "login_user": "rewinder",
+        "login_password": secrets.password("postgresql_rewind"),
+        "rewinds": True,
+        **host.client_tls("rewinder"),
+    }
+
+
+def declared_timing(host: Host) -> Plan:
+    """Return ttl, loop_wait and retry_timeout as the inventory declares them."""
+    timing = {**host.timing["patroni"], **host["patroni_dynamic_config"]}
+    return {name: timing[name] for name in ("ttl", "loop_wait", "retry_timeout")}
+
+
+def user_passwords(host: Host) -> dict[str, Plan]:
+    """Refer to the passwords of the users that the inventory and its applications declare."""
+    return secrets.user_passwords(host, "patroni_users", "postgresql_user_")
+
+
+def plan(cluster: Cluster, host: Host) -> Plan:
+    """Return the section. Only a probed member gets the configuration."""
+    members, asynchronous = cluster.group("postgresql"), host["patroni_synchronous_mode"] == "asynchronous"
+    synchronous = 0 if asynchronous else min(int(host["patroni_synchronous_node_count"]), len(members) - 1)
+    passwords = user_passwords(host)
+    common = {
+        "connection": connection(host),
+        "urls": cluster.urls(host, "postgresql", "patroni"),
+        "declared_passwords": passwords,
+        "zones": {name: cluster.hosts[name]["cluster_zone"] for name in members},
+        "healthy": {"members": members, "minimum_synchronous": synchronous, "maximum_lag": 16 << 20},
+        "wal_path": host.wal_dir,
+        "has_legacy_members": any(one.facts and one.facts.legacy_authentication for one in cluster.hosts.values()),
+        "database_names": names(host.declared.lists["patroni_databases"]),
+        "generated_users": [name for name, reference in passwords.items() if reference[secrets.KEY] == "generated"],
+    }
+    if not (host.facts and host.runs("postgresql")):
+        return common
+    return {
+        **common,
+        **_configuration(cluster, host, host.facts),
+        **_objects(cluster, host),
+        **_rotation(cluster, host),
+    }
+
+
+def _configuration(cluster: Cluster, host: Host, facts: Facts) -> Plan:
+    postgresql, port = host["cluster_platform"]["postgresql"], host.ports["postgresql"]
+    dynamic, local = _dynamic(host), _local_parameters(host, facts)
+    standby = {"port": port, "create_replica_methods": ["copy_site", "basebackup"], **host["patroni_standby_cluster"]}
+    # Members of release 0.1 present neither user certificates nor a password to each other. An existing cluster starts to present
+    # both first, and requires them once all hosts do (demand.yml), so that an interrupted run locks no member out.
+    strict = not facts.legacy_authentication or bool(host.variables.get("__patroni_strict"))
+    moved = cluster.former_addresses
+    peers = {
+        name: one for name, one in cluster.addresses(host, "postgresql").items() if name not in (*moved, host.name)
+    }
+    return {
+        "dynamic": dynamic,
+        # standby_cluster is set at bootstrap. After that only promote_cluster.yml and demote_cluster.yml add or remove it.
+        "standby_dynamic": {**dynamic, "standby_cluster": standby} if host["patroni_standby_cluster"] else dynamic,
+        "local_parameters": local,
+        "all_parameters": {**dynamic["postgresql"]["parameters"], **local},
+        "hba_rules": _hba(cluster, host, strict),
+        "strict": strict,
+        "member_networks": _networks(cluster, host, "postgresql"),
+        "certificate": host.tls("postgresql.pem"),
+        "uri_host": uri_host(host.address),
+        "etcd_hosts": [
+            f"{uri_host(address)}:{host.ports['etcd_client']}" for address in cluster.addresses(host, "etcd").values()
+        ],
+        "passwords": {
+            "etcd": etcd.patroni_login(),
+            "api": secrets.password("patroni"),
+            **{user: secrets.password(SYSTEM_USERS[user][0]) for user in ("postgres", "replicator", "rewinder")},
+        },
+        # A member whose address has changed presents its old certificate until it is reloaded.
+        "local_url": url("localhost" if host.name in moved else host.address, host.ports["patroni"]),
+        "peer_urls": [url(address, host.ports["patroni"]) for address in peers.values()],
+        "fencing_program": next(iter(host["patroni_fencing_command"]), ""),
+        "moves_etcd_leader": "etcd-leader-away" in host.programs,
+        "programs": _programs(cluster, host),
+        "replication_check": replication_check(cluster, host),
+        "installation": {**postgresql, "data_dir": host["patroni_data_dir"]},
+        "restore_options": {
+            "name": host.name,
+            "stanza": host["cluster_name"],
+            "data_dir": host["patroni_data_dir"],
+            "wal_dir": host.wal_dir,
+            "bin_dir": postgresql["bin_dir"],
+            "version": str(postgresql["version"]),
+            "port": port,
+            "repositories": len(host["pgbackrest_repositories"]),
+        },
+    }
+
+
+def _merge(base: Values, other: Values) -> Plan:
+    merged = dict(base)
+    for key, value in other.items():
+        both = isinstance(merged.get(key), Mapping) and isinstance(value, Mapping)
+        merged[key] = _merge(merged[key], value) if both else value
+    return merged
+
+
+def shared_parameters(host: Host) -> Plan:
+    """Return the collection's own PostgreSQL parameters for all members."""
+    return {"max_connections": host["patroni_max_connections"], **host["__patroni_parameters"]}
+
+
+def _dynamic(host: Host) -> Plan:
+    """Return Patroni's dynamic configuration. It is in config.yml for the bootstrap, and sent to the REST API afterwards."""
+    platform, stanza, mode = host["cluster_platform"], host["cluster_name"], host["patroni_synchronous_mode"]
+    parameters = {
+        **shared_parameters(host),
+        "temp_file_limit": host["patroni_temp_file_limit"],
+        "idle_in_transaction_session_timeout": host["patroni_idle_in_transaction_timeout"],
+        "authentication_timeout": host["patroni_authentication_timeout"],
+    }
+    if platform["postgresql"]["version"] >= 16:
+        parameters["reserved_connections"] = host["patroni_reserved_connections"]
+    if host.archiving:
+        parameters["archive_command"] = f"{LIBRARY}/archive-wal pgbackrest --stanza={stanza} archive-push %p"
+        parameters["archive_timeout"] = f"{host['pgbackrest_archive_timeout']}s"
+    config = {
+        **host.timing["patroni"],
+        "maximum_lag_on_failover": host["patroni_maximum_lag_on_failover"],
+        "synchronous_mode": "quorum" if mode == "quorum" and platform["patroni"]["quorum"] else mode != "asynchronous",
+        "synchronous_mode_strict": host["patroni_synchronous_mode_strict"],
+        "synchronous_node_count": host["patroni_synchronous_node_count"],
+        "failsafe_mode": host["patroni_failsafe_mode"],
+        "postgresql": {
+            "use_pg_rewind": True,
+            "use_slots": True,
+            "parameters": {**parameters, **host["patroni_parameters"]},
+            "recovery_conf": {"restore_command": f'{LIBRARY}/restore-wal {stanza} %f "%p"'} if host.archiving else {},
+        },
+    }
+    if platform["patroni"]["quorum"]:
+        config["member_slots_ttl"] = host["patroni_member_slots_ttl"]
+    return _merge(config, host["patroni_dynamic_config"])
+
+
+def memory_settings(memory: int, connections: int) -> dict[str, str]:
+    """Return the memory parameters for a size in MiB. Only half counts as cache, because other services may share the host."""
+    return {
+        "shared_buffers": f"{max(128, memory // 4)}MB",
+        "effective_cache_size": f"{max(128, memory // 2)}MB",
+        "maintenance_work_mem": f"{min(max(64, memory // 16), 2048)}MB",
+        "work_mem": f"{min(max(4, memory // 4 // connections), 256)}MB",
+    }
+
+
+def core_settings(cpus: int) -> dict[str, int]:
+    """Return the parallelism parameters for a number of processors."""
+    gather = min(max(1, cpus // 2), 4)
+    return {
+        "max_parallel_workers": min(max(2, cpus), 8),
+        "max_parallel_workers_per_gather": gather,
+        "max_parallel_maintenance_workers": gather,
+    }
+
+
+def _local_parameters(host: Host, facts: Facts) -> Plan:
+    return {
+        **memory_settings(int(host["patroni_memory"] or facts.memory_mib), int(host["patroni_max_connections"])),
+        **core_settings(facts.cpus),
+        "unix_socket_directories": POSTGRESQL_SOCKET_DIR,
+        "password_encryption": "scram-sha-256",
+        "ssl": "on",
+        "ssl_cert_file": host.tls("postgresql.pem"),
+        "ssl_key_file": host.tls("postgresql.pem"),
+        # PostgreSQL has one CA file for replication and applications. pg_hba.conf tells them apart.
+        "ssl_ca_file": host.tls("both-ca.crt"),
+        **({"log_connections": "on"} if host["cluster_audit"] else {}),
+        **({"ssl_crl_file": host.tls("revoked.crl")} if host["tls_revoked"] else {}),
+        **host["patroni_host_parameters"],
+    }
+
+
+def _networks(cluster: Cluster, host: Host, group: str) -> list[str]:
+    """Return the members of a group as pg_hba.conf takes them: addresses with a prefix length, host names unchanged."""
+    return [
+        address + ("/128" if ":" in address else "/32" if re.fullmatch(r"[0-9.]+", address) else "")
+        for address in cluster.addresses(host, group).values()
+    ]
+
+
+def _hba(cluster: Cluster, host: Host, strict: bool) -> list[str]:
+    """Return pg_hba.conf, in which the first matching line decides.
+
+    An address does not identify a member, because clients arrive from a balancer that may share its host. The name in the
+    certificate does (verify-full). Another site may run an earlier release, whose certificates have host names.
+    """
+
+    def allow(database: str, user: str, networks: list[str], verify: str) -> list[str]:
+        option = f" clientcert={verify}" if verify else ""
+        return [f"hostssl {database} {user} {network} scram-sha-256{option}" for network in networks]
+
+    members, backups = _networks(cluster, host, "postgresql"), _networks(cluster, host, "backup")
+    applications = [*_networks(cluster, host, "balancer"), *host["patroni_application_networks"]]
+    named, sites = "verify-full" if strict else "verify-ca", host["patroni_replication_networks"]
+    # Without the collection's exporters, `monitor` may be somebody else's user.
+    reserved = ["postgres", "replicator", "rewinder", "dumper", "restorer", *only(host.monitored, "monitor")]
+    return [
+        *only(host.monitored, "local all monitor peer map=holdfast"),
+        "local all postgres peer map=holdfast",
+        "local replication postgres peer map=holdfast",
+        "local all all scram-sha-256",
+        "local replication replicator scram-sha-256",
+        *allow("replication", "replicator", ["127.0.0.1/32", "::1/128", *members], named),
+        *allow("postgres", "rewinder", members, named),
+        *allow("replication", "replicator", sites, "verify-ca"),
+        *allow("postgres", "rewinder", sites, "verify-ca"),
+        *allow("all", "dumper", backups, named),
+        *allow("all", "restorer", backups, "verify-ca"),
+        f"host all {','.join(reserved)} all reject",
+        "host replication all all reject",
+        *host["patroni_hba"],
+        *allow("all", "all", applications, "verify-ca" if host["patroni_client_certificates"] else ""),
+    ]
+
+
+def _programs(cluster: Cluster, host: Host) -> list[Plan]:
+    port = host.ports["postgresql"]
+    guard = {
+        "data_dir": host["patroni_data_dir"],
+        "socket": f"{POSTGRESQL_SOCKET_DIR}/.s.PGSQL.{port}",
+        **{name: int(host[f"patroni_guard_{name}"]) for name in ("failures", "minimum_free")},
+        **{
+            name: float(host[f"patroni_guard_{name}"])
+            for name in ("interval", "timeout", "disk_timeout", "stop_timeout", "rest")
+        },
+    }
+    fencing = {
+        "command": secrets.variable("patroni_fencing_command"),
+        "silence": float(host["patroni_fencing_silence"]),
+        "timeout": float(host["patroni_fencing_timeout"]),
+        "ports": unique([host.ports["patroni"], port, 22, int(host.variables.get("ansible_port") or 22)]),
+        # The DCS is not trusted to say which machine is powered off.
+        "members": cluster.addresses(host, "postgresql"),
+    }
+    # Moving etcd's leader needs its root user, which root on a member's host could create anyway.
+    root_password = {"path": "/etc/holdfast/etcd-root-password", "mode": "0600", "sensitive": True}
+    return [
+        host.program("etcd-leader-away", files=[{**root_password, "lines": [secrets.password("etcd_root")]}]),
+        host.program("patroni-follow", user="postgres", settings={"host": POSTGRESQL_SOCKET_DIR, "port": port}),
+        host.program("patroni-guard", settings=guard),
+        host.program("patroni-fencing", sensitive=True, settings=fencing),
+    ]
+
+
+def _system_users(host: Host) -> list[str]:
+    return [name for name in SYSTEM_USERS if name != "dumper" or host["groups"].get("backup")]
+
+
+def _objects(cluster: Cluster, host: Host) -> Plan:
+    """Return the roles and databases, and their settings."""
+    platform, system = host["cluster_platform"], _system_users(host)
+    users, databases = host.declared.lists["patroni_users"], host.declared.lists["patroni_databases"]
+    passwords = {name: secrets.password(SYSTEM_USERS[name][0]) for name in system} | user_passwords(host)
+    reserved = only(platform["postgresql"]["version"] >= 16, "pg_use_reserved_connections")
+    # Replication checks log in as rewinder, because the superuser cannot connect remotely.
+    memberships = {
+        "rewinder": ["pg_monitor", *reserved],
+        "pgbouncer": reserved,
+        "dumper": ["pg_read_all_data", *reserved],
+    }
+    roles = [
+        *({"name": name, "flags": SYSTEM_USERS[name][1], "member_of": memberships.get(name, [])} for name in system),
+        *(
+            {"flags": PLAIN_FLAGS, **_pick(user, "name", "flags", "member_of", "expires", "connection_limit")}
+            for user in users
+        ),
+    ]
+    pools = host.declared.lists["pgbouncer_databases"]
+    aliases = [f"{name}{READ_ONLY_SUFFIX}" for name in host["pgbouncer_read_only_databases"]]
+    aliases += [f"{name}{SESSION_SUFFIX}" for name in host["pgbouncer_session_databases"]]
+    targets = {pool["database"] for pool in pools if "database" in pool}
+    return {
+        "roles": [*({**role, "password": passwords[role["name"]]} for role in roles), *only(host.monitored, MONITOR)],
+        "user_passwords": [{"name": name, "password": password} for name, password in passwords.items()],
+        "databases": [
+            _pick(one, "name", "owner", "users", "connection_limit", "extensions", "schemas", "access")
+            for one in databases
+        ],
+        "sql_files": unique(entry["sql"] for one in databases for entry in one.get("access", ()) if "sql" in entry),
+        # Names that PgBouncer maps to another database.
+        "pool_aliases": [
+            *(name for name in aliases if name not in names(pools)),
+            *(pool["name"] for pool in pools if "database" in pool and pool["name"] not in targets),
+        ],
+        # Before 1.19, PgBouncer looks up passwords in the database that the client connects to.
+        "auth_databases": ["postgres"]
+        + only(not is_at_least(platform["pgbouncer"]["version"], (1, 19)), "template1", *names(databases)),
+        "database_settings": [_pick(one, "name", "settings") for one in databases if "settings" in one],
+        "role_settings": _role_settings(host),
+        "pools": {
+            "hosts": cluster.addresses(host, "balancer"),
+            "port": host.ports["pgbouncer"],
+            **host.client_tls("postgresql"),
+        },
+    }
+
+
+def _pick(entry: Values, *keys: str) -> Plan:
+    return {key: entry[key] for key in keys if key in entry}
+
+
+def _role_settings(host: Host) -> list[Plan]:
+    timeouts = ["idle_in_transaction_session_timeout"]
+    timeouts += only(host["cluster_platform"]["postgresql"]["version"] >= 17, "transaction_timeout")
+    unlimited = {"idle_in_transaction_session_timeout": 0, "temp_file_limit": -1}
+    found = [{"name": name, "settings": unlimited} for name in _system_users(host) if name in ("postgres", "dumper")]
+    found += only(host.monitored, {"name": MONITOR["name"], "settings": MONITOR_SETTINGS})
+    for user in host.declared.lists["patroni_users"]:
+        long = dict.fromkeys(timeouts, 0 if user["long_sessions"] else None) if "long_sessions" in user else {}
+        settings = {**long, **user.get("settings", {})}
+        if settings or "database_settings" in user:
+            found.append(
+                {"name": user["name"], "settings": settings, "database_settings": user.get("database_settings", {})}
+            )
+    return found
+
+
+def _rotation(cluster: Cluster, host: Host) -> Plan:
+    """Return the secrets that rotate_passwords.yml replaces, and the passwords whose strength it validates."""
+    own = ["etcd_root", "etcd_patroni", "patroni", *(SYSTEM_USERS[name][0] for name in _system_users(host))]
+    own += only(cluster.group("balancer"), "pgbouncer_console")
+    users = user_passwords(host)
+    chosen = host.variables.get("__options", {}).get("rotate_passwords_users")
+    given = {name: reference for name, reference in users.items() if reference[secrets.KEY] == "variable"}
+    return {
+        "secrets": [*own, *secrets.generated_names(users)],
+        "secrets_to_rotate": own
+        + secrets.generated_names({name: one for name, one in users.items() if chosen is None or name in chosen}),
+        "given_passwords": {f"cluster_{name}_password": secrets.password(name) for name in own}
+        | {f"password of {name} in patroni_users": reference for name, reference in given.items()},
+    }

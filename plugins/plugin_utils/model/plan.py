@@ -1,0 +1,143 @@
+# SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
+"""A host's plan: its part of the cluster as plain data, with one section for each role. No I/O."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any
+
+from ansible_collections.holdfast.persistence.plugins.module_utils.applications.model import LISTS, SOURCES
+from ansible_collections.holdfast.persistence.plugins.module_utils.preflight import typed
+from ansible_collections.holdfast.persistence.plugins.module_utils.preflight.variables import holds_secrets
+from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal, Refusals
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.model import (
+    backup,
+    balancer,
+    checks,
+    etcd,
+    machine,
+    monitoring,
+    patroni,
+    secrets,
+    tls,
+    valkey,
+)
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.cluster import (
+    GROUPS,
+    POSTGRESQL_SOCKET_DIR,
+    Cluster,
+    Host,
+    Plan,
+    VariableError,
+)
+
+Options = Mapping[str, Mapping[str, Mapping[str, Any]]]
+
+# Variables that can hold secrets although their specification names none. A plan only refers to them.
+SENSITIVE = frozenset({
+    "etcd_extra_environment", "etcd_previous_root_passwords", "monitoring_receiver", "monitoring_remote_write", "monitoring_watchdog_url",
+    "monitoring_webhooks", "patroni_fencing_command", "pgbackrest_options", "valkey_previous_passwords",
+})  # fmt: skip
+# What each role needs in addition to its own variables.
+SECTIONS: dict[str, Callable[[Cluster, Host], Plan]] = {
+    "host": machine.plan,
+    "tls": tls.plan,
+    "etcd": etcd.plan,
+    "patroni": patroni.plan,
+    "pgbouncer": balancer.pgbouncer_plan,
+    "haproxy": balancer.haproxy_plan,
+    "pgbackrest": backup.pgbackrest_plan,
+    "backup": backup.plan,
+    "valkey": valkey.plan,
+    "monitoring": monitoring.plan,
+}
+
+
+def plan(cluster: Cluster, host: Host, options: Options, applications: Sequence[str] = ()) -> Plan:
+    """Return a host's plan, which holds no secret. Raises Refusal.
+
+    The variable ROLE_NAME becomes the key NAME of the section ROLE; those of the role `cluster` are at the top level.
+    If the host has not been probed, the key `platform` and everything that depends on it are missing.
+    options are the roles' argument specifications. applications are what applications have added in earlier runs.
+    """
+    if host.facts and "cluster_platform" not in host.variables:
+        releases = ", ".join(host["cluster_platforms"])
+        raise Refusal(f"The release {host.facts.release!r} is not supported", f"Use one of Debian {releases}")
+    settings = {role: _settings(host, role, options[role]) for role in ("cluster", *SECTIONS)}
+    return {
+        **settings["cluster"],
+        **({"platform": host["cluster_platform"], "release": host.facts.release} if host.facts else {}),
+        "groups": {name: cluster.group(name) for name in ("all", *GROUPS)},
+        "managed_hosts": cluster.managed,
+        "group_addresses": {name: cluster.addresses(host, name) for name in GROUPS},
+        "former_addresses": cluster.former_addresses,
+        "ports": host.ports,
+        "timing": host.timing,
+        "units": host.units,
+        "archiving": host.archiving,
+        "ca_cert": host.tls("ca.crt"),
+        "postgresql_login": {"login_unix_socket": POSTGRESQL_SOCKET_DIR, "login_port": host.ports["postgresql"]},
+        "applications": _applications(host, applications),
+        "secrets": _secrets(host),
+        "checks": checks.plan(cluster, host),
+        **{role: {**settings[role], **section(cluster, host)} for role, section in SECTIONS.items()},
+    }
+
+
+def _settings(host: Host, role: str, options: Mapping[str, Mapping[str, Any]]) -> Plan:
+    """Return a role's variables without its prefix. Raises Refusal if a host that is about to be configured has a bad value."""
+    settings, problems = {}, []
+    for name, option in options.items():
+        if name in SENSITIVE or holds_secrets(option):
+            settings[name] = secrets.variable(name)
+            continue
+        try:
+            settings[name] = value = host[name]
+        except VariableError:
+            # It may depend on facts.
+            if host.facts:
+                raise
+            continue
+        problems += map(str, typed.faults(name, value, option))
+        if "choices" in option and not isinstance(value, list) and value not in option["choices"]:
+            problems.append(f"{name} is {value!r}. Choose from {', '.join(map(str, option['choices']))}")
+    if problems and host.facts:
+        raise Refusals(problems)
+    # The sections have these lists with the entries that applications add.
+    return {name.removeprefix(f"{role}_"): value for name, value in settings.items() if name not in (*LISTS, *SOURCES)}
+
+
+def _applications(host: Host, recorded: Sequence[str]) -> Plan:
+    """Return what to add to the record of applications' users and certificates, and what applications that are gone have left."""
+    directory, added = host["cluster_secrets_dir"], host.declared.added
+    retired = [line for line in recorded if line not in host.declared.names]
+    passwords = ("", ".next", ".previous")
+    places = {
+        "patroni_users": [(f"{directory}/postgresql_user_", passwords)],
+        "valkey_users": [(f"{directory}/valkey_user_", passwords)],
+        "tls_clients": [
+            (f"{host['tls_folder']}/clients/", (".key", ".crt", ".der", ".p12", ".p12.password")),
+            (f"{directory}/endpoints/", ("",)),
+        ],
+    }
+    pairs = [line.split(" ", 1) for line in retired]
+    return {
+        "record": f"{directory}/applications",
+        "unrecorded": [line for line in added if line not in recorded],
+        # An entry that the inventory now lists itself no longer belongs to an application.
+        "obsolete": [line for line in recorded if line not in added],
+        "retired": retired,
+        "retired_users": [name for kind, name in pairs if kind == "patroni_users"],
+        "retired_files": [
+            prefix + name + suffix for kind, name in pairs for prefix, suffixes in places[kind] for suffix in suffixes
+        ],
+    }
+
+
+def _secrets(host: Host) -> Plan:
+    # No service on these hosts stores them in plain text, so the host keeps them for recover_secrets.yml.
+    kept = {"etcd": "etcd_root", "valkey": "valkey_admin"}
+    return {
+        "names": secrets.listing(),
+        "kept": {name: secrets.password(name) for group, name in kept.items() if host.runs(group)},
+    }

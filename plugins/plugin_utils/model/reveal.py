@@ -1,0 +1,130 @@
+# SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
+"""Replace the references of secrets.py with their values, and generate secrets that are missing."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import secrets
+import string
+import tempfile
+from collections.abc import Mapping
+from functools import cached_property
+from pathlib import Path
+from typing import Any
+
+from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ansible_collections.holdfast.persistence.plugins.module_utils.tls.authority import digests
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.secrets import KEY
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.variables import Variables
+
+ALPHABET = string.ascii_letters + string.digits
+LENGTH = 32
+# Stands in for a secret in check mode until a real run has generated it.
+PLACEHOLDER = "MadeByTheFirstRealRun"
+
+
+def read_or_create(
+    directory: str, name: str, length: int = LENGTH, *, check_mode: bool = False, may_create: bool = True
+) -> str:
+    """Return a secret, which is generated with the given number of characters if its file does not exist.
+
+    Raises ValueError if the name is not a plain file name, if the file is empty, or if it is missing and may not be created.
+    """
+    if name != os.path.basename(name) or name.startswith(".") or not name:
+        raise ValueError(f"{name!r} is not the name of a secret: give a file name without a folder and a leading dot")
+    path = os.path.join(directory, name)
+    if not os.path.exists(path):
+        if not may_create:
+            raise ValueError(
+                f"the file {path} is missing, and only site.yml makes secrets, after a look at the hosts: bring the folder "
+                f"from the controller that has it; for a new cluster run site.yml"
+            )
+        if check_mode:
+            return (PLACEHOLDER * length)[:length]
+        os.makedirs(directory, mode=0o700, exist_ok=True)
+        if not os.path.exists(os.path.join(directory, ".gitignore")):
+            _write_once(os.path.join(directory, ".gitignore"), "*")
+        _write_once(path, "".join(secrets.choice(ALPHABET) for _position in range(length)))
+    value = Path(path).read_text(encoding="utf-8").strip()
+    if not value:
+        raise ValueError(f"the file {path} is empty: write the secret into it, or delete it to have a new one made")
+    return value
+
+
+def permissions(task_vars: Mapping[str, Any]) -> dict[str, bool]:
+    """Return the keyword arguments of read_or_create for a task. Only a run that has passed the preflight creates secrets."""
+    return {"check_mode": task_vars.get("ansible_check_mode", False), "may_create": "__preflight_verdict" in task_vars}
+
+
+def _write_once(path: str, value: str) -> None:
+    """Write a complete file or none. Of concurrent writers the first wins, because link() does not replace a file."""
+    handle, temporary = tempfile.mkstemp(dir=os.path.dirname(path), prefix=".new-")
+    try:
+        with os.fdopen(handle, "w", encoding="utf-8") as stream:
+            stream.write(value + "\n")
+            stream.flush()
+            os.fsync(stream.fileno())
+        with contextlib.suppress(FileExistsError):
+            os.link(temporary, path)
+    finally:
+        os.unlink(temporary)
+
+
+class Secrets:
+    """The secrets that a task on one host can read."""
+
+    def __init__(self, loader: Any, task_vars: Mapping[str, Any]) -> None:
+        self._loader, self._task_vars = loader, task_vars
+
+    @cached_property
+    def _variables(self) -> Variables:
+        return Variables(self._loader, self._task_vars)
+
+    @property
+    def _directory(self) -> Path:
+        return Path(self._variables["cluster_secrets_dir"]).expanduser()
+
+    def reveal(self, value: Any) -> Any:
+        """Return a copy of a part of a plan with every reference replaced. Raises Refusal."""
+        if isinstance(value, Mapping):
+            if KEY not in value:
+                return {key: self.reveal(inner) for key, inner in value.items()}
+            try:
+                return getattr(self, f"_{value[KEY]}")(value)
+            except (OSError, ValueError) as error:
+                raise Refusal(f"secret: {error}") from error
+        if not isinstance(value, list):
+            return value
+        revealed: list[Any] = []
+        for item in value:
+            found = self.reveal(item)
+            revealed += found if isinstance(found, list) and isinstance(item, Mapping) else [found]
+        return revealed
+
+    def _variable(self, reference: Mapping[str, Any]) -> Any:
+        value = self._variables[reference["name"]]
+        for step in reference["path"]:
+            value = (value if isinstance(value, Mapping) else {entry["name"]: entry for entry in value}).get(step)
+            if value is None:
+                return reference["default"]
+        return value
+
+    def _generated(self, reference: Mapping[str, Any]) -> str:
+        return read_or_create(str(self._directory), reference["name"], **permissions(self._task_vars))
+
+    def _existing(self, reference: Mapping[str, Any]) -> list[str]:
+        paths = (self._directory / name for name in reference["names"])
+        return [path.read_text(encoding="utf-8").rstrip() for path in paths if path.is_file()]
+
+    def _if_exists(self, reference: Mapping[str, Any]) -> Any:
+        return self.reveal(reference["then" if self._existing(reference) else "otherwise"])
+
+    def _listing(self, _reference: Mapping[str, Any]) -> list[str]:
+        files = (path for path in self._directory.glob("[!.]*") if path.is_file())
+        return sorted(path.name for path in files if path.suffix not in (".next", ".previous"))
+
+    def _if_separate_cas(self, reference: Mapping[str, Any]) -> Any:
+        paths = (Path(self._variables["tls_folder"], name) for name in ("ca.crt", "clients-ca.crt"))
+        found = [set(digests(path.read_text(encoding="utf-8"))) for path in paths if path.is_file()]
+        return reference["then" if len(found) == 2 and found[0].isdisjoint(found[1]) else "otherwise"]

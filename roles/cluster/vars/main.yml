@@ -1,0 +1,92 @@
+---
+# SPDX-License-Identifier: Apache-2.0
+# Whether the host's plan is missing its facts. A role that is used outside the collection's playbooks always gets a new plan.
+cluster_unresolved: "{{ cluster_plan.platform is not defined or __options is not defined }}"
+# For inventories, as in patroni_data_dir.
+cluster_platform: "{{ cluster_plan.platform }}"
+
+# The versions in each Debian release, and its packages where they differ from cluster_packages.
+cluster_platforms:
+  bookworm:
+    postgresql: {version: 15}
+    patroni: {version: "3.0", quorum: false}
+    etcd: {version: "3.4"}
+    pgbouncer: {version: "1.18"}
+    pgbackrest: {version: "2.45", block: false, prefer_standby: false}
+    valkey: {version: "8.0", backports: true}
+    packages:
+      monitoring: [prometheus, prometheus-alertmanager]
+  trixie:
+    postgresql: {version: 17}
+    patroni: {version: "4.0", quorum: true}
+    etcd: {version: "3.5"}
+    pgbouncer: {version: "1.24"}
+    pgbackrest: {version: "2.55", block: true, prefer_standby: true}
+    valkey: {version: "8.1", backports: false}
+  forky:
+    postgresql: {version: 18}
+    patroni: {version: "4.1", quorum: true}
+    etcd: {version: "3.5"}
+    pgbouncer: {version: "1.26"}
+    pgbackrest: {version: "2.60", block: true, prefer_standby: true}
+    valkey: {version: "9.1", backports: false}
+
+# The packages of each inventory group and optional feature. VERSION is the cluster's PostgreSQL major version.
+cluster_packages:
+  # Without D-Bus only root can query systemd, and backup jobs query their timers.
+  common: [ca-certificates, dbus, openssl]
+  etcd: [etcd-server, etcd-client]
+  postgresql: [postgresql-VERSION, patroni, python3-etcd, python3-psycopg2]
+  balancer: [haproxy, pgbouncer, python3-psycopg2]
+  virtual_address: [keepalived]
+  valkey: [valkey-server, valkey-tools, python3-redis]
+  pgbackrest: [pgbackrest]
+  backup: [zstd, python3-psycopg2, python3-redis]
+  # A backup host runs these servers only for restores, drills and dumps.
+  backup_postgresql: [postgresql-VERSION]
+  backup_valkey: [valkey-server, valkey-tools]
+  offsite: [rclone]
+  encrypted_archives: [age]
+  time: [chrony]
+  firewall: [nftables]
+  exporters: [prometheus-node-exporter, python3-yaml, python3-psycopg2]
+  exporters_postgresql: [prometheus-postgres-exporter]
+  exporters_valkey: [prometheus-redis-exporter]
+  monitoring: [prometheus, prometheus-alertmanager, promtool]
+
+# One profile sets Patroni, etcd and HAProxy together: they only make sense as a set.
+# Patroni: seconds. etcd: milliseconds. HAProxy: milliseconds and counts.
+cluster_timings:
+  fast:
+    patroni: {ttl: 20, loop_wait: 5, retry_timeout: 5, primary_start_timeout: 0}
+    etcd: {heartbeat_interval: 100, election_timeout: 1000}
+    haproxy: {inter: 1000, fastinter: 500, downinter: 500, rise: 1, fall: 2}
+  standard:
+    patroni: {ttl: 30, loop_wait: 10, retry_timeout: 10, primary_start_timeout: 0}
+    etcd: {heartbeat_interval: 250, election_timeout: 2500}
+    haproxy: {inter: 2000, fastinter: 1000, downinter: 1000, rise: 1, fall: 2}
+  patient:
+    patroni: {ttl: 60, loop_wait: 10, retry_timeout: 20, primary_start_timeout: 300}
+    etcd: {heartbeat_interval: 500, election_timeout: 5000}
+    haproxy: {inter: 3000, fastinter: 1000, downinter: 2000, rise: 2, fall: 3}
+
+# Lines of a unit's section [Service]: what no service here needs. ProtectSystem=strict would need every path that an operator may choose for data.
+# A refused system call is an error, as a program that asks for more than it needs goes on after one.
+cluster_sandbox: |
+  NoNewPrivileges=yes
+  ProtectSystem=full
+  ProtectClock=yes
+  ProtectControlGroups=yes
+  ProtectHostname=yes
+  ProtectKernelLogs=yes
+  ProtectKernelModules=yes
+  ProtectKernelTunables=yes
+  PrivateDevices=yes
+  PrivateTmp=yes
+  LockPersonality=yes
+  RestrictNamespaces=yes
+  RestrictRealtime=yes
+  RestrictSUIDSGID=yes
+  SystemCallArchitectures=native
+  SystemCallFilter=@system-service
+  SystemCallErrorNumber=EPERM

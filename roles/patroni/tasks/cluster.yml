@@ -1,0 +1,41 @@
+---
+# SPDX-License-Identifier: Apache-2.0
+- name: cluster | Correct the dynamic configuration if PostgreSQL is down
+  ansible.builtin.include_tasks: repair.yml
+  when: __patroni_data.state == 'running' and not __patroni_validated.checked
+
+- name: cluster | Wait until the member is running
+  holdfast.persistence.patroni_cluster_info:
+    wait: "{{ cluster_plan.patroni.start_timeout }}"
+    monitor_password: "{{ lookup('holdfast.persistence.reveal', cluster_plan.postgresql_rewind_password) }}"
+    expect:
+      members: ["{{ inventory_hostname }}"]
+      minimum_synchronous: "{{ [cluster_plan.patroni.healthy.minimum_synchronous, ansible_play_hosts | length - 1] | min }}"
+    unit: patroni.service
+  module_defaults:
+    group/holdfast.persistence.patroni: "{{ cluster_plan.patroni.connection }}"
+  register: __patroni_cluster
+
+- name: cluster | Check that Patroni presents the current certificate
+  ansible.builtin.import_tasks: certificate.yml
+  # Patroni has just read its certificate if it was not running before.
+  when: __patroni_data.state == 'running'
+
+- name: cluster | Warn if the inventory and the cluster disagree about which site is the primary
+  ansible.builtin.debug:
+    msg: >-
+      WARNING: {{ 'This is a standby cluster, but patroni_standby_cluster is empty: promote it with promote_cluster.yml, or declare which server it follows.'
+      if __patroni_cluster.standby else 'patroni_standby_cluster is declared, but this cluster leads: take the variable out of the inventory, or use '
+      ~ 'demote_cluster.yml.' }} Nothing was changed about it.
+  run_once: true
+  when: __patroni_cluster.standby != (cluster_plan.patroni.standby_cluster | length > 0)
+
+- name: cluster | Apply the dynamic configuration
+  holdfast.persistence.patroni_config:
+    config: "{{ cluster_plan.patroni.standby_dynamic if __patroni_cluster.standby else cluster_plan.patroni.dynamic }}"
+    purge: "{{ cluster_plan.patroni.purge }}"
+    login_port: "{{ cluster_plan.ports.postgresql }}"
+    extension_prefixes: "{{ cluster_plan.patroni.extension_prefixes }}"
+  module_defaults:
+    group/holdfast.persistence.patroni: "{{ cluster_plan.patroni.connection }}"
+  run_once: true

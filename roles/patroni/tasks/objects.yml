@@ -1,0 +1,41 @@
+---
+# SPDX-License-Identifier: Apache-2.0
+# The module changes nothing on a replica, which includes every member of a standby cluster.
+- name: objects | Manage roles, databases, extensions, schemas and privileges
+  holdfast.persistence.postgresql_objects:
+    roles: "{{ lookup('holdfast.persistence.reveal', cluster_plan.patroni.roles) if __patroni_cluster.leader == inventory_hostname else [] }}"
+    databases: "{{ cluster_plan.patroni.databases }}"
+    sql_files: "{{ dict(cluster_plan.patroni.sql_files | zip(query('ansible.builtin.file', *cluster_plan.patroni.sql_files))) }}"
+    scripts:
+      - name: PgBouncer's authentication function
+        databases: "{{ cluster_plan.patroni.auth_databases }}"
+        sql: "{{ lookup('ansible.builtin.file', 'pgbouncer.sql') }}"
+        state: "{{ lookup('ansible.builtin.file', 'pgbouncer-state.sql') }}"
+      - name: the privileges of rewinder
+        databases: [postgres]
+        sql: "{{ lookup('ansible.builtin.file', 'rewinder.sql') }}"
+        state: "{{ lookup('ansible.builtin.file', 'pgbouncer-state.sql') }}"
+      - name: the privileges of dumper
+        databases: "{{ cluster_plan.patroni.auth_databases if groups.backup | default([]) else [] }}"
+        sql: "{{ lookup('ansible.builtin.file', 'dumper.sql') }}"
+        state: "{{ lookup('ansible.builtin.file', 'pgbouncer-state.sql') }}"
+      - name: the function renew_pools
+        databases: "{{ cluster_plan.patroni.database_names if cluster_plan.groups.balancer else [] }}"
+        sql: "{{ lookup('ansible.builtin.file', 'renew-pools.sql') }}"
+        state: "{{ lookup('ansible.builtin.file', 'renew-pools-state.sql') }}"
+    preload_libraries: "{{ cluster_plan.patroni.dynamic.postgresql.parameters.shared_preload_libraries | default('', true) }}"
+    reserved_names: "{{ cluster_plan.patroni.pool_aliases }}"
+    login_port: "{{ cluster_plan.ports.postgresql }}"
+  register: __patroni_objects
+
+# Everything else could be correct while the port belongs to another cluster's server.
+- name: objects | Verify the identity of the server
+  ansible.builtin.assert:
+    that: >-
+      __patroni_objects.server == {'cluster_name': cluster_plan.name, 'version': cluster_plan.platform.postgresql.version, 'ssl': 'on',
+      'replica': __patroni_cluster.leader != inventory_hostname or __patroni_cluster.standby}
+    fail_msg: >-
+      PostgreSQL on {{ inventory_hostname }} reports {{ __patroni_objects.server }}. Expected the cluster {{ cluster_plan.name }},
+      version {{ cluster_plan.platform.postgresql.version }}, TLS on, and {{ __patroni_cluster.leader }} as the only leader.
+      See `patronictl -c /etc/patroni/config.yml list`. If there has been a failover, run the playbook again.
+    quiet: true

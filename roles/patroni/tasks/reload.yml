@@ -1,0 +1,13 @@
+---
+# SPDX-License-Identifier: Apache-2.0
+- name: reload | Reload Patroni again
+  ansible.builtin.systemd_service:
+    name: patroni.service
+    state: reloaded
+
+- name: reload | Wait until Patroni presents the certificate
+  holdfast.persistence.tls_check:
+    endpoints: "{{ cluster_plan.tls.endpoints | selectattr('name', 'eq', 'Patroni') }}"
+    ca_cert: "{{ cluster_plan.ca_cert }}"
+    patience: 30
+  when: not ansible_check_mode
