@@ -26,22 +26,22 @@
   strategy: ansible.builtin.linear
   become: true
   vars:
-    __upgrade_host: "{{ hostvars[groups['postgresql'] | first] }}"
+    __upgrade: "{{ lookup('holdfast.persistence.decide', 'postgresql_upgrade') }}"
   tasks:
     - name: Rehearse the upgrade
-      when: __options.upgrade_action == 'rehearse' and not ansible_check_mode
+      when: "'rehearse' in __upgrade.steps"
       block:
         - name: Upgrade the newest backup beside the cluster
           holdfast.persistence.postgresql_upgrade_rehearsal:
-            version: "{{ __upgrade_host.__upgrade_new.version }}"
-            bin_dir: "{{ __upgrade_host.__upgrade_new.bin_dir }}"
+            version: "{{ __upgrade.new.version }}"
+            bin_dir: "{{ __upgrade.new.bin_dir }}"
             probes: "{{ __options.upgrade_probes }}"
           register: __upgrade_rehearsal
 
         - name: Show how long clients will wait
           ansible.builtin.debug:
             msg: >-
-              The upgrade of {{ __upgrade_rehearsal.backup }} to PostgreSQL {{ __upgrade_host.__upgrade_new.version }} worked. Clients will wait for about
+              The upgrade of {{ __upgrade_rehearsal.backup }} to PostgreSQL {{ __upgrade.new.version }} worked. Clients will wait for about
               {{ __upgrade_rehearsal.seconds.stop | round | int }} s, {{ __upgrade_rehearsal.seconds.sort | round | int }} s of that for
               {{ __upgrade_rehearsal.indexes }} indexes that are sorted anew.
 
@@ -71,35 +71,25 @@
       <<: *where
       beside: "{{ cluster_plan.ports.postgresql_copy }}"
   vars:
-    __upgrade_states: "{{ groups['postgresql'] | map('extract', hostvars) | map(attribute='__upgrade_look') | map(attribute='state') }}"
-    __upgrade_copied: "{{ __upgrade_states | selectattr('way', 'defined') | length > 0 }}"
+    __upgrade: "{{ lookup('holdfast.persistence.decide', 'postgresql_upgrade') }}"
   tasks:
-    - name: Refuse to return if no upgrade is unfinished
-      ansible.builtin.assert:
-        that: __upgrade_copied or __upgrade_states | map(attribute='reached', default='done') | reject('equalto', 'done') | length > 0
-        fail_msg: "Nothing was changed. No upgrade is unfinished on {{ groups['postgresql'] | join(', ') }}."
-        quiet: true
-      when: __options.upgrade_action == 'back'
+    - name: Require an upgrade to roll back
+      ansible.builtin.fail:
+        msg: "Nothing was changed. No upgrade is unfinished on {{ groups['postgresql'] | join(', ') }}."
+      when: "'reject_rollback' in __upgrade.steps"
 
     - name: Return to the old version
       ansible.builtin.include_tasks: tasks/return_to_old_version.yml
-      when: __options.upgrade_action == 'back' and not ansible_check_mode
-
-    # What the roles declare has to follow: after a change of the version all of it, after a copy that was given up Patroni's configuration.
-    - name: Know which version the cluster has now
-      ansible.builtin.set_fact:
-        __upgrade_settles: "{{ not ansible_check_mode and (__upgrade_goes or __options.upgrade_action == 'back' and __upgrade_copied) }}"
-        __upgrade_turned: "{{ not ansible_check_mode and (__upgrade_goes or __upgrade_copied and __return_full | default(false)) }}"
-        __upgrade_version: "{{ (__upgrade_old if __options.upgrade_action == 'back' else __upgrade_new).version }}"
+      when: "'roll_back' in __upgrade.steps"
 
     - name: Delete the old data
       holdfast.persistence.postgresql_upgrade:
         step: cleanup
-      when: __options.upgrade_action == 'cleanup' and __upgrade_look.state | length > 0
+      when: "'cleanup' in __upgrade.steps"
 
     # They have a way of their own to the new data: late ones copy it, which may take long.
     - name: Bring the other replicas
-      when: __upgrade_goes and not ansible_check_mode
+      when: "'finish' in __upgrade.steps"
       block:
         - name: Start the other replicas on the new data
           holdfast.persistence.postgresql_upgrade:
@@ -115,18 +105,18 @@
   strategy: ansible.builtin.linear
   become: true
   vars:
-    __upgrade_host: "{{ hostvars[groups['postgresql'] | first] }}"
+    __upgrade: "{{ lookup('holdfast.persistence.decide', 'postgresql_upgrade') }}"
   tasks:
     - name: Know the cluster's variables
       ansible.builtin.import_role:
         name: holdfast.persistence.cluster
 
     - name: Note the new version
-      when: __upgrade_host.__upgrade_settles
+      when: "'reconfigure' in __upgrade.steps"
       block:
         - name: Resolve the inventory for that version
           holdfast.persistence.resolve:
-            variables: {cluster_postgresql_version: "{{ __upgrade_host.__upgrade_version | string }}"}
+            variables: {cluster_postgresql_version: "{{ __upgrade.final_version | string }}"}
           register: __upgrade_resolved
 
         - name: Note which version the cluster has
@@ -144,15 +134,15 @@
 
 - name: Configure pgBackRest for the new data
   ansible.builtin.import_playbook: tiers/backup_host.yml
-  when: hostvars[groups['postgresql'] | first].__upgrade_turned
+  when: "'reconfigure_backups' in lookup('holdfast.persistence.decide', 'postgresql_upgrade').steps"
 
 - name: Declare what the inventory says
   ansible.builtin.import_playbook: tiers/patroni.yml
-  when: hostvars[groups['postgresql'] | first].__upgrade_settles
+  when: "'reconfigure' in lookup('holdfast.persistence.decide', 'postgresql_upgrade').steps"
 
 - name: Prove that WAL of the new version is archived
   ansible.builtin.import_playbook: tiers/archiving.yml
-  when: hostvars[groups['postgresql'] | first].__upgrade_turned
+  when: "'reconfigure_backups' in lookup('holdfast.persistence.decide', 'postgresql_upgrade').steps"
 
 - name: Begin a new chain of backups
   hosts: backup:postgresql
@@ -164,11 +154,11 @@
       ansible.builtin.import_role:
         name: holdfast.persistence.pgbackrest
         tasks_from: full_backup.yml
-      when: hostvars[groups['postgresql'] | first].__upgrade_turned
+      when: "'reconfigure_backups' in lookup('holdfast.persistence.decide', 'postgresql_upgrade').steps"
 
 - name: Configure backup jobs for the new version
   ansible.builtin.import_playbook: tiers/schedule.yml
-  when: hostvars[groups['postgresql'] | first].__upgrade_turned
+  when: "'reconfigure_backups' in lookup('holdfast.persistence.decide', 'postgresql_upgrade').steps"
 
 - name: End the upgrade
   hosts: postgresql
@@ -177,15 +167,17 @@
   become: true
   module_defaults:
     holdfast.persistence.postgresql_upgrade: *where
+  vars:
+    __upgrade: "{{ lookup('holdfast.persistence.decide', 'postgresql_upgrade') }}"
   tasks:
     - name: End the upgrade
-      when: __upgrade_goes and not ansible_check_mode
+      when: "'finish' in __upgrade.steps"
       block:
         - name: Make the statistics that pg_upgrade leaves out
           holdfast.persistence.postgresql_upgrade:
             step: statistics
           register: __upgrade_statistics
-          when: inventory_hostname == __upgrade_primary and __upgrade_way == 'in_place'
+          when: "'analyze' in __upgrade.steps"
 
         - name: Record that the upgrade is done
           holdfast.persistence.postgresql_upgrade:
@@ -198,4 +190,4 @@
               host until you delete it (-e upgrade_action=cleanup).
               {{ 'Extensions with a newer release than their databases have, for ALTER EXTENSION NAME UPDATE: ' ~ __upgrade_statistics.extensions
                  if __upgrade_statistics.extensions | default({}) else '' }}
-          when: inventory_hostname == __upgrade_primary
+          when: __upgrade.is_primary

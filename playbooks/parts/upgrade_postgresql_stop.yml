@@ -17,33 +17,11 @@
     holdfast.persistence.pgbouncer_pool:
       socket: "{{ cluster_plan.pgbouncer.socket }}"
   vars:
-    __upgrade_hosts: "{{ groups['postgresql'] | map('extract', hostvars) }}"
-    __upgrade_leader: "{{ hostvars[__upgrade_primary] }}"
-    __upgrade_leads: "{{ inventory_hostname == __upgrade_primary }}"
-    __upgrade_serves: "{{ 'postgresql' in group_names }}"
-    # How far the hosts are, as the module postgresql_upgrade notes it.
-    __upgrade_marks: "{{ __upgrade_hosts | map(attribute='__upgrade_look') | map(attribute='state') | map(attribute='reached', default='') }}"
-    __upgrade_stopped: "{{ __upgrade_marks | intersect(['stopping', 'stopped', 'ready', 'started', 'running']) | length > 0 }}"
-    __upgrade_wanted: >-
-      {{ __upgrade_leader.__upgrade_goes | default(false) and __upgrade_leader.__upgrade_way == 'in_place' and not __upgrade_open
-         and not ansible_check_mode }}
-    __upgrade_open: "{{ __upgrade_marks | intersect(['open']) | length > 0 }}"
-    # Replicas whose data is built of their own files; the first of them has to follow before clients write.
-    __upgrade_linked: >-
-      {%- set found = [] -%}
-      {%- for host in groups['postgresql'] | difference([__upgrade_primary]) if (hostvars[host].__upgrade_link | default({})).state is defined
-          and not hostvars[host].__upgrade_link.state.late -%}
-      {%- set _ = found.append(host) -%}
-      {%- endfor -%}
-      {{ found }}
-    __upgrade_first: "{{ (__upgrade_linked + ['']) | first }}"
-    __upgrade_needs_replica: "{{ groups['postgresql'] | length > 1 and not __options.upgrade_alone }}"
-    __upgrade_replica: "{{ 'none' if not __upgrade_needs_replica else
-      'streaming' if cluster_plan.patroni.synchronous_mode == 'asynchronous' else 'synchronous' }}"
+    __upgrade: "{{ lookup('holdfast.persistence.decide', 'postgresql_upgrade') }}"
   tasks:
     # No task in here runs once for all hosts: if that one failed, the others would skip what follows.
     - name: Upgrade
-      when: __upgrade_wanted
+      when: "'in_place' in __upgrade.steps"
       any_errors_fatal: true
       block:
         - name: Write Patroni's configuration for the new version beside the present one
@@ -52,25 +30,25 @@
             tasks_from: coming.yml
           vars:
             __patroni_version: "{{ __upgrade_new.version }}"
-          when: __upgrade_serves and not __upgrade_stopped
+          when: "'pause_patroni' in __upgrade.steps"
 
         # A killed run may have left them waiting.
         - name: Resume the pools that an earlier run has paused
           holdfast.persistence.pgbouncer_pool:
             state: resumed
-          when: "'balancer' in group_names and __upgrade_stopped"
+          when: "'resume_earlier_pause' in __upgrade.steps"
 
         - name: Make the new cluster and write checkpoints
           holdfast.persistence.postgresql_upgrade:
             step: prepare
-            lead: "{{ __upgrade_leads }}"
-            plan: "{{ __upgrade_plan.plan | default({}) if __upgrade_leads else {} }}"
-          when: __upgrade_serves
+            lead: "{{ __upgrade.is_primary }}"
+            plan: "{{ __upgrade.plan if __upgrade.is_primary else {} }}"
+          when: "'postgresql' in group_names"
 
         - name: Keep Patroni from electing another leader
           holdfast.persistence.patroni_member:
             state: paused
-          when: __upgrade_serves and not __upgrade_stopped
+          when: "'pause_patroni' in __upgrade.steps"
 
         - name: Pause the pools
           holdfast.persistence.pgbouncer_pool:
@@ -83,37 +61,34 @@
         - name: Stop the primary
           holdfast.persistence.postgresql_upgrade:
             step: stop
-          register: __upgrade_stop
-          when: __upgrade_leads
+          register: __upgrade_stopped
+          when: __upgrade.is_primary
 
         # Replicas first receive what the primary wrote last.
         - name: Upgrade the primary's data, and stop the replicas
           holdfast.persistence.postgresql_upgrade:
-            step: "{{ 'upgrade' if __upgrade_leads else 'stop' }}"
-            position: "{{ __upgrade_leader.__upgrade_stop.state.position }}"
-          register: __upgrade_done
-          when: __upgrade_serves
+            step: "{{ 'upgrade' if __upgrade.is_primary else 'stop' }}"
+            position: "{{ __upgrade.position }}"
+          register: __upgrade_upgraded
+          when: "'postgresql' in group_names"
 
         - name: Show why the data could not be upgraded
           ansible.builtin.fail:
-            msg: "pg_upgrade: {{ __upgrade_done.problem }}"
-          when: __upgrade_leads and __upgrade_done.problem | default('') | length > 0
+            msg: "pg_upgrade: {{ __upgrade_upgraded.problem }}"
+          when: __upgrade.is_primary and __upgrade_upgraded.problem | default('') | length > 0
 
-        # Now the primary's old data is still whole, and can serve again.
-        - name: Refuse to continue if no replica has received everything
-          ansible.builtin.assert:
-            that: __upgrade_hosts | map(attribute='__upgrade_done.state.late') | reject | length > 1
-            fail_msg: >-
-              No replica had received everything when the primary stopped, so that each would have to copy the data. Run the playbook again when
-              they are close, or let clients write on one host meanwhile (-e upgrade_alone=true).
-            quiet: true
-          when: __upgrade_leads and __upgrade_needs_replica
+        - name: Stop if no replica has received all WAL
+          ansible.builtin.fail:
+            msg: >-
+              No replica had received everything when the primary stopped, so each would have to copy the data. Run the playbook again when
+              their lag is lower, or allow writes without a replica (-e upgrade_alone=true).
+          when: "'reject_lag' in __upgrade.steps"
 
         - name: Start the new version for replicas alone
           holdfast.persistence.postgresql_upgrade:
             step: start
             lead: true
-          when: __upgrade_leads
+          when: __upgrade.is_primary
 
         # Passwords are in there: they pass the controller's memory alone.
         - name: Read the primary's catalogs
@@ -121,37 +96,35 @@
             src: /var/lib/holdfast/upgrade/catalogs.tar.gz
           register: __upgrade_catalogs
           no_log: true
-          when: __upgrade_leads and __upgrade_hosts | length > 1
+          when: __upgrade.is_primary and groups['postgresql'] | length > 1
 
         - name: Build the replicas' data, and indexes whose order may have moved
           holdfast.persistence.postgresql_upgrade:
-            step: "{{ 'sort' if __upgrade_leads else 'link' }}"
-            catalogs: "{{ omit if __upgrade_leads else __upgrade_leader.__upgrade_catalogs.content }}"
+            step: "{{ 'sort' if __upgrade.is_primary else 'link' }}"
+            catalogs: "{{ omit if __upgrade.is_primary else hostvars[__upgrade.primary].__upgrade_catalogs.content }}"
             statistics_seconds: "{{ __options.upgrade_statistics_seconds }}"
-          register: __upgrade_link
-          when: __upgrade_serves
+          register: __upgrade_linked
+          when: "'postgresql' in group_names"
 
-        - name: Refuse to let clients write on one host alone
-          ansible.builtin.assert:
-            that: __upgrade_linked | length > 0
-            fail_msg: >-
-              No replica has the files of the primary, so that each has to copy the data. Run the playbook again,
-              or let clients write on one host meanwhile (-e upgrade_alone=true).
-            quiet: true
-          when: __upgrade_needs_replica
+        - name: Stop if no replica could be built from its own files
+          ansible.builtin.fail:
+            msg: >-
+              No replica has the files of the primary, so each has to copy the data. Run the playbook again, or allow writes without
+              a replica (-e upgrade_alone=true).
+          when: "'reject_no_replica' in __upgrade.steps"
 
         # With forks=1 the primary would wait for a replica that nobody starts.
         - name: Start the first replica on the new data, if hosts go one at a time
           holdfast.persistence.postgresql_upgrade:
             step: start
-          when: inventory_hostname == __upgrade_first and ansible_forks == 1
+          when: "'start_first_replica' in __upgrade.steps and ansible_forks == 1"
 
         - name: Start the first replica on the new data, and open the new version as soon as a replica follows
           holdfast.persistence.postgresql_upgrade:
-            step: "{{ 'open' if __upgrade_leads else 'start' }}"
-            replica: "{{ __upgrade_replica }}"
+            step: "{{ 'open' if __upgrade.is_primary else 'start' }}"
+            replica: "{{ 'none' if not __upgrade.needs_replica else 'streaming' if cluster_plan.patroni.synchronous_mode == 'asynchronous' else 'synchronous' }}"
             patience: 60
-          when: __upgrade_leads or inventory_hostname == __upgrade_first
+          when: __upgrade.is_primary or 'start_first_replica' in __upgrade.steps
       rescue:
         - name: Return to the old version
           ansible.builtin.include_tasks: ../tasks/return_to_old_version.yml
@@ -171,6 +144,6 @@
     - name: Show that nothing was upgraded
       ansible.builtin.fail:
         msg: >-
-          Nothing was upgraded, and PostgreSQL {{ __upgrade_leader.__upgrade_old.version }} serves again. The messages above name the reason.
+          Nothing was upgraded, and PostgreSQL {{ __upgrade.recorded.old | default(cluster_plan.platform.postgresql.version) }} serves again. The messages above name the reason.
           Remove it, then run the playbook again.
       when: __upgrade_returned | default(false)

@@ -20,33 +20,22 @@
     holdfast.persistence.pgbouncer_pool:
       socket: "{{ cluster_plan.pgbouncer.socket }}"
   vars:
-    __upgrade_hosts: "{{ groups['postgresql'] | map('extract', hostvars) }}"
-    __upgrade_leader: "{{ hostvars[__upgrade_primary] }}"
-    __upgrade_leads: "{{ inventory_hostname == __upgrade_primary }}"
-    __upgrade_follows: "{{ 'postgresql' in group_names and not __upgrade_leads }}"
-    __upgrade_marks: "{{ __upgrade_hosts | map(attribute='__upgrade_look') | map(attribute='state') | map(attribute='reached', default='') }}"
-    __upgrade_wanted: >-
-      {{ __upgrade_leader.__upgrade_goes | default(false) and __upgrade_leader.__upgrade_way == 'logical' and 'open' not in __upgrade_marks
-         and not ansible_check_mode }}
-    __upgrade_stops: "{{ __upgrade_hosts | map(attribute='__upgrade_look') | selectattr('under_way') | length > 0 }}"
-    __upgrade_balancers: "{{ groups['balancer'] | default([]) }}"
-    __upgrade_replica: "{{ 'none' if groups['postgresql'] | length == 1 or __options.upgrade_alone else
-      'streaming' if cluster_plan.patroni.synchronous_mode == 'asynchronous' else 'synchronous' }}"
+    __upgrade: "{{ lookup('holdfast.persistence.decide', 'postgresql_upgrade') }}"
   tasks:
     # No task in here runs once for all hosts: if that one failed, the others would skip what follows.
     - name: Switch
-      when: __upgrade_wanted
+      when: "'switch' in __upgrade.steps"
       any_errors_fatal: true
       block:
         - name: Keep Patroni from electing another leader
           holdfast.persistence.patroni_member:
             state: paused
-          when: "'postgresql' in group_names and not __upgrade_stops"
+          when: "'pause_patroni' in __upgrade.steps"
 
         - name: Resume the pools that an earlier run has paused
           holdfast.persistence.pgbouncer_pool:
             state: resumed
-          when: "'balancer' in group_names and __upgrade_stops"
+          when: "'resume_earlier_pause' in __upgrade.steps"
 
         - name: Set a timer on each balancer that resumes the pools
           holdfast.persistence.pgbouncer_pool:
@@ -59,34 +48,34 @@
         - name: Pause all pools at once, and switch
           holdfast.persistence.postgresql_upgrade_copy:
             step: switch
-            lead: "{{ __upgrade_leads }}"
-            replica: "{{ __upgrade_replica }}"
+            lead: "{{ __upgrade.is_primary }}"
+            replica: "{{ 'none' if not __upgrade.needs_replica else 'streaming' if cluster_plan.patroni.synchronous_mode == 'asynchronous' else 'synchronous' }}"
             patience: "{{ __options.upgrade_pause_timeout + 60 }}"
             pools: >-
-              {{ {'hosts': dict(__upgrade_balancers | zip(__upgrade_balancers | map('extract', cluster_plan.addresses))), 'port': cluster_plan.ports.pgbouncer,
+              {{ {'hosts': cluster_plan.group_addresses.balancer, 'port': cluster_plan.ports.pgbouncer,
                   'password': lookup('holdfast.persistence.reveal', cluster_plan.pgbouncer_console_password), 'pause_timeout': __options.upgrade_pause_timeout}
-                 if __upgrade_balancers and __upgrade_leads else omit }}
-          register: __upgrade_switch
+                 if cluster_plan.groups.balancer and __upgrade.is_primary else omit }}
+          register: __upgrade_switched
           when: "'postgresql' in group_names"
 
         - name: Stop the replicas' old version
           holdfast.persistence.postgresql_upgrade:
             step: stop
-            position: "{{ __upgrade_leader.__upgrade_switch.state.position }}"
-          when: __upgrade_follows
+            position: "{{ __upgrade.position }}"
+          when: "'stop_replica' in __upgrade.steps"
 
         # Where its standby was not known to Patroni in time, clients still wait for this one.
         - name: Start the first replica in the new version
           holdfast.persistence.postgresql_upgrade:
             step: start
-          when: inventory_hostname == (groups['postgresql'] | difference([__upgrade_primary]) + ['']) | first
+          when: "'start_first_replica' in __upgrade.steps"
 
         - name: Open the new version as soon as a replica follows
           holdfast.persistence.postgresql_upgrade:
             step: open
-            replica: "{{ __upgrade_replica }}"
+            replica: "{{ 'none' if not __upgrade.needs_replica else 'streaming' if cluster_plan.patroni.synchronous_mode == 'asynchronous' else 'synchronous' }}"
             patience: 60
-          when: __upgrade_leads
+          when: __upgrade.is_primary
       rescue:
         - name: Return to the old version
           ansible.builtin.include_tasks: ../tasks/return_to_old_version.yml
@@ -104,12 +93,12 @@
 
     - name: Tell how long clients have waited
       ansible.builtin.debug:
-        msg: "Clients have waited for {{ __upgrade_switch.seconds }} s."
-      when: __upgrade_switch.opened | default(false) and __upgrade_leads
+        msg: "Clients have waited for {{ __upgrade_switched.seconds }} s."
+      when: __upgrade_switched.opened | default(false) and __upgrade.is_primary
 
     - name: Show that nothing was upgraded
       ansible.builtin.fail:
         msg: >-
-          Nothing was upgraded, and PostgreSQL {{ __upgrade_leader.__upgrade_old.version }} serves. The messages above name the reason. Remove it, then
+          Nothing was upgraded, and PostgreSQL {{ __upgrade.recorded.old | default(cluster_plan.platform.postgresql.version) }} serves. The messages above name the reason. Remove it, then
           run the playbook again.
       when: __upgrade_returned | default(false)

@@ -1,0 +1,300 @@
+# SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
+"""The decisions of upgrade_postgresql.yml: which method, what prevents it, and each host's next steps. No I/O.
+
+Each member records its progress. The result `before` has that record from the start of the run, and `now` from the start of
+a rollback. A record has `way` if the upgrade uses a logical copy, and `reached`, the last stage that the member completed.
+"""
+
+from __future__ import annotations
+
+import math
+from dataclasses import dataclass
+from functools import cached_property
+from typing import Any
+
+from ansible_collections.holdfast.persistence.plugins.module_utils.figures import size
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.operations.run import Result, Run, sentences, steps
+
+PREFIX = "__upgrade_"
+# In these stages the old primary is stopped, and clients cannot write to the new one yet.
+STOPPED = frozenset({"stopping", "stopped", "ready", "started", "running"})
+NOT_INSTALLED = (
+    "The new version is not installed yet. Without --check it is installed and validated before anything stops."
+)
+
+
+@dataclass(frozen=True)
+class Upgrade(Run):
+    """The state of an upgrade, as far as the playbook has observed it."""
+
+    def record(self, host: str, name: str = "before") -> Result:
+        """Return what a member has recorded of an upgrade."""
+        return self.of(host, name).get("state") or {}
+
+    def stages(self, name: str = "before") -> set[str]:
+        """Return the stages that the members have reached."""
+        return {self.record(host, name).get("reached", "") for host in self.members}
+
+    def is_copied(self, name: str = "before") -> bool:
+        """Return whether the recorded upgrade uses a logical copy."""
+        return any("way" in self.record(host, name) for host in self.members)
+
+    def interrupted(self, name: str = "before") -> list[str]:
+        """Return the members on which an earlier run has stopped the old version."""
+        return [host for host in self.members if self.of(host, name).get("under_way")]
+
+    @property
+    def action(self) -> str:
+        """The value of upgrade_action."""
+        return str(self.options["upgrade_action"])
+
+    @cached_property
+    def copies(self) -> list[Result]:
+        """The records of a logical copy that has not taken over yet."""
+        return [one for one in map(self.record, self.members) if "way" in one and one.get("reached") != "done"]
+
+    @property
+    def recorded(self) -> Result:
+        """The record that names the old and the new version, if this run continues or undoes an upgrade."""
+        finished = map(self.record, self.members) if self.action in ("back", "cleanup") else ()
+        return next(filter(None, [*map(self.record, self.interrupted()), *self.copies, *finished]), {})
+
+    def version(self, which: str) -> Any:
+        """Return the `old` or the `new` major version."""
+        return self.first(which, "version").get("version")
+
+    @property
+    def begins(self) -> bool:
+        """Whether there is a new version to prepare."""
+        return self.action in ("upgrade", "copy") and self.version("old") != self.version("new")
+
+    @property
+    def cuts_over(self) -> bool:
+        """Whether clients move to the new version in this run."""
+        return self.begins and self.action == "upgrade"
+
+    @cached_property
+    def patroni(self) -> Result:
+        """What Patroni reported at the start."""
+        return self.first("patroni", "result").get("result", {})
+
+    @cached_property
+    def primary(self) -> str:
+        """The primary when the upgrade began. Patroni may be stopped by now."""
+        recorded = (host for host in self.interrupted() if self.record(host).get("primary"))
+        return next(recorded, self.patroni.get("leader") or "")
+
+    @property
+    def requested(self) -> str:
+        """The method that the options or an existing copy require, or `auto`."""
+        way = str(self.options["upgrade_way"])
+        return "logical" if self.action == "copy" or (self.copies and way == "auto") else way
+
+    def reported(self, name: str, key: str = "problems") -> list[str]:
+        """Return the problems that the hosts have reported in a result."""
+        return [f"{host}: {problem}" for host in self.results for problem in self.of(host, name).get(key, ())]
+
+    @property
+    def method(self) -> str:
+        """`in_place` if that is possible and allowed, and otherwise `logical`."""
+        return "logical" if self.requested == "logical" or self.reported("plan") else "in_place"
+
+    @property
+    def unrehearsed(self) -> list[str]:
+        """Why an in-place upgrade needs a rehearsal first. A logical copy is its own rehearsal."""
+        backup = self.groups.get("backup")
+        problem = (
+            self.of(backup[0], "rehearsed").get("problem") if backup else "there is no backup host for a rehearsal"
+        )
+        if (
+            not problem
+            or "rehearsal" in self.options["upgrade_accept"]
+            or "in_place" not in (self.requested, self.method)
+        ):
+            return []
+        return [
+            f"{problem}: run this playbook with -e upgrade_action=rehearse first, or skip that with -e upgrade_accept=rehearsal"
+        ]
+
+    @property
+    def problems(self) -> list[str]:
+        """Everything that prevents the upgrade. If neither method is possible, the reasons for both."""
+        health, logical = self.first("health", "errors"), self.reported("copy_plan")
+        found = [*self.reported("pools", "errors"), *([] if health.get("answered_by") else health.get("errors", ()))]
+        # An interrupted run has paused Patroni itself.
+        if self.patroni.get("paused") and "prepared" not in self.stages():
+            found.append("Patroni is paused: resume it (patronictl resume) when the maintenance is complete")
+        if logical or self.requested == "in_place":
+            found += dict.fromkeys([*self.reported("plan"), *logical])
+        return found if self.check_mode else found + self.unrehearsed
+
+    @property
+    def needs_replica(self) -> bool:
+        """Whether a replica must stream before clients may write."""
+        return len(self.members) > 1 and not self.options["upgrade_alone"]
+
+
+def decide(run: Run, host: str) -> dict[str, Any]:
+    """Return the steps that a host takes next, and the values that they need."""
+    upgrade = Upgrade(run.options, run.groups, run.results, run.check_mode)
+    primary = upgrade.primary
+    rollback_leader = next((one for one in [primary, *run.members] if run.of(one, "now").get("can_lead_back")), "")
+    return {
+        "steps": [
+            *_validation(upgrade, host),
+            *_logical(upgrade, host),
+            *_in_place(upgrade, host),
+            *_rollback(upgrade, host, rollback_leader),
+            *_completion(upgrade, host),
+        ],
+        "recorded": upgrade.recorded,
+        "primary": primary,
+        "is_primary": host == primary,
+        "new": run.first("new", "version"),
+        "final_version": upgrade.version("old" if upgrade.action == "back" else "new"),
+        "problems": upgrade.problems,
+        "announcement": _announcement(upgrade),
+        "needs_replica": upgrade.needs_replica,
+        "plan": run.of(primary, "copy_plan" if upgrade.method == "logical" else "plan").get("plan") or {},
+        "copy_system": upgrade.record(primary, "created").get("system"),
+        "position": upgrade.record(primary, "switched" if upgrade.method == "logical" else "stopped").get("position"),
+        "rollback_leader": rollback_leader,
+        "rollback_problem": _rollback_problem(upgrade, rollback_leader),
+    }
+
+
+def _validation(upgrade: Upgrade, host: str) -> list[str]:
+    member, balancer = host in upgrade.members, host in upgrade.balancers
+    backups, rehearsing = upgrade.groups.get("backup", ()), upgrade.action == "rehearse"
+    # After an interruption clients may be without a server, so nothing is validated again.
+    fresh = upgrade.begins and not upgrade.interrupted()
+    return steps(
+        begin=upgrade.begins,
+        nothing=upgrade.action in ("upgrade", "copy") and not upgrade.begins,
+        install=fresh or (rehearsing and host in backups),
+        read_rehearsal=fresh and upgrade.cuts_over and host in backups[:1],
+        find_primary=upgrade.begins or upgrade.action == "back",
+        validate=fresh,
+        resume_stale_pause=fresh and balancer and "prepared" in upgrade.stages(),
+        plan=fresh and member and upgrade.requested != "logical",
+        plan_copy=fresh and member and upgrade.method == "logical" and upgrade.requested != "in_place",
+        announce=fresh and host == upgrade.primary,
+        rehearse=rehearsing and not upgrade.check_mode,
+    )
+
+
+def _logical(upgrade: Upgrade, host: str) -> list[str]:
+    if not upgrade.begins or upgrade.method != "logical" or upgrade.check_mode:
+        return []
+    primary, stopped = host == upgrade.primary, upgrade.interrupted()
+    replicas = [name for name in upgrade.members if name != upgrade.primary]
+    switching = upgrade.cuts_over and "open" not in upgrade.stages()
+    return steps(
+        copy=not stopped,
+        await_restart=not stopped and (upgrade.of(upgrade.primary, "copy_plan").get("plan") or {}).get("restarts"),
+        compare=not stopped and primary and upgrade.cuts_over,
+        switch=switching,
+        pause_patroni=switching and not stopped and host in upgrade.members,
+        resume_earlier_pause=switching and stopped and host in upgrade.balancers,
+        stop_replica=switching and host in replicas,
+        start_first_replica=switching and host in replicas[:1],
+    )
+
+
+def _in_place(upgrade: Upgrade, host: str) -> list[str]:
+    if not upgrade.cuts_over or upgrade.method != "in_place" or upgrade.check_mode or "open" in upgrade.stages():
+        return []
+
+    def current(name: str) -> list[str]:
+        records = ((one, upgrade.record(one, name)) for one in upgrade.members if one != upgrade.primary)
+        return [one for one, record in records if record and not record.get("late")]
+
+    stopped = not STOPPED.isdisjoint(upgrade.stages())
+    return steps(
+        in_place=True,
+        pause_patroni=not stopped and host in upgrade.members,
+        resume_earlier_pause=stopped and host in upgrade.balancers,
+        # Until the new version starts, the primary's old data is intact and can serve again.
+        reject_lag=upgrade.needs_replica and host == upgrade.primary and not current("upgraded"),
+        reject_no_replica=upgrade.needs_replica and not current("linked"),
+        start_first_replica=host in current("linked")[:1],
+    )
+
+
+def _rollback(upgrade: Upgrade, host: str, leader: str) -> list[str]:
+    if host not in upgrade.members:
+        return []
+    restarts, copied = _needs_restart(upgrade, "now"), upgrade.is_copied("now")
+    # After a failed switch, a copy that nothing has touched is kept for the next attempt.
+    ends = restarts or not copied or upgrade.action == "back"
+    return steps(
+        reject_rollback=upgrade.action == "back" and not upgrade.is_copied() and upgrade.stages() <= {"", "done"},
+        roll_back=upgrade.action == "back" and not upgrade.check_mode,
+        resume_patroni=not restarts,
+        restart_old=restarts,
+        # A completed upgrade has deleted the old configuration.
+        configure_old=restarts and upgrade.record(host, "now").get("reached") == "done",
+        remove_copy=copied and ends and host == (leader if restarts else upgrade.primary),
+        forget=ends,
+    )
+
+
+def _has_writes(upgrade: Upgrade, name: str) -> bool:
+    return not upgrade.stages(name).isdisjoint({"open", "done"})
+
+
+def _needs_restart(upgrade: Upgrade, name: str) -> bool:
+    return _has_writes(upgrade, name) or bool(upgrade.interrupted(name))
+
+
+def _rollback_problem(upgrade: Upgrade, leader: str) -> str:
+    finish = "Run upgrade_postgresql.yml again without upgrade_action to complete the upgrade."
+    copied = upgrade.is_copied("now")
+    if _has_writes(upgrade, "now") and not (copied and "writes" in upgrade.options["upgrade_accept"]):
+        remedy = "To discard these writes, use -e upgrade_accept=writes." if copied else finish
+        return f"Nothing was changed. Clients write to the new version already, and the old data does not have their changes. {remedy}"
+    return (
+        "" if leader else f"The new version has modified the data on every host, so a rollback is impossible. {finish}"
+    )
+
+
+def _completion(upgrade: Upgrade, host: str) -> list[str]:
+    upgraded = upgrade.cuts_over and not upgrade.check_mode
+    copy_removed = upgrade.action == "back" and upgrade.is_copied() and not upgrade.check_mode
+    return steps(
+        cleanup=upgrade.action == "cleanup" and upgrade.record(host),
+        finish=upgraded,
+        analyze=upgraded and host == upgrade.primary and upgrade.method == "in_place",
+        # Removing a copy changes only Patroni's configuration. A change of version also changes that of the backups.
+        reconfigure=upgraded or copy_removed,
+        reconfigure_backups=upgraded or (copy_removed and _needs_restart(upgrade, "before")),
+    )
+
+
+def _announcement(upgrade: Upgrade) -> str:
+    versions = f"from PostgreSQL {upgrade.version('old')} to {upgrade.version('new')}"
+    unpaused = not upgrade.balancers and "No host is in the group balancer, so connections will break."
+    if upgrade.method == "in_place":
+        plan = upgrade.of(upgrade.primary, "plan").get("plan")
+        return sentences(
+            f"The primary {upgrade.primary} is upgraded in place {versions}, and the replicas are built from their own files.",
+            f"Clients wait for about {round(plan['seconds'])} s, in which {len(plan['moved'])} indexes are rebuilt. With"
+            " -e upgrade_way=logical they wait for about 5 s, after all data has been copied."
+            if plan
+            else NOT_INSTALLED,
+            *(f"Without --check this fails, because {problem}." for problem in upgrade.unrehearsed),
+            unpaused,
+        )
+    plan, obstacles = upgrade.of(upgrade.primary, "copy_plan").get("plan") or {}, upgrade.reported("plan")
+    return sentences(
+        f"The primary {upgrade.primary} is copied {versions} by logical replication, while clients keep working.",
+        f"Copying {size(plan['bytes'])} takes about {math.ceil(plan['copying'] / 60)} min. Then clients wait for about"
+        f" {round(plan['stop'])} s. A database whose schema changes before that is copied again."
+        if plan
+        else NOT_INSTALLED,
+        plan.get("restarts") and "PostgreSQL first restarts behind paused pools, to set wal_level to logical.",
+        plan.get("keyless")
+        and f"Changes to these tables without a key replicate more slowly: {', '.join(plan['keyless'])}.",
+        obstacles and f"An upgrade in place is not possible: {'; '.join(obstacles)}.",
+        unpaused,
+    )

@@ -1,0 +1,48 @@
+# SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
+"""What a playbook has observed so far, from which an operation decides its next steps. No I/O."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+Result = Mapping[str, Any]
+
+
+@dataclass(frozen=True)
+class Run:
+    """The playbook's options, the inventory's groups, and the registered results of each host by variable name."""
+
+    options: Result
+    groups: Mapping[str, Sequence[str]]
+    results: Mapping[str, Mapping[str, Result]]
+    check_mode: bool = False
+
+    @property
+    def members(self) -> list[str]:
+        """The PostgreSQL hosts."""
+        return list(self.groups.get("postgresql", ()))
+
+    @property
+    def balancers(self) -> list[str]:
+        """The hosts that run PgBouncer."""
+        return list(self.groups.get("balancer", ()))
+
+    def of(self, host: str, name: str) -> Result:
+        """Return a host's result, which is empty if the task has not run."""
+        return self.results.get(host, {}).get(name, {})
+
+    def first(self, name: str, key: str) -> Result:
+        """Return the first result of any host that has the key. Skipped and failed tasks do not return it."""
+        return next((found for host in self.results if key in (found := self.of(host, name))), {})
+
+
+def steps(**conditions: object) -> list[str]:
+    """Return the names whose condition holds."""
+    return [name for name, condition in conditions.items() if condition]
+
+
+def sentences(*parts: object) -> str:
+    """Join the parts that are not empty or false."""
+    return " ".join(str(part) for part in parts if part)

@@ -1,0 +1,83 @@
+# SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
+"""The decisions of switchover.yml. No I/O.
+
+The leader is asked to hand over only after every balancer has armed a timer that resumes its pools.
+"""
+
+from __future__ import annotations
+
+from typing import Any
+
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.operations.run import Result, Run, sentences, steps
+
+PREFIX = "__switchover_"
+
+
+def decide(run: Run, host: str) -> dict[str, Any]:
+    """Return the steps that a host takes next, and the values that they need."""
+    plan = run.first("plan", "leader")
+    old, new = plan.get("previous_leader", ""), plan.get("leader", "")
+    balancers = [name for name in run.balancers if name not in run.options["switchover_ignored_balancers"]]
+    reachable = [name for name in balancers if "pools" in run.of(name, "pools")]
+    armed = [name for name in balancers if "pause" in run.of(name, "armed")]
+    wanted, done = old != new and not run.check_mode, run.of(old, "done").get("seconds", 0) > 0
+    return {
+        "steps": steps(
+            announce=host == old,
+            delay_locks=host == new and plan.get("locks") and run.options["switchover_lock_delay"] > 0,
+            inspect_pools=host in balancers,
+            arm=wanted and host in balancers and reachable == balancers,
+            switch=wanted and host == old and armed == balancers,
+            resume=host in armed,
+            fail=wanted and not done,
+            verify=done and host == old,
+        ),
+        "previous_leader": old,
+        "leader": new,
+        "locks": plan.get("locks", {}),
+        "balancers": balancers,
+        # If nothing was switched, clients need not wait for a new leader.
+        "resume_patience": run.options["switchover_hold"] if done else 0,
+        "announcement": _announcement(run, plan) if plan else "",
+        "failure": _failure(old, new, balancers, armed),
+        "summary": _summary(run, plan, balancers),
+    }
+
+
+def _announcement(run: Run, plan: Result) -> str:
+    old, new = plan["previous_leader"], plan["leader"]
+    return sentences(
+        f"{old} is already the leader: nothing to do." if old == new else f"Switchover from {old} to {new}.",
+        old != new
+        and not run.balancers
+        and "No host is in the group balancer, so connections to the old leader will break.",
+        "; ".join(f"{name} {reason}" for name, reason in plan.get("unfit", {}).items()),
+    )
+
+
+def _failure(old: str, new: str, balancers: list[str], armed: list[str]) -> str:
+    if armed == balancers:
+        # Patroni may have received the request, and may still complete it.
+        return (
+            f"The switchover from {old} to {new} was not confirmed, and the pools have resumed."
+            f" See the error of {old} above. status.yml shows the current leader."
+        )
+    return (
+        f"{old} is still the leader, and the pools have resumed. Only {len(armed)} of {len(balancers)} balancers were ready"
+        f" ({', '.join(balancers)}); see the errors above."
+        """ To exclude a balancer that is permanently down, use -e '{"switchover_ignored_balancers": ["NAME"]}'."""
+    )
+
+
+def _summary(run: Run, plan: Result, balancers: list[str]) -> dict[str, Any]:
+    old = plan.get("previous_leader", "")
+    after, pauses = run.of(old, "after"), {name: run.of(name, "resumed").get("pause") or {} for name in balancers}
+    return {
+        "previous_leader": old,
+        "leader": after.get("leader"),
+        "timeline": after.get("timeline"),
+        "switchover_seconds": run.of(old, "done").get("seconds"),
+        "checkpoint_seconds": plan.get("checkpoints"),
+        "pause_seconds": {name: pause.get("seconds") for name, pause in pauses.items()},
+        "resumed_by": {name: pause.get("reason") for name, pause in pauses.items()},
+    }

@@ -1,0 +1,125 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Which method an upgrade takes, what prevents it, and how it resumes or rolls back."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.operations.postgresql_upgrade import decide
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.operations.run import Run
+from hypothesis import given
+from hypothesis import strategies as st
+
+GROUPS = {"postgresql": ["db1", "db2", "db3"], "balancer": ["db1"], "backup": ["backup1"]}
+OPTIONS = {"upgrade_action": "upgrade", "upgrade_way": "auto", "upgrade_accept": [], "upgrade_alone": False}
+UNDER_WAY = ["stopping", "stopped", "ready", "started", "running", "open"]
+CHANGING = {"copy", "switch", "in_place", "roll_back", "finish", "reconfigure", "rehearse"}
+
+
+def decision(
+    host: str = "db1", check: bool = False, everywhere: Any = None, options: Any = None, **own: Any
+) -> dict[str, Any]:
+    """Decide for a cluster that goes from 15 to 17 and whose primary is db1. own has further results by host."""
+    common = {
+        "old": {"version": 15},
+        "new": {"version": 17},
+        "patroni": {"result": {"leader": "db1"}},
+        **(everywhere or {}),
+    }
+    results = {name: {**common, **own.get(name, {})} for name in GROUPS["postgresql"]} | {
+        "backup1": own.get("backup1", {})
+    }
+    return decide(Run({**OPTIONS, **(options or {})}, GROUPS, results, check), host)
+
+
+def record(reached: str, **more: Any) -> dict[str, Any]:
+    return {"state": {"old": 15, "new": 17, "reached": reached, **more}, "under_way": reached in UNDER_WAY}
+
+
+@pytest.mark.parametrize(
+    ("way", "in_place", "logical", "step", "problems"),
+    [
+        ("auto", [], [], "in_place", []),
+        ("auto", ["a"], [], "switch", []),
+        ("auto", ["a"], ["a", "b"], None, ["db2: a", "db2: b"]),
+        ("in_place", ["a"], [], None, ["db2: a"]),
+        ("logical", [], [], "switch", []),
+        ("logical", [], ["b"], None, ["db2: b"]),
+    ],
+)
+def test_method_and_problems(
+    way: str, in_place: list[str], logical: list[str], step: str | None, problems: list[str]
+) -> None:
+    found = decision(
+        options={"upgrade_way": way}, db2={"plan": {"problems": in_place}, "copy_plan": {"problems": logical}}
+    )
+    assert found["problems"] == problems
+    assert step is None or {"in_place", "switch"} & set(found["steps"]) == {step}
+
+
+def test_only_a_real_upgrade_in_place_needs_a_rehearsal() -> None:
+    unrehearsed = {"backup1": {"rehearsed": {"problem": "no rehearsal has run"}}}
+    assert "upgrade_action=rehearse" in decision(**unrehearsed)["problems"][0]
+    assert decision(options={"upgrade_accept": ["rehearsal"]}, **unrehearsed)["problems"] == []
+    assert decision(options={"upgrade_way": "logical"}, **unrehearsed)["problems"] == []
+    checked = decision(check=True, **unrehearsed)
+    assert (checked["problems"], "no rehearsal has run" in checked["announcement"]) == ([], True)
+
+
+def test_paused_patroni_is_a_problem_unless_an_interrupted_run_paused_it() -> None:
+    paused = {"patroni": {"result": {"leader": "db1", "paused": True}}}
+    assert "Patroni is paused" in decision(everywhere=paused)["problems"][0]
+    assert decision(everywhere={**paused, "before": record("prepared")})["problems"] == []
+
+
+@pytest.mark.parametrize("stage", UNDER_WAY)
+def test_interrupted_upgrade_resumes_with_the_recorded_primary(stage: str) -> None:
+    found = decision(
+        everywhere={"before": record(stage), "patroni": {"result": {}}}, db2={"before": record(stage, primary=True)}
+    )
+    assert found["primary"] == "db2"
+    assert {"validate", "install", "pause_patroni"}.isdisjoint(found["steps"])
+    assert ("in_place" in found["steps"], "finish" in found["steps"]) == (stage != "open", True)
+
+
+def test_clients_do_not_write_without_a_replica_unless_allowed() -> None:
+    late = {name: record("stopped", late=True) for name in ("upgraded", "linked")}
+    assert {"reject_lag", "reject_no_replica"} <= set(decision(db2=late, db3=late)["steps"])
+    assert "reject_lag" not in decision(options={"upgrade_alone": True}, db2=late, db3=late)["steps"]
+    current = {name: record("stopped", late=False) for name in late}
+    assert [
+        host for host in GROUPS["postgresql"] if "start_first_replica" in decision(host, db2=late, db3=current)["steps"]
+    ] == ["db3"]
+
+
+@pytest.mark.parametrize(
+    ("now", "accept", "problem"),
+    [
+        (record("stopped"), [], ""),
+        (record("open"), ["writes"], "to complete the upgrade"),
+        (record("open", way="logical"), [], "upgrade_accept=writes"),
+        (record("open", way="logical"), ["writes"], ""),
+    ],
+)
+def test_rollback_discards_writes_only_on_request(now: dict[str, Any], accept: list[str], problem: str) -> None:
+    options = {"upgrade_action": "back", "upgrade_accept": accept}
+    found = decision(
+        everywhere={"before": now, "now": now}, options=options, db3={"now": {**now, "can_lead_back": True}}
+    )
+    assert found["rollback_leader"] == "db3"
+    assert problem in found["rollback_problem"] and bool(problem) == bool(found["rollback_problem"])
+
+
+@given(
+    st.sampled_from(["upgrade", "copy", "rehearse", "back", "cleanup"]),
+    st.sampled_from(["auto", "in_place", "logical"]),
+    st.sampled_from([{}, *map(record, ["prepared", *UNDER_WAY, "done"]), record("prepared", way="logical")]),
+    st.sampled_from(["db1", "db2", "backup1"]),
+)
+def test_check_mode_changes_nothing_and_methods_exclude_each_other(
+    action: str, way: str, before: Any, host: str
+) -> None:
+    given_input = {"everywhere": {"before": before}, "options": {"upgrade_action": action, "upgrade_way": way}}
+    assert CHANGING.isdisjoint(decision(host, check=True, **given_input)["steps"])
+    assert len({"in_place", "switch", "roll_back", "cleanup"} & set(decision(host, **given_input)["steps"])) <= 1
