@@ -4,15 +4,15 @@
 # `standalone` of the inventory, the cluster's hosts are in the usual ones. With --check it only says what prevents an adoption.
 # The cluster follows it first; then it stops, and the cluster leads. Run it again after an interruption. Its data is never touched.
 - name: Know what is asked for
-  ansible.builtin.import_playbook: parts/contract.yml
+  ansible.builtin.import_playbook: _common/contract.yml
   vars:
     __playbook: adopt
 
 - name: Refuse while etcd takes no writes
-  ansible.builtin.import_playbook: parts/refuse_etcd_full.yml
+  ansible.builtin.import_playbook: _common/check_etcd_alarms.yml
 
 - name: One run at a time
-  ansible.builtin.import_playbook: parts/lock.yml
+  ansible.builtin.import_playbook: _common/lock.yml
 
 - name: Look at the cluster that takes over
   hosts: postgresql

@@ -5,7 +5,7 @@
 # `-e akka_azure_migrate_mapping=` default or postgresql, `-e akka_azure_migrate_table=` and `-e akka_azure_migrate_container=` as the plugin
 # has them. Run it while actors work, and once more when they have stopped. With --check it only says what it would bring.
 - name: Know what is asked for
-  ansible.builtin.import_playbook: parts/contract.yml
+  ansible.builtin.import_playbook: _common/contract.yml
   vars:
     __playbook: akka_azure_migrate
 
@@ -85,7 +85,7 @@
       when: not ansible_check_mode
 
 - name: Open PostgreSQL to the backup host
-  ansible.builtin.import_playbook: parts/restorer.yml
+  ansible.builtin.import_playbook: _common/restorer.yml
   vars:
     __restorer: present
   when: not ansible_check_mode
@@ -97,7 +97,7 @@
   become: true
   tasks:
     - name: Import and prove the archive
-      ansible.builtin.import_tasks: tasks/tell_backup.yml
+      ansible.builtin.import_tasks: _common/tasks/run_backup_program.yml
       vars:
         __tell_command: events-import
         __tell_changes: true
@@ -113,13 +113,13 @@
       when: not ansible_check_mode
 
 - name: Close PostgreSQL to the backup host
-  ansible.builtin.import_playbook: parts/restorer.yml
+  ansible.builtin.import_playbook: _common/restorer.yml
   vars:
     __restorer: absent
   when: not ansible_check_mode
 
 - name: Fail if the backup program failed
-  ansible.builtin.import_playbook: parts/backup_verdict.yml
+  ansible.builtin.import_playbook: _common/backup_result.yml
 
 - name: Delete the archive
   hosts: backup[0]

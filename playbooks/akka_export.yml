@@ -6,7 +6,7 @@
 # `-e akka_export_rate=` bytes a second, `-e akka_export_source=` replica or primary. With --check it only says what it would write.
 # `-e '{"akka_export_recipients": [age1...]}'` encrypts the archive.
 - name: Know what is asked for
-  ansible.builtin.import_playbook: parts/contract.yml
+  ansible.builtin.import_playbook: _common/contract.yml
   vars:
     __playbook: akka_export
 
@@ -29,7 +29,7 @@
         quiet: true
 
     - name: Prepare for an encrypted archive
-      ansible.builtin.include_tasks: tasks/prepare_encryption.yml
+      ansible.builtin.include_tasks: _common/tasks/prepare_encryption.yml
       when: __options.akka_export_recipients | length > 0
 
     - name: Write the archive

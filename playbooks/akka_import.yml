@@ -6,7 +6,7 @@
 # With --check it only says what would happen.
 # `-e akka_import_identity=FILE` opens an encrypted archive.
 - name: Know what is asked for
-  ansible.builtin.import_playbook: parts/contract.yml
+  ansible.builtin.import_playbook: _common/contract.yml
   vars:
     __playbook: akka_import
 
@@ -29,13 +29,13 @@
         quiet: true
 
     - name: Prepare for an encrypted archive
-      ansible.builtin.include_tasks: tasks/prepare_encryption.yml
+      ansible.builtin.include_tasks: _common/tasks/prepare_encryption.yml
       vars:
         __encryption_identity: akka_import_identity
       when: __options.akka_import_identity | length > 0
 
 - name: Open PostgreSQL to the backup host
-  ansible.builtin.import_playbook: parts/restorer.yml
+  ansible.builtin.import_playbook: _common/restorer.yml
   vars:
     __restorer: present
 
@@ -46,7 +46,7 @@
   become: true
   tasks:
     - name: Import the archive
-      ansible.builtin.import_tasks: tasks/tell_backup.yml
+      ansible.builtin.import_tasks: _common/tasks/run_backup_program.yml
       vars:
         __tell_command: events-import
         __tell_changes: true
@@ -63,9 +63,9 @@
           on_conflict: "{{ __options.akka_import_on_conflict }}"
 
 - name: Close PostgreSQL to the backup host
-  ansible.builtin.import_playbook: parts/restorer.yml
+  ansible.builtin.import_playbook: _common/restorer.yml
   vars:
     __restorer: absent
 
 - name: Fail if the backup program failed
-  ansible.builtin.import_playbook: parts/backup_verdict.yml
+  ansible.builtin.import_playbook: _common/backup_result.yml

@@ -3,7 +3,7 @@
 # Back up now: every engine, one set, one id in the catalogue. `-e backup_type=` full, diff or incr for PostgreSQL (default full).
 # `-e backup_engines=postgresql,logical,valkey` narrows it, `-e backup_upload=true` carries the set off site as well.
 - name: Know what is asked for
-  ansible.builtin.import_playbook: parts/contract.yml
+  ansible.builtin.import_playbook: _common/contract.yml
   vars:
     __playbook: backup
 

@@ -3,17 +3,17 @@
 # Every rule over replication, routing, services and certificates. Exit code 0 only where all hold.
 # `-e check_fail_on=warning` (none, warning, critical; default critical), `-e check_format=json`.
 - name: Know what is asked for
-  ansible.builtin.import_playbook: parts/contract.yml
+  ansible.builtin.import_playbook: _common/contract.yml
   vars:
     __playbook: check
 
 - name: Ask hosts and engines
-  ansible.builtin.import_playbook: tiers/collect.yml
+  ansible.builtin.import_playbook: _status/collect.yml
   vars:
     __rules: true
 
 - name: Judge the cluster
-  ansible.builtin.import_playbook: parts/screen.yml
+  ansible.builtin.import_playbook: _status/report.yml
   vars:
     __screen:
       view: check

@@ -3,15 +3,15 @@
 # The site that leads follows another one: `-e confirm_demote=<cluster_name>`, with `patroni_standby_cluster` in the inventory.
 # Nobody takes writes from then on, until promote_cluster.yml of the other site. With --check it only says what it would do.
 - name: Know what is asked for
-  ansible.builtin.import_playbook: parts/contract.yml
+  ansible.builtin.import_playbook: _common/contract.yml
   vars:
     __playbook: demote_cluster
 
 - name: Refuse while etcd takes no writes
-  ansible.builtin.import_playbook: parts/refuse_etcd_full.yml
+  ansible.builtin.import_playbook: _common/check_etcd_alarms.yml
 
 - name: One run at a time
-  ansible.builtin.import_playbook: parts/lock.yml
+  ansible.builtin.import_playbook: _common/lock.yml
 
 - name: Demote the cluster to a standby
   hosts: postgresql
@@ -29,7 +29,7 @@
     __demote_upstream: "{{ {'port': cluster_plan.ports.postgresql} | combine(cluster_plan.patroni.standby_cluster) }}"
   tasks:
     - name: Ask Patroni who leads
-      ansible.builtin.import_tasks: tasks/ask_patroni.yml
+      ansible.builtin.import_tasks: _common/tasks/find_leader.yml
 
     - name: Refuse without a leader, without somebody to follow, and without a confirmation
       ansible.builtin.assert:

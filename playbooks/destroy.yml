@@ -4,12 +4,12 @@
 # Backups stay unless `-e destroy_repositories=true` (those on hosts and disks; object stores are never emptied).
 # Packages stay unless `-e destroy_packages=true`; secrets and the CA on the controller stay unless `-e destroy_secrets=true`.
 - name: Know what is asked for
-  ansible.builtin.import_playbook: parts/contract.yml
+  ansible.builtin.import_playbook: _common/contract.yml
   vars:
     __playbook: destroy
 
 - name: One run at a time
-  ansible.builtin.import_playbook: parts/lock.yml
+  ansible.builtin.import_playbook: _common/lock.yml
 
 - name: Take the cluster down
   hosts: "all{{ ['standalone', 'application'] | select('in', groups) | map('regex_replace', '^', ':!') | join }}"
@@ -42,7 +42,7 @@
       when: __options.destroy_secrets
   tasks:
     - name: Show what will be deleted
-      ansible.builtin.include_tasks: tasks/remove.yml
+      ansible.builtin.include_tasks: _destroy/tasks/remove.yml
       args:
         apply:
           check_mode: true
@@ -50,7 +50,7 @@
       when: not ansible_check_mode
 
     - name: Delete services, configuration and data
-      ansible.builtin.include_tasks: tasks/remove.yml
+      ansible.builtin.include_tasks: _destroy/tasks/remove.yml
 
     - name: Remove the packages
       ansible.builtin.apt:

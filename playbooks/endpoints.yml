@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # How each application connects, in a folder on this machine: settings for its drivers, and its certificate. Nothing changes on any host.
 - name: Know what is asked for
-  ansible.builtin.import_playbook: parts/contract.yml
+  ansible.builtin.import_playbook: _common/contract.yml
   vars:
     __playbook: endpoints
 
@@ -13,7 +13,7 @@
   become: true
   tasks:
     - name: Find a host to log in from
-      ansible.builtin.import_tasks: tasks/find_host.yml
+      ansible.builtin.import_tasks: _common/tasks/find_host.yml
       vars:
         __find_among: "{{ (groups['postgresql'] | default([]) + groups['valkey'] | default([])) | unique }}"
 

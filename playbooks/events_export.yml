@@ -8,7 +8,7 @@
 # `-e events_export_source=` replica or primary. An archive of that name is left as it is. With --check it only says what it would write.
 # `-e '{"events_export_recipients": [age1...]}'` encrypts the archive.
 - name: Know what is asked for
-  ansible.builtin.import_playbook: parts/contract.yml
+  ansible.builtin.import_playbook: _common/contract.yml
   vars:
     __playbook: events_export
 
@@ -31,7 +31,7 @@
         quiet: true
 
     - name: Prepare for an encrypted archive
-      ansible.builtin.include_tasks: tasks/prepare_encryption.yml
+      ansible.builtin.include_tasks: _common/tasks/prepare_encryption.yml
       when: __options.events_export_recipients | length > 0
 
     - name: Write the archive

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # The inventory that would keep a running cluster, whoever made it: `-i db1,db2,db3, -e export_inventory_dir=orders`. Hosts are only read.
 - name: Know what is asked for
-  ansible.builtin.import_playbook: parts/contract.yml
+  ansible.builtin.import_playbook: _common/contract.yml
   vars:
     __playbook: export_inventory
 

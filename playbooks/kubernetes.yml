@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Manifests of the tier for Kubernetes, written on this machine. No host is contacted, nor is Kubernetes.
 - name: Know what is asked for
-  ansible.builtin.import_playbook: parts/contract.yml
+  ansible.builtin.import_playbook: _common/contract.yml
   vars:
     __playbook: kubernetes
 

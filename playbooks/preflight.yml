@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Reads everything, changes nothing. All hosts, so that a misspelt group can't hide its hosts.
 - name: Know what is asked for
-  ansible.builtin.import_playbook: parts/contract.yml
+  ansible.builtin.import_playbook: _common/contract.yml
   vars:
     __playbook: preflight
 

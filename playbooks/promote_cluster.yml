@@ -3,15 +3,15 @@
 # A standby cluster becomes the site that leads: `-e confirm_promote=<cluster_name>`. With --check it only says what it would do.
 # Take `patroni_standby_cluster` out of the inventory afterwards. Nothing is done where this site leads already.
 - name: Know what is asked for
-  ansible.builtin.import_playbook: parts/contract.yml
+  ansible.builtin.import_playbook: _common/contract.yml
   vars:
     __playbook: promote_cluster
 
 - name: Refuse while etcd takes no writes
-  ansible.builtin.import_playbook: parts/refuse_etcd_full.yml
+  ansible.builtin.import_playbook: _common/check_etcd_alarms.yml
 
 - name: One run at a time
-  ansible.builtin.import_playbook: parts/lock.yml
+  ansible.builtin.import_playbook: _common/lock.yml
 
 - name: Promote the standby cluster
   hosts: postgresql
@@ -29,7 +29,7 @@
     group/holdfast.persistence.patroni: "{{ cluster_plan.patroni.connection }}"
   tasks:
     - name: Ask Patroni who leads
-      ansible.builtin.import_tasks: tasks/ask_patroni.yml
+      ansible.builtin.import_tasks: _common/tasks/find_leader.yml
 
     - name: Refuse without a leader that can be reached, and without a confirmation
       ansible.builtin.assert:

@@ -3,7 +3,7 @@
 # Makes a lost folder of secrets (cluster_secrets_dir) again from the hosts of a standing cluster: `-e confirm_recover_secrets=<cluster_name>`.
 # No service is touched. The folder begins the rotation to a new authority, since the key of the old one is on no host.
 - name: Know what is asked for
-  ansible.builtin.import_playbook: parts/contract.yml
+  ansible.builtin.import_playbook: _common/contract.yml
   vars:
     __playbook: recover_secrets
 

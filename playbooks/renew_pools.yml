@@ -3,7 +3,7 @@
 # After a migration: the pools' connections to PostgreSQL are made anew, on one balancer after the other. No client sees an error.
 # `-e renew_pools_database=orderdb`; `-e renew_pools_wait=60` waits longer for transactions under way.
 - name: Know what is asked for
-  ansible.builtin.import_playbook: parts/contract.yml
+  ansible.builtin.import_playbook: _common/contract.yml
   vars:
     __playbook: renew_pools
 

@@ -3,7 +3,7 @@
 # Carries the cluster to new addresses: hosts whose cluster_address in the inventory is another one than the cluster knows, one or all.
 # The hosts have their new addresses already. Safe to interrupt: only the end notes the new addresses, and the next run does what is left.
 - name: Know what is asked for
-  ansible.builtin.import_playbook: parts/contract.yml
+  ansible.builtin.import_playbook: _common/contract.yml
   vars:
     __playbook: renumber
 
@@ -13,13 +13,13 @@
     __mended_rules: [address_moved]
 
 - name: Refuse addresses that can't be told apart, and show which hosts move
-  ansible.builtin.import_playbook: parts/renumber_check.yml
+  ansible.builtin.import_playbook: _renumber/check.yml
 
 - name: Refuse beside an alarm of etcd
-  ansible.builtin.import_playbook: parts/refuse_etcd_full.yml
+  ansible.builtin.import_playbook: _common/check_etcd_alarms.yml
 
 - name: One run at a time
-  ansible.builtin.import_playbook: parts/lock.yml
+  ansible.builtin.import_playbook: _common/lock.yml
 
 - name: Remember where the moving hosts were
   hosts: __renumber_moving
@@ -36,15 +36,15 @@
             content: "{{ __renumber_former }}\n"
 
 - name: Resolve the inventory with the former addresses
-  ansible.builtin.import_playbook: parts/resolve.yml
+  ansible.builtin.import_playbook: _common/resolve.yml
   vars:
     __renumber_certificates: true
 
 - name: Open the firewall to the new addresses, and add them to the certificates
-  ansible.builtin.import_playbook: tiers/host.yml
+  ansible.builtin.import_playbook: _site/host.yml
 
 - name: Carry etcd, Patroni and Valkey
-  ansible.builtin.import_playbook: parts/renumber_members.yml
+  ansible.builtin.import_playbook: _renumber/members.yml
 
 - name: Everything else, and the proof
   ansible.builtin.import_playbook: site.yml

@@ -3,7 +3,7 @@
 # The whole cluster on one page, a file on the controller: who leads, where everything is, what is wrong and what to do about it.
 # `-e report_file=report.html`. It changes nothing on the hosts, and fails for nothing that it finds: that is check.yml's work.
 - name: Know what is asked for
-  ansible.builtin.import_playbook: parts/contract.yml
+  ansible.builtin.import_playbook: _common/contract.yml
   vars:
     __playbook: report
     __trends: true
@@ -25,12 +25,12 @@
       run_once: true
 
 - name: Ask hosts and engines
-  ansible.builtin.import_playbook: tiers/collect.yml
+  ansible.builtin.import_playbook: _status/collect.yml
   vars:
     __rules: true
 
 - name: Write the page
-  ansible.builtin.import_playbook: parts/screen.yml
+  ansible.builtin.import_playbook: _status/report.yml
   vars:
     __screen:
       view: report

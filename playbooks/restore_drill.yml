@@ -4,7 +4,7 @@
 # takes it down. `-e restore_drill_engines=postgresql,valkey` narrows it. Fails where a backup is not proved. A timer does the same
 # (`backup_jobs`, kind drill).
 - name: Know what is asked for
-  ansible.builtin.import_playbook: parts/contract.yml
+  ansible.builtin.import_playbook: _common/contract.yml
   vars:
     __playbook: restore_drill
 

@@ -5,15 +5,15 @@
 # `-e restore_kind=` full, schema, data or globals, `-e restore_replace=true`, `-e restore_source=physical` with
 # `-e restore_type=time -e restore_target=…`. With --check it only says what it would do.
 - name: Know what is asked for
-  ansible.builtin.import_playbook: parts/contract.yml
+  ansible.builtin.import_playbook: _common/contract.yml
   vars:
     __playbook: restore_logical
 
 - name: One run at a time
-  ansible.builtin.import_playbook: parts/lock.yml
+  ansible.builtin.import_playbook: _common/lock.yml
 
 - name: Open PostgreSQL to the backup host
-  ansible.builtin.import_playbook: parts/restorer.yml
+  ansible.builtin.import_playbook: _common/restorer.yml
   vars:
     __restorer: present
 
@@ -40,15 +40,15 @@
       timeout: "{{ __options.restore_timeout }}"
   tasks:
     - name: Restore
-      ansible.builtin.import_tasks: tasks/tell_backup.yml
+      ansible.builtin.import_tasks: _common/tasks/run_backup_program.yml
       vars:
         __tell_command: restore
         __tell_changes: false
 
 - name: Close PostgreSQL to the backup host
-  ansible.builtin.import_playbook: parts/restorer.yml
+  ansible.builtin.import_playbook: _common/restorer.yml
   vars:
     __restorer: absent
 
 - name: Fail if the backup program failed
-  ansible.builtin.import_playbook: parts/backup_verdict.yml
+  ansible.builtin.import_playbook: _common/backup_result.yml

@@ -3,7 +3,7 @@
 # Restores the whole PostgreSQL cluster from its backups; see docs/restore_postgresql.md.
 # The state machine in pgbackrest/steps.py decides which host runs which step. The tasks below follow its order.
 - name: Validate playbook variables
-  ansible.builtin.import_playbook: parts/contract.yml
+  ansible.builtin.import_playbook: _common/contract.yml
   vars:
     __playbook: restore_postgresql
 
@@ -19,12 +19,12 @@
       when: inventory_hostname in cluster_plan.hosts_down
 
 - name: Check that etcd accepts writes
-  ansible.builtin.import_playbook: parts/refuse_etcd_full.yml
+  ansible.builtin.import_playbook: _common/check_etcd_alarms.yml
   vars:
     __left_out: &down "{{ ':!__down' if '__down' in groups else '' }}"
 
 - name: Take the cluster lock
-  ansible.builtin.import_playbook: parts/lock.yml
+  ansible.builtin.import_playbook: _common/lock.yml
   vars:
     __left_out: *down
 
@@ -72,7 +72,7 @@
       when: __options.restore_flush_valkey and __options.restore_action == 'restore'
       block:
         - name: Find a reachable Valkey host
-          ansible.builtin.include_tasks: tasks/find_host.yml
+          ansible.builtin.include_tasks: _common/tasks/find_host.yml
           vars:
             __find_among: "{{ groups['valkey'] }}"
 
@@ -178,7 +178,7 @@
           delegate_to: "{{ __found_host | default(inventory_hostname) }}"
 
         - name: Start the primary
-          ansible.builtin.include_tasks: tasks/run_member.yml
+          ansible.builtin.include_tasks: _common/tasks/start_member.yml
           when: "'start_primary' in __restore_steps"
 
         - name: Set the data of the replicas aside
@@ -187,7 +187,7 @@
           when: "'set_aside' in __restore_steps"
 
         - name: Start the other members
-          ansible.builtin.include_tasks: tasks/run_member.yml
+          ansible.builtin.include_tasks: _common/tasks/start_member.yml
           when: "'start_replica' in __restore_steps"
 
         - name: Record that all members run
@@ -196,13 +196,13 @@
           when: "'serve' in __restore_steps"
 
 - name: Apply the inventory to the restored cluster
-  ansible.builtin.import_playbook: tiers/patroni.yml
+  ansible.builtin.import_playbook: _site/patroni.yml
   vars:
     __left_out: *down
   when: "'converge' in __restore_steps and not ansible_check_mode"
 
 - name: Verify that the new timeline is archived
-  ansible.builtin.import_playbook: tiers/archiving.yml
+  ansible.builtin.import_playbook: _site/archiving.yml
   vars:
     __left_out: *down
   when: __options.restore_action == 'restore' and not ansible_check_mode

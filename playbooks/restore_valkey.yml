@@ -5,12 +5,12 @@
 # newest good one; `-e restore_existing=` refuse, replace or flush says what becomes of keys that are there. Run it again after an
 # interruption. `-e restore_action=back` undoes it.
 - name: Know what is asked for
-  ansible.builtin.import_playbook: parts/contract.yml
+  ansible.builtin.import_playbook: _common/contract.yml
   vars:
     __playbook: restore_valkey
 
 - name: One run at a time
-  ansible.builtin.import_playbook: parts/lock.yml
+  ansible.builtin.import_playbook: _common/lock.yml
 
 - name: Restore Valkey
   hosts: backup[0]

@@ -4,12 +4,12 @@
 # replaced, too, in three runs: `begin`, all trust the old and the new one; `switch`, certificates are by the new one; `finish`, nobody
 # trusts the old one. Each run ends when it is proven on every server. Safe to interrupt; run the same step again.
 - name: Know what is asked for
-  ansible.builtin.import_playbook: parts/contract.yml
+  ansible.builtin.import_playbook: _common/contract.yml
   vars:
     __playbook: rotate_certificates
 
 - name: One run at a time
-  ansible.builtin.import_playbook: parts/lock.yml
+  ansible.builtin.import_playbook: _common/lock.yml
 
 - name: Take the step on the controller
   hosts: "all{{ ['standalone', 'application'] | select('in', groups) | map('regex_replace', '^', ':!') | join }}"

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Deploys the cluster on bare hosts, or converges it to the inventory. A second run changes nothing.
 - name: Know what is asked for
-  ansible.builtin.import_playbook: parts/contract.yml
+  ansible.builtin.import_playbook: _common/contract.yml
   vars:
     __playbook: site
 
@@ -10,46 +10,46 @@
   ansible.builtin.import_playbook: preflight.yml
 
 - name: One run at a time
-  ansible.builtin.import_playbook: parts/lock.yml
+  ansible.builtin.import_playbook: _common/lock.yml
 
 - name: Resolve the inventory
-  ansible.builtin.import_playbook: parts/resolve.yml
+  ansible.builtin.import_playbook: _common/resolve.yml
 
 - name: Packages, kernel, time and certificates
-  ansible.builtin.import_playbook: tiers/host.yml
+  ansible.builtin.import_playbook: _site/host.yml
 
 - name: The consensus store
-  ansible.builtin.import_playbook: tiers/etcd.yml
+  ansible.builtin.import_playbook: _site/etcd.yml
 
 - name: Where backups and WAL go
-  ansible.builtin.import_playbook: tiers/backup_host.yml
+  ansible.builtin.import_playbook: _site/backup_host.yml
 
 - name: Protect backups and unfinished restores
-  ansible.builtin.import_playbook: tiers/guard.yml
+  ansible.builtin.import_playbook: _site/guard.yml
 
 - name: PostgreSQL under Patroni
-  ansible.builtin.import_playbook: tiers/patroni.yml
+  ansible.builtin.import_playbook: _site/patroni.yml
 
 - name: WAL archived and proved to arrive
-  ansible.builtin.import_playbook: tiers/archiving.yml
+  ansible.builtin.import_playbook: _site/archiving.yml
 
 - name: Routing, pools and the virtual address
-  ansible.builtin.import_playbook: tiers/balancer.yml
+  ansible.builtin.import_playbook: _site/balancer.yml
 
 - name: The Valkey cluster
-  ansible.builtin.import_playbook: tiers/valkey.yml
+  ansible.builtin.import_playbook: _site/valkey.yml
 
 - name: Applications that are gone
-  ansible.builtin.import_playbook: tiers/retire.yml
+  ansible.builtin.import_playbook: _site/retire.yml
 
 - name: Backup jobs
-  ansible.builtin.import_playbook: tiers/schedule.yml
+  ansible.builtin.import_playbook: _site/schedule.yml
 
 - name: Certificates and passwords that only an upgraded cluster can demand
-  ansible.builtin.import_playbook: tiers/demand.yml
+  ansible.builtin.import_playbook: _site/require_certificates.yml
 
 - name: Metrics and alerts
-  ansible.builtin.import_playbook: tiers/monitoring.yml
+  ansible.builtin.import_playbook: _site/monitoring.yml
 
 - name: Secrets and addresses in use
-  ansible.builtin.import_playbook: tiers/remember.yml
+  ansible.builtin.import_playbook: _site/record_state.yml

@@ -2,15 +2,15 @@
 # SPDX-License-Identifier: Apache-2.0
 # One screen: who leads, who follows and how far behind, where connections go. `-e status_format=json` for programs.
 - name: Know what is asked for
-  ansible.builtin.import_playbook: parts/contract.yml
+  ansible.builtin.import_playbook: _common/contract.yml
   vars:
     __playbook: status
 
 - name: Ask hosts and engines
-  ansible.builtin.import_playbook: tiers/collect.yml
+  ansible.builtin.import_playbook: _status/collect.yml
 
 - name: Show the cluster
-  ansible.builtin.import_playbook: parts/screen.yml
+  ansible.builtin.import_playbook: _status/report.yml
   vars:
     __screen:
       view: status

@@ -4,15 +4,15 @@
 # `-e switchover_candidate=node2` names the new leader, `-e switchover_other_zone=true` wants it in another zone.
 # Each balancer ends its pause by itself, so that pools resume whatever becomes of this playbook.
 - name: Know what is asked for
-  ansible.builtin.import_playbook: parts/contract.yml
+  ansible.builtin.import_playbook: _common/contract.yml
   vars:
     __playbook: switchover
 
 - name: Refuse while etcd takes no writes
-  ansible.builtin.import_playbook: parts/refuse_etcd_full.yml
+  ansible.builtin.import_playbook: _common/check_etcd_alarms.yml
 
 - name: One run at a time
-  ansible.builtin.import_playbook: parts/lock.yml
+  ansible.builtin.import_playbook: _common/lock.yml
 
 - name: Check, choose, and shorten the stop
   hosts: postgresql
@@ -25,7 +25,7 @@
     __switchover: "{{ lookup('holdfast.persistence.decide', 'switchover') }}"
   tasks:
     - name: Ask Patroni who leads
-      ansible.builtin.import_tasks: tasks/ask_patroni.yml
+      ansible.builtin.import_tasks: _common/tasks/find_leader.yml
 
     - name: Refuse a cluster without a leader that can be reached
       ansible.builtin.assert:

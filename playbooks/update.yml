@@ -4,12 +4,12 @@
 # first unhealthy member; run the playbook again to continue. `--tags etcd`, `patroni`, `pgbackrest`, `balancer`, `valkey` for one tier,
 # `-e update_packages=false` for restarts alone.
 - name: Know what is asked for
-  ansible.builtin.import_playbook: parts/contract.yml
+  ansible.builtin.import_playbook: _common/contract.yml
   vars:
     __playbook: update
 
 - name: One run at a time
-  ansible.builtin.import_playbook: parts/lock.yml
+  ansible.builtin.import_playbook: _common/lock.yml
 
 - name: Fetch the package lists
   hosts: etcd:postgresql:balancer:backup:valkey
@@ -28,20 +28,20 @@
       when: __options.update_packages
 
 - name: The consensus store
-  ansible.builtin.import_playbook: parts/update_etcd.yml
+  ansible.builtin.import_playbook: _update/etcd.yml
 
 - name: Refuse while etcd takes no writes
-  ansible.builtin.import_playbook: parts/refuse_etcd_full.yml
+  ansible.builtin.import_playbook: _common/check_etcd_alarms.yml
   tags: [patroni]
 
 - name: PostgreSQL under Patroni
-  ansible.builtin.import_playbook: parts/update_postgresql.yml
+  ansible.builtin.import_playbook: _update/postgresql.yml
 
 - name: Backups
-  ansible.builtin.import_playbook: parts/update_pgbackrest.yml
+  ansible.builtin.import_playbook: _update/pgbackrest.yml
 
 - name: Routing, pools and the virtual address
-  ansible.builtin.import_playbook: parts/update_balancer.yml
+  ansible.builtin.import_playbook: _update/balancer.yml
 
 - name: Valkey
-  ansible.builtin.import_playbook: parts/update_valkey.yml
+  ansible.builtin.import_playbook: _update/valkey.yml

@@ -7,18 +7,18 @@
 # `-e upgrade_action=rehearse` upgrades the newest backup on the backup host, and touches nothing else; an upgrade in place wants that first.
 # `-e upgrade_action=back` returns to the old version until clients write to the new one, `-e upgrade_action=cleanup` deletes the old data.
 - name: Know what is asked for
-  ansible.builtin.import_playbook: parts/contract.yml
+  ansible.builtin.import_playbook: _common/contract.yml
   vars:
     __playbook: upgrade_postgresql
 
 - name: Refuse while etcd takes no writes
-  ansible.builtin.import_playbook: parts/refuse_etcd_full.yml
+  ansible.builtin.import_playbook: _common/check_etcd_alarms.yml
 
 - name: One run at a time
-  ansible.builtin.import_playbook: parts/lock.yml
+  ansible.builtin.import_playbook: _common/lock.yml
 
 - name: Judge before anything stops
-  ansible.builtin.import_playbook: parts/upgrade_postgresql_judge.yml
+  ansible.builtin.import_playbook: _upgrade_postgresql/validate.yml
 
 - name: Rehearse the upgrade
   hosts: backup[0]
@@ -46,13 +46,13 @@
               {{ __upgrade_rehearsal.indexes }} indexes that are sorted anew.
 
 - name: Copy the data into the new version while clients work
-  ansible.builtin.import_playbook: parts/upgrade_postgresql_copy.yml
+  ansible.builtin.import_playbook: _upgrade_postgresql/copy.yml
 
 - name: Switch to the copy while the pools wait
-  ansible.builtin.import_playbook: parts/upgrade_postgresql_switch.yml
+  ansible.builtin.import_playbook: _upgrade_postgresql/switch.yml
 
 - name: Upgrade in place while the pools wait
-  ansible.builtin.import_playbook: parts/upgrade_postgresql_stop.yml
+  ansible.builtin.import_playbook: _upgrade_postgresql/in_place.yml
 
 - name: Return to the old version, or delete the old data
   hosts: postgresql
@@ -79,7 +79,7 @@
       when: "'reject_rollback' in __upgrade.steps"
 
     - name: Return to the old version
-      ansible.builtin.include_tasks: tasks/return_to_old_version.yml
+      ansible.builtin.include_tasks: _upgrade_postgresql/tasks/roll_back.yml
       when: "'roll_back' in __upgrade.steps"
 
     - name: Delete the old data
@@ -96,7 +96,7 @@
             step: start
 
         - name: Wait until each replica follows
-          ansible.builtin.include_tasks: tasks/run_member.yml
+          ansible.builtin.include_tasks: _common/tasks/start_member.yml
 
 # From here on the hosts know which version the cluster has, and every role writes what that needs.
 - name: Note the new version on every host
@@ -133,15 +133,15 @@
             tasks_from: refresh.yml
 
 - name: Configure pgBackRest for the new data
-  ansible.builtin.import_playbook: tiers/backup_host.yml
+  ansible.builtin.import_playbook: _site/backup_host.yml
   when: "'reconfigure_backups' in lookup('holdfast.persistence.decide', 'postgresql_upgrade').steps"
 
 - name: Declare what the inventory says
-  ansible.builtin.import_playbook: tiers/patroni.yml
+  ansible.builtin.import_playbook: _site/patroni.yml
   when: "'reconfigure' in lookup('holdfast.persistence.decide', 'postgresql_upgrade').steps"
 
 - name: Prove that WAL of the new version is archived
-  ansible.builtin.import_playbook: tiers/archiving.yml
+  ansible.builtin.import_playbook: _site/archiving.yml
   when: "'reconfigure_backups' in lookup('holdfast.persistence.decide', 'postgresql_upgrade').steps"
 
 - name: Begin a new chain of backups
@@ -157,7 +157,7 @@
       when: "'reconfigure_backups' in lookup('holdfast.persistence.decide', 'postgresql_upgrade').steps"
 
 - name: Configure backup jobs for the new version
-  ansible.builtin.import_playbook: tiers/schedule.yml
+  ansible.builtin.import_playbook: _site/schedule.yml
   when: "'reconfigure_backups' in lookup('holdfast.persistence.decide', 'postgresql_upgrade').steps"
 
 - name: End the upgrade

@@ -4,15 +4,15 @@
 # PostgreSQL keeps its major version, which upgrade_postgresql.yml changes later. With --check it only says what it would do.
 # Run it again after an interruption.
 - name: Know what is asked for
-  ansible.builtin.import_playbook: parts/contract.yml
+  ansible.builtin.import_playbook: _common/contract.yml
   vars:
     __playbook: upgrade_release
 
 - name: One run at a time
-  ansible.builtin.import_playbook: parts/lock.yml
+  ansible.builtin.import_playbook: _common/lock.yml
 
 - name: Finish the packages of an interrupted upgrade
-  ansible.builtin.import_playbook: parts/upgrade_release_mend.yml
+  ansible.builtin.import_playbook: _upgrade_release/repair_packages.yml
 
 - name: Refuse what cannot work, before anything changes
   ansible.builtin.import_playbook: preflight.yml
@@ -20,13 +20,13 @@
     __mended_rules: [postgresql_release_mixed, pgbackrest_release]
 
 - name: Refuse while etcd takes no writes
-  ansible.builtin.import_playbook: parts/refuse_etcd_full.yml
+  ansible.builtin.import_playbook: _common/check_etcd_alarms.yml
 
 - name: Plan the order, and refuse what the next release could not carry on
-  ansible.builtin.import_playbook: parts/upgrade_release_plan.yml
+  ansible.builtin.import_playbook: _upgrade_release/plan.yml
 
 - name: Upgrade all hosts but the one that leads PostgreSQL
-  ansible.builtin.import_playbook: parts/upgrade_release_hosts.yml
+  ansible.builtin.import_playbook: _upgrade_release/hosts.yml
   vars:
     __upgrade_now: "{{ __upgrade_plan.first }}"
 
@@ -35,7 +35,7 @@
   when: __upgrade_plan.last | default([]) | length > 0
 
 - name: Upgrade the host that led
-  ansible.builtin.import_playbook: parts/upgrade_release_hosts.yml
+  ansible.builtin.import_playbook: _upgrade_release/hosts.yml
   vars:
     __upgrade_now: "{{ __upgrade_plan.last }}"
 

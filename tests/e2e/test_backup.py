@@ -21,7 +21,7 @@ from harness.playbook import seeded_random
 KILLS = int(os.environ.get("HOLDFAST_KILLS", "10"))
 # How long the repository is unavailable or full, under load.
 LOST_SECONDS = float(os.environ.get("HOLDFAST_LOST_SECONDS", "15"))
-SCHEDULE = ("playbooks/tiers/schedule.yml", "--limit", "backup1")
+SCHEDULE = ("playbooks/_site/schedule.yml", "--limit", "backup1")
 UNIT = "test-backup"
 # Prints the processes of a unit until it ends: name, then real, effective and saved user.
 WATCH = """

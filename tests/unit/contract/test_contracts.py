@@ -85,7 +85,7 @@ def test_every_playbook_has_a_contract() -> None:
 @pytest.mark.parametrize("path", PLAYBOOKS, ids=lambda path: path.stem)
 def test_a_playbook_begins_with_its_contract(path: Path) -> None:
     first = yaml.safe_load(path.read_text())[0]
-    assert first["ansible.builtin.import_playbook"] == "parts/contract.yml"
+    assert first["ansible.builtin.import_playbook"] == "_common/contract.yml"
     assert first["vars"] == {"__playbook": path.stem}
 
 

@@ -101,7 +101,7 @@ def test_queries_are_given_no_lists() -> None:
 
 
 def test_a_host_that_fails_in_the_first_tier_stops_the_run_for_all() -> None:
-    (play,) = plays(ROOT / "playbooks/tiers/host.yml")
+    (play,) = plays(ROOT / "playbooks/_site/host.yml")
     assert play["any_errors_fatal"] is True
 
 
@@ -231,7 +231,7 @@ def test_a_host_that_is_down_leaves_the_work_to_another(tmp_path: Path) -> None:
     down = {"ansible_host": "127.0.0.1", "ansible_port": 1, "ansible_ssh_common_args": "-o ConnectTimeout=2"}
     (tmp_path / "hosts.yml").write_text(yaml.safe_dump({"all": {"hosts": {"node1": down, "node2": up}}}))
     find = {
-        "ansible.builtin.include_tasks": str(ROOT / "playbooks/tasks/find_host.yml"),
+        "ansible.builtin.include_tasks": str(ROOT / "playbooks/_common/tasks/find_host.yml"),
         "vars": {"__find_among": ["node1", "node2"]},
     }
     work = {"ansible.builtin.copy": {"content": "{{ __found_host }}", "dest": str(tmp_path / "done")}}

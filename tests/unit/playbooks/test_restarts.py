@@ -31,7 +31,7 @@ ONE_AT_A_TIME = {
     "roles/etcd/tasks/update_member.yml": "a loop over the members",
     "roles/patroni/tasks/update_member.yml": "a loop over the members, replicas first",
     "roles/valkey/tasks/restart_instance.yml": "a loop over the instances, replicas first",
-    "playbooks/tasks/update_keepalived.yml": "a loop over the balancers",
+    "playbooks/_update/tasks/keepalived.yml": "a loop over the balancers",
 }
 # Files that run only while a service has stopped everywhere: nobody can miss what is not there, and one member alone would never be ready.
 DOWN_ALREADY = {

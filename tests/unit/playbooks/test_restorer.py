@@ -17,7 +17,7 @@ from .play_files import IMPORT_PLAYBOOK, PLAYBOOKS, ROOT, content, playbook_file
 OPENING = [
     path
     for path in playbook_files()
-    if any(play.get(IMPORT_PLAYBOOK) == "parts/restorer.yml" for play in content(path))
+    if any(play.get(IMPORT_PLAYBOOK) == "_common/restorer.yml" for play in content(path))
 ]
 LOCAL = {"ansible_connection": "local", "ansible_python_interpreter": sys.executable}
 DOWN = {"ansible_host": "127.0.0.1", "ansible_port": 1}
@@ -28,7 +28,7 @@ def imported(folder: Path, program: str, backup: dict[str, object]) -> tuple[int
     shutil.copytree(PLAYBOOKS, folder / "playbooks")
     note = {"ansible.builtin.copy": {"content": "{{ __restorer }}", "dest": str(folder / "restorer")}}
     play = {"hosts": "postgresql", "gather_facts": False, "tasks": [note]}
-    (folder / "playbooks/parts/restorer.yml").write_text(yaml.safe_dump([play]))
+    (folder / "playbooks/_common/restorer.yml").write_text(yaml.safe_dump([play]))
     (folder / "holdfast-backup").write_text(f"#!/bin/sh\ncat >/dev/null\n{program}\n")
     (folder / "holdfast-backup").chmod(0o755)
     groups = {"postgresql": {"hosts": {"node1": LOCAL}}, "backup": {"hosts": {"store": backup}}}
@@ -73,6 +73,8 @@ def test_only_the_backup_program_runs_while_the_user_exists(path: Path) -> None:
     entries = content(path)
     first = [entry.get("vars", {}).get("__restorer") for entry in entries].index("present")
     work, closing, verdict = entries[first + 1 : first + 4]
-    assert [task.get("ansible.builtin.import_tasks") for task in work["tasks"]] == ["tasks/tell_backup.yml"]
+    assert [task.get("ansible.builtin.import_tasks") for task in work["tasks"]] == [
+        "_common/tasks/run_backup_program.yml"
+    ]
     assert closing["vars"] == {"__restorer": "absent"}
-    assert verdict[IMPORT_PLAYBOOK] == "parts/backup_verdict.yml"
+    assert verdict[IMPORT_PLAYBOOK] == "_common/backup_result.yml"

@@ -8,7 +8,7 @@
   become: true
   tasks:
     - name: Retire applications that are gone
-      ansible.builtin.include_tasks: ../tasks/retire.yml
+      ansible.builtin.include_tasks: tasks/retire.yml
       vars:
         # An outdated inventory lacks the newest application, whose clients are connected.
         __retire_confirmed: "{{ cluster_plan.applications.retired | length == 0 or __options.confirm_retire == cluster_plan.name }}"

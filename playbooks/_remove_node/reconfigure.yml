@@ -3,25 +3,25 @@
 # The plays of site.yml leave remove_node_host out, and the others' configuration no longer names it (cluster_groups). Not where only one
 # tier was asked for: then the inventory still has the host, and the next site.yml follows.
 - name: Certificates and rules of the network
-  ansible.builtin.import_playbook: ../tiers/host.yml
+  ansible.builtin.import_playbook: ../_site/host.yml
 
 - name: The consensus store
-  ansible.builtin.import_playbook: ../tiers/etcd.yml
+  ansible.builtin.import_playbook: ../_site/etcd.yml
 
 - name: Where backups and WAL go
-  ansible.builtin.import_playbook: ../tiers/backup_host.yml
+  ansible.builtin.import_playbook: ../_site/backup_host.yml
 
 - name: PostgreSQL under Patroni
-  ansible.builtin.import_playbook: ../tiers/patroni.yml
+  ansible.builtin.import_playbook: ../_site/patroni.yml
 
 - name: Routing, pools and the virtual address
-  ansible.builtin.import_playbook: ../tiers/balancer.yml
+  ansible.builtin.import_playbook: ../_site/balancer.yml
 
 - name: Backup jobs
-  ansible.builtin.import_playbook: ../tiers/schedule.yml
+  ansible.builtin.import_playbook: ../_site/schedule.yml
 
 - name: Metrics and alerts
-  ansible.builtin.import_playbook: ../tiers/monitoring.yml
+  ansible.builtin.import_playbook: ../_site/monitoring.yml
 
 - name: Nothing is left on the host
   hosts: "{{ remove_node_host | default('nobody', true) }}"

@@ -18,7 +18,7 @@
   block:
     # An interrupted host is away itself; the others were healthy when it left.
     - name: Begin only while the others serve
-      ansible.builtin.include_tasks: upgrade_host_healthy.yml
+      ansible.builtin.include_tasks: wait_until_healthy.yml
       when: not __upgrade_found.begun
 
     - name: Point the package sources to the next release
@@ -27,7 +27,7 @@
         release: "{{ __options.upgrade_to }}"
 
     - name: Fetch the packages while the host serves
-      ansible.builtin.include_tasks: upgrade_host_fetch.yml
+      ansible.builtin.include_tasks: download.yml
       when: not __upgrade_found.begun
 
     - name: Hand Valkey's shards over to other hosts
@@ -101,7 +101,7 @@
         tasks_from: refresh.yml
 
     - name: Wait until the host serves again
-      ansible.builtin.include_tasks: upgrade_host_healthy.yml
+      ansible.builtin.include_tasks: wait_until_healthy.yml
 
     - name: Note that the upgrade is done
       ansible.builtin.file:

@@ -27,4 +27,4 @@
       when: __options.update_packages
 
 - name: Restart what runs an old program, replicas first
-  ansible.builtin.import_playbook: ../tiers/valkey.yml
+  ansible.builtin.import_playbook: ../_site/valkey.yml

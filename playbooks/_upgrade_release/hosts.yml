@@ -19,7 +19,7 @@
       run_once: true
 
     - name: Upgrade one host after the other, and stop at the first that does not come back
-      ansible.builtin.include_tasks: ../tasks/upgrade_host.yml
+      ansible.builtin.include_tasks: tasks/host.yml
       loop: "{{ __upgrade_now }}"
       loop_control:
         loop_var: __upgraded

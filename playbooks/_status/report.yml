@@ -1,6 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# What tiers/collect.yml was told, for a person or a program. __screen: how; a check also judges, and fails where a rule does not hold;
+# What _status/collect.yml was told, for a person or a program. __screen: how; a check also judges, and fails where a rule does not hold;
 # a report judges and writes a file.
 - name: Show or judge the cluster
   hosts: "all{{ ['standalone', 'application'] | select('in', groups) | map('regex_replace', '^', ':!') | join }}"

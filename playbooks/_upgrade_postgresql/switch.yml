@@ -78,7 +78,7 @@
           when: __upgrade.is_primary
       rescue:
         - name: Return to the old version
-          ansible.builtin.include_tasks: ../tasks/return_to_old_version.yml
+          ansible.builtin.include_tasks: tasks/roll_back.yml
 
         - name: Note that the old version serves
           ansible.builtin.set_fact:

@@ -55,7 +55,7 @@
       when: inventory_hostname == __balancer and 'pgbouncer.service' in __balancer_upgraded.outdated
 
     - name: Restart keepalived
-      ansible.builtin.include_tasks: update_keepalived.yml
+      ansible.builtin.include_tasks: keepalived.yml
       when: "'keepalived.service' in hostvars[__balancer].__balancer_upgraded.outdated"
 
     - name: Check that all services run the new programs

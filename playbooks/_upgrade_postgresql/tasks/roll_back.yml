@@ -47,11 +47,11 @@
       when: "'restart_old' in __upgrade.steps"
 
     - name: Run the leader
-      ansible.builtin.include_tasks: run_member.yml
+      ansible.builtin.include_tasks: ../../_common/tasks/start_member.yml
       when: "'restart_old' in __upgrade.steps and inventory_hostname == __upgrade.rollback_leader"
 
     - name: Run the others
-      ansible.builtin.include_tasks: run_member.yml
+      ansible.builtin.include_tasks: ../../_common/tasks/start_member.yml
       when: "'restart_old' in __upgrade.steps and inventory_hostname != __upgrade.rollback_leader"
 
     - name: Take away what the copy needed of the old version

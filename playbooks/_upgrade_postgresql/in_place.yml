@@ -127,7 +127,7 @@
           when: __upgrade.is_primary or 'start_first_replica' in __upgrade.steps
       rescue:
         - name: Return to the old version
-          ansible.builtin.include_tasks: ../tasks/return_to_old_version.yml
+          ansible.builtin.include_tasks: tasks/roll_back.yml
 
         - name: Note that the old version serves
           ansible.builtin.set_fact:

@@ -45,7 +45,7 @@
       run_once: true
 
     - name: Update one after the other, and stop at the first that does not come back
-      ansible.builtin.include_tasks: ../tasks/update_balancer.yml
+      ansible.builtin.include_tasks: tasks/balancer.yml
       loop: "{{ __balancer_order }}"
       loop_control:
         loop_var: __balancer

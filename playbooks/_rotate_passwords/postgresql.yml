@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Files on the controller as for Valkey. PostgreSQL and etcd have one password a user, so what overlaps is told in docs/rotate_passwords.md.
 - name: Refuse while etcd takes no writes
-  ansible.builtin.import_playbook: refuse_etcd_full.yml
+  ansible.builtin.import_playbook: ../_common/check_etcd_alarms.yml
   tags: [postgresql]
 
 - name: Make new passwords, unless a rotation is under way
@@ -129,7 +129,7 @@
       when: "'balancer' in group_names and not __options.rotate_passwords_finish"
 
 - name: Backups log in with the new passwords
-  ansible.builtin.import_playbook: rotate_passwords_backup.yml
+  ansible.builtin.import_playbook: backup.yml
   tags: [postgresql]
 
 - name: Prove that the new passwords work

@@ -15,7 +15,7 @@
 
 # If all members have moved, etcd could not be asked until now.
 - name: Refuse beside an alarm of etcd
-  ansible.builtin.import_playbook: refuse_etcd_full.yml
+  ansible.builtin.import_playbook: ../_common/check_etcd_alarms.yml
 
 - name: Carry Patroni
   hosts: postgresql

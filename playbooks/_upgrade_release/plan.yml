@@ -30,7 +30,7 @@
       register: __upgrade_sources
 
     - name: Ask who leads PostgreSQL
-      ansible.builtin.include_tasks: ../tasks/ask_patroni.yml
+      ansible.builtin.include_tasks: ../_common/tasks/find_leader.yml
       when: groups['postgresql'] | default([]) | length > 0
 
     - name: Put what was found together

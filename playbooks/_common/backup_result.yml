@@ -1,6 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# Follows the removal of `restorer`, and ends the playbook with the failure that tasks/tell_backup.yml has kept until then.
+# Follows the removal of `restorer`, and ends the playbook with the failure that _common/tasks/run_backup_program.yml has kept until then.
 - name: Fail if the backup program failed
   hosts: backup[0]
   gather_facts: false

@@ -22,7 +22,7 @@
 
     # Again at the end: another member may lead by then.
     - name: Ask Patroni who leads
-      ansible.builtin.import_tasks: ../tasks/ask_patroni.yml
+      ansible.builtin.import_tasks: tasks/find_leader.yml
 
     - name: Make a password for this run
       ansible.builtin.set_fact:

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Runs a command of holdfast-backup that is told a superuser's password: without no_log Ansible would write it into the host's journal.
 # __tell_command: the command. __tell_wish: what it reads beside the password. __tell_changes: whether its answer says if anything changed.
-# A play whose only host fails ends the playbook, and `restorer` would stay. So __tell_failure keeps the reason for parts/backup_verdict.yml.
+# A play whose only host fails ends the playbook, and `restorer` would stay. So __tell_failure keeps the reason for _common/backup_result.yml.
 - name: Run a command of the backup program
   block:
     - name: Run the command

@@ -45,7 +45,7 @@
         tasks_from: update_pending.yml
 
 - name: Restart the primary in place
-  ansible.builtin.import_playbook: restart_primary.yml
+  ansible.builtin.import_playbook: ../_common/restart_primary.yml
   vars:
     __restart_ignored: "{{ __options.switchover_ignored_balancers }}"
     __restart_hold: "{{ __options.switchover_hold }}"

@@ -40,7 +40,7 @@
       when: not __options.rotate_passwords_finish
 
 - name: Backups log in with the new passwords
-  ansible.builtin.import_playbook: rotate_passwords_backup.yml
+  ansible.builtin.import_playbook: backup.yml
   tags: [valkey]
 
 - name: The old passwords end

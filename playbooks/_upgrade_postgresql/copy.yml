@@ -31,7 +31,7 @@
       when: "'await_restart' in __upgrade.steps"
 
 - name: Restart the primary if the WAL level is new
-  ansible.builtin.import_playbook: restart_primary.yml
+  ansible.builtin.import_playbook: ../_common/restart_primary.yml
   vars:
     __restart_ignored: []
     __restart_hold: "{{ __options.upgrade_hold }}"
