@@ -9,9 +9,9 @@ action_groups:
     - etcd_member
     - etcd_space
   patroni:
+    - _patroni_data_directory
     - patroni_cluster_info
     - patroni_config
-    - patroni_data_directory
     - patroni_member
     - patroni_switchover
   events:
@@ -20,29 +20,29 @@ action_groups:
     - event_store_export
     - event_store_import
   valkey:
+    - _valkey_flush
+    - _valkey_identity
+    - _valkey_meet
     - valkey_backup
     - valkey_cluster
     - valkey_cluster_info
     - valkey_failover
-    - valkey_flush
     - valkey_forget
-    - valkey_identity
-    - valkey_meet
     - valkey_replication_check
     - valkey_restore
     - valkey_slots
-# Modules that can take long tell how far they are: plugins/action/progress.py runs them.
+# Modules that can take long tell how far they are: plugins/action/_progress.py runs them.
 plugin_routing:
   modules:
     akka_export: &long
-      action_plugin: holdfast.persistence.progress
+      action_plugin: holdfast.persistence._progress
     akka_import: *long
     event_store_export: *long
     event_store_import: *long
     patroni_cluster_info: *long
-    pgbackrest_restore: *long
-    postgresql_upgrade: *long
-    postgresql_upgrade_rehearsal: *long
+    _pgbackrest_restore: *long
+    _postgresql_upgrade: *long
+    _postgresql_upgrade_rehearsal: *long
     valkey_backup: *long
     valkey_cluster: *long
     valkey_restore: *long

@@ -79,13 +79,13 @@
   vars:
     __adopt: "{{ hostvars[groups['postgresql'][0]] }}"
   module_defaults:
-    holdfast.persistence.postgresql_standalone: &standalone
+    holdfast.persistence._postgresql_standalone: &standalone
       version: "{{ __adopt.cluster_plan.platform.postgresql.version | string }}"
       name: "{{ __options.adopt_name }}"
       certificate: "{{ cluster_plan.tls_dir }}/standalone.pem"
   tasks:
     - name: Refuse what prevents an adoption
-      holdfast.persistence.postgresql_standalone:
+      holdfast.persistence._postgresql_standalone:
         state: checked
         target:
           version: "{{ __adopt.cluster_plan.platform.postgresql.version | string }}"
@@ -101,7 +101,7 @@
       when: __adopt_look.settings is defined
 
     - name: Issue a certificate of the cluster's CA for the standalone server
-      holdfast.persistence.tls_files:
+      holdfast.persistence._tls_files:
         provider: "{{ cluster_plan.tls.provider }}"
         folder: "{{ cluster_plan.tls.folder }}"
         dest: "{{ cluster_plan.tls_dir }}"
@@ -115,10 +115,10 @@
       when: not __adopt.__adopt_done
 
     - name: Allow the cluster's hosts to replicate from the standalone server
-      holdfast.persistence.postgresql_standalone:
+      holdfast.persistence._postgresql_standalone:
         state: followable
         followers: "{{ __adopt.cluster_plan.patroni.member_networks }}"
-        password: "{{ lookup('holdfast.persistence.reveal', cluster_plan.postgresql_replication_password) }}"
+        password: "{{ lookup('holdfast.persistence._reveal', cluster_plan.postgresql_replication_password) }}"
       when: not __adopt.__adopt_done
 
 - name: Bring the cluster up as a standby of the standalone server
@@ -138,10 +138,10 @@
   vars:
     __adopt: "{{ hostvars[groups['postgresql'][0]] }}"
   module_defaults:
-    holdfast.persistence.postgresql_standalone: *standalone
+    holdfast.persistence._postgresql_standalone: *standalone
   tasks:
     - name: Stop the standalone server
-      holdfast.persistence.postgresql_standalone:
+      holdfast.persistence._postgresql_standalone:
         state: stopped
       register: __adopt_end
       when: not ansible_check_mode and not __adopt.__adopt_done
@@ -209,10 +209,10 @@
     __adopt_failed: >-
       {{ groups['postgresql'] | map('extract', hostvars) | selectattr('__adopt_back', 'defined') | map(attribute='__adopt_back') }}
   module_defaults:
-    holdfast.persistence.postgresql_standalone: *standalone
+    holdfast.persistence._postgresql_standalone: *standalone
   tasks:
     - name: Start the standalone server again
-      holdfast.persistence.postgresql_standalone:
+      holdfast.persistence._postgresql_standalone:
         state: started
       when: __adopt_failed | length > 0 and __adopt_failed is all
 

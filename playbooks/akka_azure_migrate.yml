@@ -22,7 +22,7 @@
         quiet: true
 
     - name: Ask what PostgreSQL has
-      holdfast.persistence.progress:
+      holdfast.persistence._progress:
         module: ansible.builtin.command
         options:
           argv: [holdfast-backup, events-known]
@@ -39,7 +39,7 @@
 
     # The archive is only on its way, and deleted at the end: it is no change.
     - name: Read what Azure has beyond that
-      holdfast.persistence.akka_azure_migrate:
+      holdfast.persistence._akka_azure_migrate:
         connection_string: "{{ __azure_string or omit }}"
         account: "{{ __options.akka_azure_migrate_account or omit }}"
         table: "{{ __options.akka_azure_migrate_table }}"

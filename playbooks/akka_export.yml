@@ -33,7 +33,7 @@
       when: __options.akka_export_recipients | length > 0
 
     - name: Write the archive
-      holdfast.persistence.progress:
+      holdfast.persistence._progress:
         module: ansible.builtin.command
         options:
           argv: "{{ ['holdfast-backup', 'events-export'] + (['--check'] if ansible_check_mode else []) }}"

@@ -42,7 +42,7 @@
       check_mode: false
 
     - name: Back up every engine of this host
-      holdfast.persistence.progress:
+      holdfast.persistence._progress:
         module: ansible.builtin.command
         options:
           argv: "{{ ['holdfast-backup', 'now', '--set', __backup_now_id, '--type', __options.backup_type, '--engines', __backup_now_engines | join(',')]

@@ -64,7 +64,7 @@
           login_host: "{{ __demote_upstream.host }}"
           login_port: "{{ __demote_upstream.port }}"
           login_user: rewinder
-          login_password: "{{ lookup('holdfast.persistence.reveal', cluster_plan.postgresql_rewind_password) }}"
+          login_password: "{{ lookup('holdfast.persistence._reveal', cluster_plan.postgresql_rewind_password) }}"
           login_db: postgres
           ssl_mode: verify-full
           ca_cert: "{{ cluster_plan.ca_cert }}"

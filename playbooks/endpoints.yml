@@ -18,7 +18,7 @@
         __find_among: "{{ (groups['postgresql'] | default([]) + groups['valkey'] | default([])) | unique }}"
 
     - name: Log in as the applications do, and write how
-      holdfast.persistence.endpoints:
+      holdfast.persistence._endpoints:
         names: "{{ __options.endpoints_applications }}"
         dest: "{{ __options.endpoints_dir }}"
         path: "{{ __options.endpoints_path }}"

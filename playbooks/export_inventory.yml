@@ -23,11 +23,11 @@
       run_once: true
 
     - name: Look at the host
-      holdfast.persistence.host_probe:
+      holdfast.persistence._host_probe:
       register: __export_probe
 
     - name: Look at what runs there
-      holdfast.persistence.cluster_facts:
+      holdfast.persistence._cluster_facts:
         services: "{{ __options.export_inventory_services or omit }}"
         patroni_config: "{{ __options.export_inventory_patroni_config or omit }}"
         valkey_ports: "{{ __options.export_inventory_valkey_ports }}"
@@ -36,7 +36,7 @@
       register: __export_facts
 
     - name: Write the inventory
-      holdfast.persistence.export_inventory:
+      holdfast.persistence._export_inventory:
         folder: "{{ __options.export_inventory_dir }}"
         overwrite: "{{ __options.export_inventory_overwrite }}"
       delegate_to: localhost

@@ -12,7 +12,7 @@
   strategy: ansible.builtin.linear
   tasks:
     - name: Write the manifests
-      holdfast.persistence.kubernetes_manifests:
+      holdfast.persistence._kubernetes_manifests:
         options:
           kubernetes_dir: "{{ __options.kubernetes_dir }}"
           kubernetes_namespace: "{{ __options.kubernetes_namespace }}"

@@ -31,7 +31,7 @@
       ansible.builtin.ping:
 
     - name: Write secrets and certificates that are missing on the controller
-      holdfast.persistence.secrets_recovery:
+      holdfast.persistence._secrets_recovery:
         folder: "{{ cluster_plan.secrets_dir }}"
         tls_folder: "{{ cluster_plan.tls.folder }}"
         tls_dir: "{{ cluster_plan.tls_dir }}"

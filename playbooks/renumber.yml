@@ -30,7 +30,7 @@
   tasks:
     # etcd's own settings say so as well, until they are written anew.
     - name: Note the former address
-      holdfast.persistence.service:
+      holdfast.persistence._service:
         files:
           - path: /etc/holdfast/address
             content: "{{ __renumber_former }}\n"

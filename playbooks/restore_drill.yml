@@ -23,7 +23,7 @@
       when: not ansible_check_mode
       block:
         - name: Restore and examine the newest backups
-          holdfast.persistence.progress:
+          holdfast.persistence._progress:
             module: ansible.builtin.command
             options:
               argv: [holdfast-backup, run, drill-by-hand, --kind, drill, --options, "{{ __drill_options | to_json }}"]

@@ -35,9 +35,9 @@
   become: true
   any_errors_fatal: true
   module_defaults:
-    holdfast.persistence.pgbackrest_restore: &restore >-
+    holdfast.persistence._pgbackrest_restore: &restore >-
       {{ cluster_plan.patroni.restore_options | combine({'timeout': __options.restore_timeout, 'restore': __restore_state | default({})}) }}
-    group/holdfast.persistence.valkey: "{{ lookup('holdfast.persistence.reveal', cluster_plan.valkey.connection) }}"
+    group/holdfast.persistence.valkey: "{{ lookup('holdfast.persistence._reveal', cluster_plan.valkey.connection) }}"
   vars:
     __left_out: *down
     __restore_absent: "{{ groups['postgresql'] | difference(ansible_play_hosts_all) }}"
@@ -78,7 +78,7 @@
 
         # Ansible also evaluates delegate_to for a skipped task.
         - name: Check that every Valkey primary answers
-          holdfast.persistence.valkey_flush:
+          holdfast.persistence._valkey_flush:
             nodes: "{{ cluster_plan.valkey.endpoints }}"
           delegate_to: "{{ __found_host | default(inventory_hostname) }}"
           run_once: true
@@ -86,13 +86,13 @@
           changed_when: false
 
     - name: Inspect the data directories
-      holdfast.persistence.pgbackrest_restore:
+      holdfast.persistence._pgbackrest_restore:
         step: inspect
         promotable: "{{ not cluster_plan.patroni.tags.nofailover | default(false) }}"
       register: __restore_inspected
 
     - name: Plan the remaining steps
-      holdfast.persistence.pgbackrest_restore:
+      holdfast.persistence._pgbackrest_restore:
         step: plan
         action: "{{ __options.restore_action }}"
         hosts: "{{ ansible_play_hosts_all | map('extract', hostvars, ['__restore_inspected', 'host']) }}"
@@ -118,23 +118,23 @@
       when: __restore_plan.summary | length > 0
 
     - name: Check directories and disk space
-      holdfast.persistence.pgbackrest_restore:
+      holdfast.persistence._pgbackrest_restore:
         step: validate
       when: "'validate' in __restore_steps"
 
     - name: Record the plan
-      holdfast.persistence.pgbackrest_restore:
+      holdfast.persistence._pgbackrest_restore:
         step: begin
       when: "'begin' in __restore_steps"
 
     - name: Stop Patroni on the replicas
-      holdfast.persistence.service: &stop
+      holdfast.persistence._service: &stop
         # A host that reboots during the restore must not start the old cluster.
         units: [{name: patroni.service, state: stopped, enabled: false}]
       when: "'stop_replica' in __restore_steps"
 
     - name: Stop Patroni on the primary
-      holdfast.persistence.service: *stop
+      holdfast.persistence._service: *stop
       when: "'stop_primary' in __restore_steps"
 
     - name: Replace the data
@@ -149,31 +149,31 @@
           when: "'configure' in __restore_steps"
 
         - name: Restore the backup
-          holdfast.persistence.pgbackrest_restore:
+          holdfast.persistence._pgbackrest_restore:
             step: restore
           when: "'restore' in __restore_steps"
 
         - name: Recover to the target and run the probes
-          holdfast.persistence.pgbackrest_restore:
+          holdfast.persistence._pgbackrest_restore:
             step: verify
             probes: "{{ __options.restore_probes }}"
-            users: "{{ lookup('holdfast.persistence.reveal', cluster_plan.patroni.user_passwords) }}"
+            users: "{{ lookup('holdfast.persistence._reveal', cluster_plan.patroni.user_passwords) }}"
           when: "'verify' in __restore_steps"
 
         - name: Remove the old cluster from etcd
-          holdfast.persistence.pgbackrest_restore:
+          holdfast.persistence._pgbackrest_restore:
             step: reset_dcs
           when: "'reset_dcs' in __restore_steps"
 
         - name: Put the original data back
-          holdfast.persistence.pgbackrest_restore:
+          holdfast.persistence._pgbackrest_restore:
             step: roll_back
           when: "'roll_back' in __restore_steps"
 
         # Nobody can read the database now, so nothing newer than it can enter the cache again.
         - name: Flush the cache
           when: "'flush_cache' in __restore_steps and __options.restore_flush_valkey"
-          holdfast.persistence.valkey_flush:
+          holdfast.persistence._valkey_flush:
             nodes: "{{ cluster_plan.valkey.endpoints }}"
           delegate_to: "{{ __found_host | default(inventory_hostname) }}"
 
@@ -182,7 +182,7 @@
           when: "'start_primary' in __restore_steps"
 
         - name: Set the data of the replicas aside
-          holdfast.persistence.pgbackrest_restore:
+          holdfast.persistence._pgbackrest_restore:
             step: set_aside
           when: "'set_aside' in __restore_steps"
 
@@ -191,7 +191,7 @@
           when: "'start_replica' in __restore_steps"
 
         - name: Record that all members run
-          holdfast.persistence.pgbackrest_restore:
+          holdfast.persistence._pgbackrest_restore:
             step: serve
           when: "'serve' in __restore_steps"
 
@@ -228,17 +228,17 @@
   strategy: ansible.builtin.linear
   become: true
   module_defaults:
-    holdfast.persistence.pgbackrest_restore: *restore
+    holdfast.persistence._pgbackrest_restore: *restore
   vars:
     __left_out: *down
   tasks:
     - name: Record that the restore is finished
-      holdfast.persistence.pgbackrest_restore:
+      holdfast.persistence._pgbackrest_restore:
         step: finish
       when: "'finish' in __restore_steps"
 
     - name: Delete the data that restores have kept
-      holdfast.persistence.pgbackrest_restore:
+      holdfast.persistence._pgbackrest_restore:
         step: cleanup
       when: "'cleanup' in __restore_steps"
 

@@ -19,7 +19,7 @@
   become: true
   any_errors_fatal: true
   module_defaults:
-    group/holdfast.persistence.valkey: "{{ lookup('holdfast.persistence.reveal', cluster_plan.valkey.connection)
+    group/holdfast.persistence.valkey: "{{ lookup('holdfast.persistence._reveal', cluster_plan.valkey.connection)
       | combine({'client_cert': cluster_plan.tls_dir ~ '/backup.pem'}) }}"
   pre_tasks:
     - name: Refuse without a confirmation, and what is not known

@@ -56,7 +56,7 @@
   become: true
   any_errors_fatal: true
   module_defaults:
-    group/holdfast.persistence.etcd: "{{ lookup('holdfast.persistence.reveal', cluster_plan.etcd.connection) }}"
+    group/holdfast.persistence.etcd: "{{ lookup('holdfast.persistence._reveal', cluster_plan.etcd.connection) }}"
   tasks:
     - name: Ask etcd
       holdfast.persistence.etcd_cluster_info:

@@ -22,7 +22,7 @@
   module_defaults:
     group/holdfast.persistence.patroni: "{{ cluster_plan.patroni.connection }}"
   vars:
-    __switchover: "{{ lookup('holdfast.persistence.decide', 'switchover') }}"
+    __switchover: "{{ lookup('holdfast.persistence._decide', 'switchover') }}"
   tasks:
     - name: Ask Patroni who leads
       ansible.builtin.import_tasks: _common/tasks/find_leader.yml
@@ -54,7 +54,7 @@
       when: "'announce' in __switchover.steps"
 
     - name: Hold advisory locks on the new leader until their holders have stopped
-      holdfast.persistence.postgresql_lock_delay:
+      holdfast.persistence._postgresql_lock_delay:
         locks: "{{ __switchover.locks }}"
         seconds: "{{ __options.switchover_lock_delay }}"
         port: "{{ cluster_plan.ports.postgresql }}"
@@ -69,7 +69,7 @@
   module_defaults:
     group/holdfast.persistence.patroni: "{{ cluster_plan.patroni.connection }}"
   vars:
-    __switchover: "{{ lookup('holdfast.persistence.decide', 'switchover') }}"
+    __switchover: "{{ lookup('holdfast.persistence._decide', 'switchover') }}"
   tasks:
     - name: Inspect the pools
       holdfast.persistence.pgbouncer_info:
@@ -102,7 +102,7 @@
             pools:
               hosts: "{{ dict(__switchover.balancers | zip(__switchover.balancers | map('extract', cluster_plan.addresses))) }}"
               port: "{{ cluster_plan.ports.pgbouncer }}"
-              password: "{{ lookup('holdfast.persistence.reveal', cluster_plan.pgbouncer_console_password) }}"
+              password: "{{ lookup('holdfast.persistence._reveal', cluster_plan.pgbouncer_console_password) }}"
               pause_timeout: "{{ __options.switchover_pause_timeout }}"
             # The balancers' timers wait 30 s for the pause.
             patience: "{{ [__options.switchover_patience, 5] | min }}"

@@ -26,13 +26,13 @@
   strategy: ansible.builtin.linear
   become: true
   vars:
-    __upgrade: "{{ lookup('holdfast.persistence.decide', 'postgresql_upgrade') }}"
+    __upgrade: "{{ lookup('holdfast.persistence._decide', 'postgresql_upgrade') }}"
   tasks:
     - name: Rehearse the upgrade
       when: "'rehearse' in __upgrade.steps"
       block:
         - name: Upgrade the newest backup beside the cluster
-          holdfast.persistence.postgresql_upgrade_rehearsal:
+          holdfast.persistence._postgresql_upgrade_rehearsal:
             version: "{{ __upgrade.new.version }}"
             bin_dir: "{{ __upgrade.new.bin_dir }}"
             probes: "{{ __options.upgrade_probes }}"
@@ -62,16 +62,16 @@
   any_errors_fatal: true
   module_defaults:
     group/holdfast.persistence.patroni: "{{ cluster_plan.patroni.connection }}"
-    holdfast.persistence.postgresql_upgrade: &where
+    holdfast.persistence._postgresql_upgrade: &where
       old: "{{ __upgrade_old }}"
       new: "{{ __upgrade_new }}"
       wal_dir: "{{ cluster_plan.patroni.wal_path }}"
       port: "{{ cluster_plan.ports.postgresql }}"
-    holdfast.persistence.postgresql_upgrade_copy:
+    holdfast.persistence._postgresql_upgrade_copy:
       <<: *where
       beside: "{{ cluster_plan.ports.postgresql_copy }}"
   vars:
-    __upgrade: "{{ lookup('holdfast.persistence.decide', 'postgresql_upgrade') }}"
+    __upgrade: "{{ lookup('holdfast.persistence._decide', 'postgresql_upgrade') }}"
   tasks:
     - name: Require an upgrade to roll back
       ansible.builtin.fail:
@@ -83,7 +83,7 @@
       when: "'roll_back' in __upgrade.steps"
 
     - name: Delete the old data
-      holdfast.persistence.postgresql_upgrade:
+      holdfast.persistence._postgresql_upgrade:
         step: cleanup
       when: "'cleanup' in __upgrade.steps"
 
@@ -92,7 +92,7 @@
       when: "'finish' in __upgrade.steps"
       block:
         - name: Start the other replicas on the new data
-          holdfast.persistence.postgresql_upgrade:
+          holdfast.persistence._postgresql_upgrade:
             step: start
 
         - name: Wait until each replica follows
@@ -105,7 +105,7 @@
   strategy: ansible.builtin.linear
   become: true
   vars:
-    __upgrade: "{{ lookup('holdfast.persistence.decide', 'postgresql_upgrade') }}"
+    __upgrade: "{{ lookup('holdfast.persistence._decide', 'postgresql_upgrade') }}"
   tasks:
     - name: Know the cluster's variables
       ansible.builtin.import_role:
@@ -115,7 +115,7 @@
       when: "'reconfigure' in __upgrade.steps"
       block:
         - name: Resolve the inventory for that version
-          holdfast.persistence.resolve:
+          holdfast.persistence._resolve:
             variables: {cluster_postgresql_version: "{{ __upgrade.final_version | string }}"}
           register: __upgrade_resolved
 
@@ -134,15 +134,15 @@
 
 - name: Configure pgBackRest for the new data
   ansible.builtin.import_playbook: _site/backup_host.yml
-  when: "'reconfigure_backups' in lookup('holdfast.persistence.decide', 'postgresql_upgrade').steps"
+  when: "'reconfigure_backups' in lookup('holdfast.persistence._decide', 'postgresql_upgrade').steps"
 
 - name: Declare what the inventory says
   ansible.builtin.import_playbook: _site/patroni.yml
-  when: "'reconfigure' in lookup('holdfast.persistence.decide', 'postgresql_upgrade').steps"
+  when: "'reconfigure' in lookup('holdfast.persistence._decide', 'postgresql_upgrade').steps"
 
 - name: Prove that WAL of the new version is archived
   ansible.builtin.import_playbook: _site/archiving.yml
-  when: "'reconfigure_backups' in lookup('holdfast.persistence.decide', 'postgresql_upgrade').steps"
+  when: "'reconfigure_backups' in lookup('holdfast.persistence._decide', 'postgresql_upgrade').steps"
 
 - name: Begin a new chain of backups
   hosts: backup:postgresql
@@ -154,11 +154,11 @@
       ansible.builtin.import_role:
         name: holdfast.persistence.pgbackrest
         tasks_from: full_backup.yml
-      when: "'reconfigure_backups' in lookup('holdfast.persistence.decide', 'postgresql_upgrade').steps"
+      when: "'reconfigure_backups' in lookup('holdfast.persistence._decide', 'postgresql_upgrade').steps"
 
 - name: Configure backup jobs for the new version
   ansible.builtin.import_playbook: _site/schedule.yml
-  when: "'reconfigure_backups' in lookup('holdfast.persistence.decide', 'postgresql_upgrade').steps"
+  when: "'reconfigure_backups' in lookup('holdfast.persistence._decide', 'postgresql_upgrade').steps"
 
 - name: End the upgrade
   hosts: postgresql
@@ -166,21 +166,21 @@
   strategy: ansible.builtin.linear
   become: true
   module_defaults:
-    holdfast.persistence.postgresql_upgrade: *where
+    holdfast.persistence._postgresql_upgrade: *where
   vars:
-    __upgrade: "{{ lookup('holdfast.persistence.decide', 'postgresql_upgrade') }}"
+    __upgrade: "{{ lookup('holdfast.persistence._decide', 'postgresql_upgrade') }}"
   tasks:
     - name: End the upgrade
       when: "'finish' in __upgrade.steps"
       block:
         - name: Make the statistics that pg_upgrade leaves out
-          holdfast.persistence.postgresql_upgrade:
+          holdfast.persistence._postgresql_upgrade:
             step: statistics
           register: __upgrade_statistics
           when: "'analyze' in __upgrade.steps"
 
         - name: Record that the upgrade is done
-          holdfast.persistence.postgresql_upgrade:
+          holdfast.persistence._postgresql_upgrade:
             step: done
 
         - name: Tell what was done

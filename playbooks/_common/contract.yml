@@ -8,7 +8,7 @@
   tags: [always]
   tasks:
     - name: Refuse variables that are not known, and give the others their types
-      holdfast.persistence.contract:
+      holdfast.persistence._contract:
         playbook: "{{ __playbook }}"
       register: __contract
       run_once: true

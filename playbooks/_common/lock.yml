@@ -12,9 +12,9 @@
   tasks:
     # One host decides between runs that begin together: each would get some of the three otherwise, and both be refused.
     - name: Note on the first host who works on the cluster
-      holdfast.persistence.run_lock:
+      holdfast.persistence._run_lock:
       when: inventory_hostname == ansible_play_hosts | first
 
     - name: Note on the other hosts who works on the cluster
-      holdfast.persistence.run_lock:
+      holdfast.persistence._run_lock:
       when: inventory_hostname != ansible_play_hosts | first

@@ -44,7 +44,7 @@
       tags: [host]
 
     - name: Judge the inventory that would be left
-      holdfast.persistence.preflight:
+      holdfast.persistence._preflight:
         skip_rules: "{{ preflight_skip_rules | default([]) }}"
         details: false
         leaving_host: "{{ remove_node_host }}"

@@ -8,7 +8,7 @@
   tags: [valkey]
   any_errors_fatal: true
   module_defaults:
-    group/holdfast.persistence.valkey: "{{ lookup('holdfast.persistence.reveal', cluster_plan.valkey.connection) }}"
+    group/holdfast.persistence.valkey: "{{ lookup('holdfast.persistence._reveal', cluster_plan.valkey.connection) }}"
   tasks:
     - name: Forget the lost instances
       holdfast.persistence.valkey_forget:

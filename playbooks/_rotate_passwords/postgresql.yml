@@ -24,7 +24,7 @@
         tasks_from: secrets_strength.yml
       vars:
         __cluster_rotating: "{{ cluster_plan.patroni.secrets }}"
-        __cluster_given: "{{ lookup('holdfast.persistence.reveal', cluster_plan.patroni.given_passwords) }}"
+        __cluster_given: "{{ lookup('holdfast.persistence._reveal', cluster_plan.patroni.given_passwords) }}"
       when: not __options.rotate_passwords_finish
 
     - name: Generate the new passwords

@@ -8,16 +8,16 @@
   become: true
   tags: [patroni]
   module_defaults:
-    holdfast.persistence.pgbackrest_restore: "{{ cluster_plan.patroni.restore_options | combine({'timeout': 10}) }}"
+    holdfast.persistence._pgbackrest_restore: "{{ cluster_plan.patroni.restore_options | combine({'timeout': 10}) }}"
   tasks:
     - name: Inspect the data directories
-      holdfast.persistence.pgbackrest_restore:
+      holdfast.persistence._pgbackrest_restore:
         step: inspect
       register: __guard_inspected
       when: cluster_plan.archiving
 
     - name: Check that Patroni can be started safely
-      holdfast.persistence.pgbackrest_restore:
+      holdfast.persistence._pgbackrest_restore:
         step: guard
         hosts: "{{ ansible_play_hosts | map('extract', hostvars, ['__guard_inspected', 'host']) }}"
         absent: "{{ groups['postgresql'] | difference(ansible_play_hosts) }}"

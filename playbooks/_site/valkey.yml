@@ -21,7 +21,7 @@
   tags: [valkey]
   tasks:
     - name: Stop the instance of the package
-      holdfast.persistence.service:
+      holdfast.persistence._service:
         units:
           - name: valkey-server.service
             enabled: false

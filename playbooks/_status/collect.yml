@@ -12,12 +12,12 @@
     __status_silent: "{{ dict(ansible_play_hosts_all | zip(__status_errors)) | dict2items | selectattr('value') | map(attribute='key') }}"
   tasks:
     - name: Ask every host, and the first of each group about the engine
-      holdfast.persistence.status:
+      holdfast.persistence._status:
         rules: "{{ __rules | default(false) }}"
       register: __status
 
     - name: Ask others about an engine whose first host is silent
-      holdfast.persistence.status:
+      holdfast.persistence._status:
         rules: "{{ __rules | default(false) }}"
         silent: "{{ __status_silent }}"
       register: __status_again

@@ -8,7 +8,7 @@
   strategy: ansible.builtin.linear
   tasks:
     - name: Show or judge the cluster
-      holdfast.persistence.screen:
+      holdfast.persistence._report:
         view: "{{ __screen.view }}"
         format: "{{ __screen.format }}"
         file: "{{ __screen.file | default(omit) }}"

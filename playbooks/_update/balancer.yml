@@ -27,13 +27,13 @@
          | select('in', __balancer_reasons | dict2items | selectattr('value') | map(attribute='key')) | list }}
   tasks:
     - name: Look at the packages, and at the programs that run
-      holdfast.persistence.package_status:
+      holdfast.persistence._package_status:
         programs: "{{ __balancer_programs }}"
         upgrades: "{{ __options.update_packages }}"
       register: __balancer_status
 
     - name: See who has the virtual address
-      holdfast.persistence.status:
+      holdfast.persistence._status:
         query: host
       register: __balancer_host
 

@@ -11,7 +11,7 @@
   module_defaults:
     group/holdfast.persistence.patroni: "{{ cluster_plan.patroni.connection }}"
   vars:
-    __upgrade: "{{ lookup('holdfast.persistence.decide', 'postgresql_upgrade') }}"
+    __upgrade: "{{ lookup('holdfast.persistence._decide', 'postgresql_upgrade') }}"
   tasks:
     # Patroni drops slots that it does not know. The module leaves this alone until the copy takes over or is given up.
     - name: Keep the slots of the copy, and raise the WAL level
@@ -44,14 +44,14 @@
   become: true
   any_errors_fatal: true
   module_defaults:
-    holdfast.persistence.postgresql_upgrade_copy:
+    holdfast.persistence._postgresql_upgrade_copy:
       old: "{{ __upgrade_old }}"
       new: "{{ __upgrade_new }}"
       wal_dir: "{{ cluster_plan.patroni.wal_path }}"
       port: "{{ cluster_plan.ports.postgresql }}"
       beside: "{{ cluster_plan.ports.postgresql_copy }}"
   vars:
-    __upgrade: "{{ lookup('holdfast.persistence.decide', 'postgresql_upgrade') }}"
+    __upgrade: "{{ lookup('holdfast.persistence._decide', 'postgresql_upgrade') }}"
   tasks:
     - name: Copy
       when: "'copy' in __upgrade.steps"
@@ -64,14 +64,14 @@
             __patroni_version: "{{ __upgrade_new.version }}"
 
         - name: Run an empty cluster of the new version beside the primary
-          holdfast.persistence.postgresql_upgrade_copy:
+          holdfast.persistence._postgresql_upgrade_copy:
             step: make
             plan: "{{ __upgrade.plan }}"
           register: __upgrade_created
           when: __upgrade.is_primary
 
         - name: Run a standby of the new cluster on each other host
-          holdfast.persistence.postgresql_upgrade_copy:
+          holdfast.persistence._postgresql_upgrade_copy:
             step: make
             plan: "{{ __upgrade.plan }}"
             source: &source
@@ -82,20 +82,20 @@
           when: not __upgrade.is_primary
 
         - name: Copy roles, schemas and rows
-          holdfast.persistence.postgresql_upgrade_copy:
+          holdfast.persistence._postgresql_upgrade_copy:
             step: copy
           when: __upgrade.is_primary
 
         # A copy takes long: one that was away for more WAL than is kept begins anew.
         - name: See that each standby follows
-          holdfast.persistence.postgresql_upgrade_copy:
+          holdfast.persistence._postgresql_upgrade_copy:
             step: make
             plan: "{{ __upgrade.plan }}"
             source: *source
           when: not __upgrade.is_primary
 
         - name: Compare both versions while clients work
-          holdfast.persistence.postgresql_upgrade_copy:
+          holdfast.persistence._postgresql_upgrade_copy:
             step: prove
             compare_seconds: "{{ __options.upgrade_compare_seconds }}"
           when: "'compare' in __upgrade.steps"

@@ -9,7 +9,7 @@
   become: true
   module_defaults:
     group/holdfast.persistence.patroni: "{{ cluster_plan.patroni.connection }}"
-    holdfast.persistence.postgresql_upgrade:
+    holdfast.persistence._postgresql_upgrade:
       old: "{{ __upgrade_old }}"
       new: "{{ __upgrade_new }}"
       wal_dir: "{{ cluster_plan.patroni.wal_path }}"
@@ -17,7 +17,7 @@
     holdfast.persistence.pgbouncer_pool:
       socket: "{{ cluster_plan.pgbouncer.socket }}"
   vars:
-    __upgrade: "{{ lookup('holdfast.persistence.decide', 'postgresql_upgrade') }}"
+    __upgrade: "{{ lookup('holdfast.persistence._decide', 'postgresql_upgrade') }}"
   tasks:
     # No task in here runs once for all hosts: if that one failed, the others would skip what follows.
     - name: Upgrade
@@ -39,7 +39,7 @@
           when: "'resume_earlier_pause' in __upgrade.steps"
 
         - name: Make the new cluster and write checkpoints
-          holdfast.persistence.postgresql_upgrade:
+          holdfast.persistence._postgresql_upgrade:
             step: prepare
             lead: "{{ __upgrade.is_primary }}"
             plan: "{{ __upgrade.plan if __upgrade.is_primary else {} }}"
@@ -59,14 +59,14 @@
           when: "'balancer' in group_names"
 
         - name: Stop the primary
-          holdfast.persistence.postgresql_upgrade:
+          holdfast.persistence._postgresql_upgrade:
             step: stop
           register: __upgrade_stopped
           when: __upgrade.is_primary
 
         # Replicas first receive what the primary wrote last.
         - name: Upgrade the primary's data, and stop the replicas
-          holdfast.persistence.postgresql_upgrade:
+          holdfast.persistence._postgresql_upgrade:
             step: "{{ 'upgrade' if __upgrade.is_primary else 'stop' }}"
             position: "{{ __upgrade.position }}"
           register: __upgrade_upgraded
@@ -85,7 +85,7 @@
           when: "'reject_lag' in __upgrade.steps"
 
         - name: Start the new version for replicas alone
-          holdfast.persistence.postgresql_upgrade:
+          holdfast.persistence._postgresql_upgrade:
             step: start
             lead: true
           when: __upgrade.is_primary
@@ -99,7 +99,7 @@
           when: __upgrade.is_primary and groups['postgresql'] | length > 1
 
         - name: Build the replicas' data, and indexes whose order may have moved
-          holdfast.persistence.postgresql_upgrade:
+          holdfast.persistence._postgresql_upgrade:
             step: "{{ 'sort' if __upgrade.is_primary else 'link' }}"
             catalogs: "{{ omit if __upgrade.is_primary else hostvars[__upgrade.primary].__upgrade_catalogs.content }}"
             statistics_seconds: "{{ __options.upgrade_statistics_seconds }}"
@@ -115,12 +115,12 @@
 
         # With forks=1 the primary would wait for a replica that nobody starts.
         - name: Start the first replica on the new data, if hosts go one at a time
-          holdfast.persistence.postgresql_upgrade:
+          holdfast.persistence._postgresql_upgrade:
             step: start
           when: "'start_first_replica' in __upgrade.steps and ansible_forks == 1"
 
         - name: Start the first replica on the new data, and open the new version as soon as a replica follows
-          holdfast.persistence.postgresql_upgrade:
+          holdfast.persistence._postgresql_upgrade:
             step: "{{ 'open' if __upgrade.is_primary else 'start' }}"
             replica: "{{ 'none' if not __upgrade.needs_replica else 'streaming' if cluster_plan.patroni.synchronous_mode == 'asynchronous' else 'synchronous' }}"
             patience: 60

@@ -9,18 +9,18 @@
   become: true
   module_defaults:
     group/holdfast.persistence.patroni: "{{ cluster_plan.patroni.connection }}"
-    holdfast.persistence.postgresql_upgrade: &where
+    holdfast.persistence._postgresql_upgrade: &where
       old: "{{ __upgrade_old }}"
       new: "{{ __upgrade_new }}"
       wal_dir: "{{ cluster_plan.patroni.wal_path }}"
       port: "{{ cluster_plan.ports.postgresql }}"
-    holdfast.persistence.postgresql_upgrade_copy:
+    holdfast.persistence._postgresql_upgrade_copy:
       <<: *where
       beside: "{{ cluster_plan.ports.postgresql_copy }}"
     holdfast.persistence.pgbouncer_pool:
       socket: "{{ cluster_plan.pgbouncer.socket }}"
   vars:
-    __upgrade: "{{ lookup('holdfast.persistence.decide', 'postgresql_upgrade') }}"
+    __upgrade: "{{ lookup('holdfast.persistence._decide', 'postgresql_upgrade') }}"
   tasks:
     # No task in here runs once for all hosts: if that one failed, the others would skip what follows.
     - name: Switch
@@ -46,32 +46,32 @@
           when: "'balancer' in group_names"
 
         - name: Pause all pools at once, and switch
-          holdfast.persistence.postgresql_upgrade_copy:
+          holdfast.persistence._postgresql_upgrade_copy:
             step: switch
             lead: "{{ __upgrade.is_primary }}"
             replica: "{{ 'none' if not __upgrade.needs_replica else 'streaming' if cluster_plan.patroni.synchronous_mode == 'asynchronous' else 'synchronous' }}"
             patience: "{{ __options.upgrade_pause_timeout + 60 }}"
             pools: >-
               {{ {'hosts': cluster_plan.group_addresses.balancer, 'port': cluster_plan.ports.pgbouncer,
-                  'password': lookup('holdfast.persistence.reveal', cluster_plan.pgbouncer_console_password), 'pause_timeout': __options.upgrade_pause_timeout}
+                  'password': lookup('holdfast.persistence._reveal', cluster_plan.pgbouncer_console_password), 'pause_timeout': __options.upgrade_pause_timeout}
                  if cluster_plan.groups.balancer and __upgrade.is_primary else omit }}
           register: __upgrade_switched
           when: "'postgresql' in group_names"
 
         - name: Stop the replicas' old version
-          holdfast.persistence.postgresql_upgrade:
+          holdfast.persistence._postgresql_upgrade:
             step: stop
             position: "{{ __upgrade.position }}"
           when: "'stop_replica' in __upgrade.steps"
 
         # Where its standby was not known to Patroni in time, clients still wait for this one.
         - name: Start the first replica in the new version
-          holdfast.persistence.postgresql_upgrade:
+          holdfast.persistence._postgresql_upgrade:
             step: start
           when: "'start_first_replica' in __upgrade.steps"
 
         - name: Open the new version as soon as a replica follows
-          holdfast.persistence.postgresql_upgrade:
+          holdfast.persistence._postgresql_upgrade:
             step: open
             replica: "{{ 'none' if not __upgrade.needs_replica else 'streaming' if cluster_plan.patroni.synchronous_mode == 'asynchronous' else 'synchronous' }}"
             patience: 60

@@ -10,7 +10,7 @@
   roles:
     - role: holdfast.persistence.cluster
   vars:
-    __upgrade: "{{ lookup('holdfast.persistence.decide', 'postgresql_upgrade') }}"
+    __upgrade: "{{ lookup('holdfast.persistence._decide', 'postgresql_upgrade') }}"
   pre_tasks:
     - name: Refuse without a confirmation, and what can't be upgraded
       ansible.builtin.assert:
@@ -31,12 +31,12 @@
       run_once: true
   tasks:
     - name: See how far an upgrade is
-      holdfast.persistence.postgresql_upgrade:
+      holdfast.persistence._postgresql_upgrade:
         step: look
       register: __upgrade_before
 
     - name: Resolve the inventory for the old and the new version
-      holdfast.persistence.resolve:
+      holdfast.persistence._resolve:
         variables: {cluster_postgresql_version: "{{ item | string }}"}
       loop:
         - "{{ __upgrade.recorded.old | default(cluster_plan.platform.postgresql.version) }}"
@@ -71,14 +71,14 @@
   become: true
   any_errors_fatal: true
   vars:
-    __upgrade: "{{ lookup('holdfast.persistence.decide', 'postgresql_upgrade') }}"
+    __upgrade: "{{ lookup('holdfast.persistence._decide', 'postgresql_upgrade') }}"
   tasks:
     - name: Know the cluster's variables
       ansible.builtin.import_role:
         name: holdfast.persistence.cluster
 
     - name: Resolve the inventory for the new version
-      holdfast.persistence.resolve:
+      holdfast.persistence._resolve:
         variables: {cluster_postgresql_version: "{{ __upgrade.new.version | string }}"}
       register: __upgrade_resolved
 
@@ -91,7 +91,7 @@
       when: "'install' in __upgrade.steps"
 
     - name: Ask what the last rehearsal found
-      holdfast.persistence.postgresql_upgrade_rehearsal:
+      holdfast.persistence._postgresql_upgrade_rehearsal:
         step: look
         version: "{{ __upgrade.new.version }}"
         bin_dir: "{{ __upgrade.new.bin_dir }}"
@@ -106,20 +106,20 @@
   any_errors_fatal: true
   module_defaults:
     group/holdfast.persistence.patroni: "{{ cluster_plan.patroni.connection }}"
-    holdfast.persistence.postgresql_upgrade: &where
+    holdfast.persistence._postgresql_upgrade: &where
       old: "{{ __upgrade_old }}"
       new: "{{ __upgrade_new }}"
       wal_dir: "{{ cluster_plan.patroni.wal_path }}"
       port: "{{ cluster_plan.ports.postgresql }}"
       accept: "{{ __options.upgrade_accept }}"
-    holdfast.persistence.postgresql_upgrade_copy:
+    holdfast.persistence._postgresql_upgrade_copy:
       <<: *where
       beside: "{{ cluster_plan.ports.postgresql_copy }}"
   vars:
-    __upgrade: "{{ lookup('holdfast.persistence.decide', 'postgresql_upgrade') }}"
+    __upgrade: "{{ lookup('holdfast.persistence._decide', 'postgresql_upgrade') }}"
   tasks:
     - name: Find the primary
-      holdfast.persistence.ask:
+      holdfast.persistence._query:
         module: holdfast.persistence.patroni_cluster_info
         options: "{{ cluster_plan.patroni.connection }}"
         candidates:
@@ -138,7 +138,7 @@
           when: "'resume_stale_pause' in __upgrade.steps"
 
         - name: Ask Patroni whether every member follows
-          holdfast.persistence.ask:
+          holdfast.persistence._query:
             module: holdfast.persistence.patroni_cluster_info
             options: "{{ cluster_plan.patroni.connection | combine({'expect': {'members': groups['postgresql'], 'maximum_lag': __options.upgrade_maximum_lag}}) }}"
             candidates:
@@ -147,7 +147,7 @@
           run_once: true
 
         - name: Ask the pools whether clients can wait
-          holdfast.persistence.ask:
+          holdfast.persistence._query:
             module: holdfast.persistence.pgbouncer_pool
             options:
               socket: "{{ cluster_plan.pgbouncer.socket }}"
@@ -157,14 +157,14 @@
           when: "'balancer' in group_names"
 
         - name: Ask both versions what prevents the upgrade in place
-          holdfast.persistence.postgresql_upgrade:
+          holdfast.persistence._postgresql_upgrade:
             step: plan
             lead: "{{ __upgrade.is_primary }}"
           register: __upgrade_plan
           when: "'plan' in __upgrade.steps"
 
         - name: Ask both versions what prevents a copy
-          holdfast.persistence.postgresql_upgrade_copy:
+          holdfast.persistence._postgresql_upgrade_copy:
             step: plan
             lead: "{{ __upgrade.is_primary }}"
           register: __upgrade_copy_plan

@@ -11,17 +11,17 @@
     - role: holdfast.persistence.cluster
   tasks:
     - name: Look at addresses, and at long work
-      holdfast.persistence.status:
+      holdfast.persistence._status:
         query: host
       register: __upgrade_status
 
     - name: Measure the room for packages
-      holdfast.persistence.host_probe:
+      holdfast.persistence._host_probe:
         paths: [/usr]
       register: __upgrade_room
 
     - name: Look at the package sources
-      holdfast.persistence.apt_release:
+      holdfast.persistence._apt_release:
         former: "{{ cluster_plan.release }}"
         release: "{{ __options.upgrade_to }}"
       # A look: the sources change when the host's turn comes.
@@ -46,7 +46,7 @@
 
     - name: Plan the order
       ansible.builtin.set_fact:
-        __upgrade_plan: "{{ __upgrade_all | holdfast.persistence.release_order(__options.upgrade_to, cluster_platforms | list, __upgrade_leader) }}"
+        __upgrade_plan: "{{ __upgrade_all | holdfast.persistence._release_order(__options.upgrade_to, cluster_platforms | list, __upgrade_leader) }}"
       vars:
         __upgrade_all: "{{ dict(ansible_play_hosts_all | zip(ansible_play_hosts_all | map('extract', hostvars) | map(attribute='__upgrade_found'))) }}"
         __upgrade_leader: "{{ (__asked_patroni.result | default({})).leader | default('') }}"

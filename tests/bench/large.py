@@ -29,7 +29,7 @@ from ansible.inventory.manager import InventoryManager
 from ansible.parsing.dataloader import DataLoader
 from ansible.vars.hostvars import HostVars
 from ansible.vars.manager import VariableManager
-from ansible_collections.holdfast.persistence.plugins.action.preflight import read_inventory
+from ansible_collections.holdfast.persistence.plugins.action._preflight import read_inventory
 from ansible_collections.holdfast.persistence.plugins.module_utils.preflight import judge
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey import rules
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.connection import Endpoint

@@ -110,7 +110,7 @@ def test_interrupted_migration_resumes(
     writing = server.arguments("target", tmp_path, "azure", mapping=mapping, batch=20)
     generator = seeded_random()
     kill_repeatedly("akka_azure_migrate", reading, generator)
-    result = run_module("akka_azure_migrate", reading)
+    result = run_module("_akka_azure_migrate", reading)
     kill_repeatedly("akka_import", writing, generator)
     run_module("akka_import", writing)
     assert result["foreign_snapshots"] == ({"account-2": "account-20"} if ids == "prefixes" else {})
@@ -127,14 +127,14 @@ def test_invalid_source_is_rejected(account: dict[str, Options], tmp_path: Path)
         ({"connection_string": string.replace("AccountKey=E", "AccountKey=F")}, "the account refuses to show its"),
         ({"connection_string": string.replace("127.0.0.1:", "127.0.0.1:1")}, "can't be reached"),
     ):
-        assert message in fail_module("akka_azure_migrate", {**options, **change})
+        assert message in fail_module("_akka_azure_migrate", {**options, **change})
     assert list(tmp_path.glob("events/*")) == []
 
 
 def test_shared_access_signature_works_until_it_expires(account: dict[str, Options], tmp_path: Path) -> None:
     options = {**account["plain"], "folder": str(tmp_path)}
-    message = fail_module("akka_azure_migrate", with_signature(options, -1))
+    message = fail_module("_akka_azure_migrate", with_signature(options, -1))
     assert "the account refuses to show its" in message
     assert "has not expired" in message
     assert list(tmp_path.glob("events/*")) == []
-    assert run_module("akka_azure_migrate", with_signature(options, 1))["events"] > 0
+    assert run_module("_akka_azure_migrate", with_signature(options, 1))["events"] > 0

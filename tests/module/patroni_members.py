@@ -215,7 +215,7 @@ class Cluster:
 
     def step(self, name: str, step: str, **options: Any) -> dict[str, Any]:
         """Run a step of an upgrade on a member."""
-        return run_module("postgresql_upgrade", self.options(name, step, **options))
+        return run_module("_postgresql_upgrade", self.options(name, step, **options))
 
     def close(self) -> None:
         """End all of it."""

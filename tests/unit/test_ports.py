@@ -11,7 +11,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.preflight.net
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.cluster import PORTS
 
 ROOT = Path(__file__).resolve().parents[2]
-COPY = "holdfast.persistence.postgresql_upgrade_copy"
+COPY = "holdfast.persistence._postgresql_upgrade_copy"
 LOGINS = {
     str(path.relative_to(ROOT)): text
     for folder in ("roles", "playbooks")

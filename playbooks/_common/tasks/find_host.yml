@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Finds a host that can work for all others, so that one that is down stops nothing. __find_among: names of hosts; sets __found_host.
 - name: Ask which hosts answer
-  holdfast.persistence.ask:
+  holdfast.persistence._query:
     module: ansible.builtin.ping
   delegate_to: "{{ item }}"
   loop: "{{ __find_among }}"

@@ -6,7 +6,7 @@
 - name: Run a command of the backup program
   block:
     - name: Run the command
-      holdfast.persistence.progress:
+      holdfast.persistence._progress:
         module: ansible.builtin.command
         options:
           argv: "{{ ['holdfast-backup', __tell_command] + (['--check'] if ansible_check_mode else []) }}"

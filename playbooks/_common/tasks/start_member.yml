@@ -1,7 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
 - name: Run Patroni
-  holdfast.persistence.service:
+  holdfast.persistence._service:
     units:
       - name: patroni.service
         enabled: true
@@ -9,7 +9,7 @@
 - name: Wait until the member leads or follows
   holdfast.persistence.patroni_cluster_info:
     wait: "{{ cluster_plan.patroni.start_timeout }}"
-    monitor_password: "{{ lookup('holdfast.persistence.reveal', cluster_plan.postgresql_rewind_password) }}"
+    monitor_password: "{{ lookup('holdfast.persistence._reveal', cluster_plan.postgresql_rewind_password) }}"
     expect:
       members: ["{{ inventory_hostname }}"]
     unit: patroni.service

@@ -18,7 +18,7 @@
       when: inventory_hostname == __balancer and __balancer_status.newer | length > 0
 
     - name: See which services run an old program now
-      holdfast.persistence.package_status:
+      holdfast.persistence._package_status:
         programs: "{{ __balancer_programs }}"
         upgrades: false
       register: __balancer_upgraded
@@ -59,7 +59,7 @@
       when: "'keepalived.service' in hostvars[__balancer].__balancer_upgraded.outdated"
 
     - name: Check that all services run the new programs
-      holdfast.persistence.package_status:
+      holdfast.persistence._package_status:
         programs: "{{ __balancer_programs }}"
         upgrades: false
       register: __balancer_after

@@ -24,7 +24,7 @@
         state: restarted
 
     - name: Wait until the host holds the address again
-      holdfast.persistence.status:
+      holdfast.persistence._status:
         query: host
       register: __balancer_addresses
       until: cluster_plan.vip in __balancer_addresses.addresses

@@ -3,7 +3,7 @@
 # Whatever an upgrade of PostgreSQL has reached before clients wrote to the new version: the old one serves again. From a copy there is a way
 # back until the old data goes. The play defines __upgrade_old, __upgrade_new and __upgrade.
 - name: See how far the upgrade is
-  holdfast.persistence.postgresql_upgrade:
+  holdfast.persistence._postgresql_upgrade:
     step: look
   register: __upgrade_now
   when: "'postgresql' in group_names"
@@ -22,7 +22,7 @@
       when: "'resume_patroni' in __upgrade.steps"
 
     - name: Stop every member
-      holdfast.persistence.service:
+      holdfast.persistence._service:
         units:
           - name: patroni.service
             state: stopped
@@ -40,7 +40,7 @@
       when: "'configure_old' in __upgrade.steps"
 
     - name: Put the old data back
-      holdfast.persistence.postgresql_upgrade:
+      holdfast.persistence._postgresql_upgrade:
         step: back
         lead: "{{ inventory_hostname == __upgrade.rollback_leader }}"
         accept: "{{ __options.upgrade_accept }}"
@@ -55,7 +55,7 @@
       when: "'restart_old' in __upgrade.steps and inventory_hostname != __upgrade.rollback_leader"
 
     - name: Take away what the copy needed of the old version
-      holdfast.persistence.postgresql_upgrade_copy:
+      holdfast.persistence._postgresql_upgrade_copy:
         step: tidy
       when: "'remove_copy' in __upgrade.steps"
 
@@ -66,7 +66,7 @@
 
     # A copy that nobody has touched yet may take over at the next attempt.
     - name: Forget the upgrade
-      holdfast.persistence.postgresql_upgrade:
+      holdfast.persistence._postgresql_upgrade:
         step: forget
         accept: "{{ __options.upgrade_accept }}"
       when: "'forget' in __upgrade.steps"

@@ -14,7 +14,7 @@
       changed_when: true
   rescue:
     - name: Point the package sources back
-      holdfast.persistence.apt_release:
+      holdfast.persistence._apt_release:
         former: "{{ __options.upgrade_to }}"
         release: "{{ __upgrade_found.release }}"
       when: __upgrade_found.release != __options.upgrade_to

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # One step. All hosts walk through all steps together; the step's own host acts. Nothing of the cluster runs while its files are replaced.
 - name: Stop the timer that spreads Valkey's primaries
-  holdfast.persistence.service:
+  holdfast.persistence._service:
     units:
       - name: valkey-respread.timer
         state: stopped
@@ -22,7 +22,7 @@
       when: not __upgrade_found.begun
 
     - name: Point the package sources to the next release
-      holdfast.persistence.apt_release:
+      holdfast.persistence._apt_release:
         former: "{{ __upgrade_found.release }}"
         release: "{{ __options.upgrade_to }}"
 
@@ -46,7 +46,7 @@
       when: "'balancer' in group_names and not __upgrade_found.begun"
 
     - name: Note that the upgrade begins
-      holdfast.persistence.service:
+      holdfast.persistence._service:
         files:
           - path: /etc/holdfast/upgrading
             content: "{{ __options.upgrade_to }}\n"

@@ -97,7 +97,7 @@ def pins(suite: str, packages: Sequence[str]) -> str:
     Everything else there has less than what is installed (100), and is taken only where it is needed and nowhere else.
     """
     return (
-        "# Written by Ansible (holdfast.persistence.apt_backports).\n"
+        "# Written by Ansible (holdfast.persistence._apt_backports).\n"
         f"Package: *\nPin: release n={suite}\nPin-Priority: 50\n\n"
         f"Package: {' '.join(packages)}\nPin: release n={suite}\nPin-Priority: 600\n"
     )

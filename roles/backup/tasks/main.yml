@@ -4,7 +4,7 @@
   when: cluster_plan.backup.enabled
   block:
     - name: Install and configure the backup program
-      holdfast.persistence.service:
+      holdfast.persistence._service:
         files:
           - {path: "{{ cluster_plan.backup.state_dir }}", owner: "{{ cluster_plan.backup.user }}"}
           # The users of jobs and of temporary servers must be able to reach their own directories.
@@ -20,6 +20,6 @@
         first_backup: true
 
     - name: Delete the program of an earlier release, which no timer starts any more
-      holdfast.persistence.service:
+      holdfast.persistence._service:
         absent_paths: "{{ __backup_installed.called }}"
       when: __backup_installed.called | length > 0

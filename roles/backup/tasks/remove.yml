@@ -7,7 +7,7 @@
 
 # Backups are deleted only with destroy_repositories.
 - name: remove | Delete the program, its configuration and its state
-  holdfast.persistence.service:
+  holdfast.persistence._service:
     programs: "{{ cluster_plan.backup.programs | map('combine', {'state': 'absent'}) }}"
     absent_paths: >-
       {{ ['/etc/holdfast/backup-jobs.json', cluster_plan.backup.state_dir, cluster_plan.backup.metrics_file] | select

@@ -2,13 +2,13 @@
 # SPDX-License-Identifier: Apache-2.0
 # With these the preflight rejects a controller that lacks a secret, and an inventory that has another address for the host.
 - name: remember | Record the cluster's secret names, the host's address and the PostgreSQL version
-  holdfast.persistence.service:
+  holdfast.persistence._service:
     files:
       - path: /etc/holdfast/secrets
-        lines: "{{ lookup('holdfast.persistence.reveal', cluster_plan.secrets.names) }}"
+        lines: "{{ lookup('holdfast.persistence._reveal', cluster_plan.secrets.names) }}"
         mode: "0600"
       - path: /etc/holdfast/kept-secrets.json
-        content: "{{ lookup('holdfast.persistence.reveal', cluster_plan.secrets.kept) | to_json(sort_keys=true) }}\n"
+        content: "{{ lookup('holdfast.persistence._reveal', cluster_plan.secrets.kept) | to_json(sort_keys=true) }}\n"
         mode: "0600"
         sensitive: true
       - path: /etc/holdfast/address

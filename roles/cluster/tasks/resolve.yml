@@ -1,7 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
 - name: resolve | Resolve the inventory
-  holdfast.persistence.resolve:
+  holdfast.persistence._resolve:
   register: __cluster_resolved
   run_once: true
   tags: [always]

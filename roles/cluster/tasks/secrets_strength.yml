@@ -11,5 +11,5 @@
     __cluster_coming: "{{ query('ansible.builtin.fileglob', *(__cluster_rotating | map('regex_replace', '^(.*)$', cluster_plan.secrets_dir ~ '/\\1.next'))) }}"
     __cluster_weak: >-
       {{ (__cluster_given | combine(dict(__cluster_coming | zip(query('ansible.builtin.file', *__cluster_coming)))))
-         | holdfast.persistence.weak_passwords }}
+         | holdfast.persistence._weak_passwords }}
   run_once: true

@@ -6,7 +6,7 @@
   when: (cluster_plan.etcd.peer_name | length > 0 or cluster_plan.tls.revoked | length > 0) and not ansible_check_mode
 
 - name: configure | Configure the member
-  holdfast.persistence.service:
+  holdfast.persistence._service:
     files:
       - {path: "{{ __etcd_settings }}", template: etcd.env.j2}
       # Only a member without data reads this file, so adding a member restarts none of the others.

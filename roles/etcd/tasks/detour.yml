@@ -10,7 +10,7 @@
 
 # Below /run: a host that restarts has forgotten the detour, and the next run of the playbook makes it again.
 - name: detour | Write the rules and their unit
-  holdfast.persistence.service:
+  holdfast.persistence._service:
     files:
       - path: "{{ __etcd_detour_rules }}"
         template: detour.nft.j2
@@ -18,14 +18,14 @@
         template: detour.service.j2
 
 - name: detour | Lead connections from the old addresses to the new ones
-  holdfast.persistence.service:
+  holdfast.persistence._service:
     units:
       - name: "{{ __etcd_detour_unit | basename }}"
         restart_on: ["{{ __etcd_detour_unit }}", "{{ __etcd_detour_rules }}"]
 
 # All at once: the cluster has stopped already, and becomes ready only when most members are there.
 - name: detour | Start the members at their new addresses
-  holdfast.persistence.service:
+  holdfast.persistence._service:
     units:
       - name: etcd.service
         restart_on: ["{{ __etcd_settings }}"]
@@ -36,5 +36,5 @@
     endpoints: "{{ cluster_plan.etcd.possible_endpoints }}"
     patience: "{{ cluster_plan.etcd.join_patience }}"
   module_defaults:
-    group/holdfast.persistence.etcd: "{{ lookup('holdfast.persistence.reveal', cluster_plan.etcd.connection) }}"
+    group/holdfast.persistence.etcd: "{{ lookup('holdfast.persistence._reveal', cluster_plan.etcd.connection) }}"
   run_once: true

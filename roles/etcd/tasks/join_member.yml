@@ -6,7 +6,7 @@
   any_errors_fatal: true
   when: inventory_hostname == __etcd_joiner
   module_defaults:
-    group/holdfast.persistence.etcd: "{{ lookup('holdfast.persistence.reveal', cluster_plan.etcd.connection) }}"
+    group/holdfast.persistence.etcd: "{{ lookup('holdfast.persistence._reveal', cluster_plan.etcd.connection) }}"
     holdfast.persistence.etcd_member:
       name: "{{ inventory_hostname }}"
       peer_url: "{{ cluster_plan.etcd.peer_url }}"
@@ -20,7 +20,7 @@
       register: __etcd_joined
 
     - name: join_member | Write which cluster the member joins
-      holdfast.persistence.service:
+      holdfast.persistence._service:
         files:
           - path: "{{ __etcd_join }}"
             content: |
@@ -29,7 +29,7 @@
       when: __etcd_joined.starts_as | length > 0
 
     - name: join_member | Start the member
-      holdfast.persistence.service:
+      holdfast.persistence._service:
         units:
           - name: etcd.service
             enabled: true
@@ -42,5 +42,5 @@
         state: voting
 
     - name: join_member | Delete the settings for joining
-      holdfast.persistence.service:
+      holdfast.persistence._service:
         absent_paths: ["{{ __etcd_join }}"]

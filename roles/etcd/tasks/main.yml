@@ -9,7 +9,7 @@
     data_dir: "{{ cluster_plan.etcd.data_dir }}"
     endpoints: "{{ cluster_plan.etcd.other_endpoints }}"
   module_defaults:
-    group/holdfast.persistence.etcd: "{{ lookup('holdfast.persistence.reveal', cluster_plan.etcd.connection) }}"
+    group/holdfast.persistence.etcd: "{{ lookup('holdfast.persistence._reveal', cluster_plan.etcd.connection) }}"
   register: __etcd_membership
   check_mode: true
   changed_when: ansible_check_mode and __etcd_membership.steps | length > 0
@@ -32,7 +32,7 @@
 
 # With two of three members down at the same time, the cluster would lose its quorum.
 - name: Restart one member at a time, while all others are healthy
-  holdfast.persistence.service:
+  holdfast.persistence._service:
     units: "{{ __etcd_configured.deferred }}"
   throttle: 1
   when: __etcd_configured.deferred | length > 0
@@ -46,7 +46,7 @@
     declared_members: "{{ cluster_plan.groups.etcd }}"
     patience: "{{ cluster_plan.etcd.restart_patience }}"
   module_defaults:
-    group/holdfast.persistence.etcd: "{{ lookup('holdfast.persistence.reveal', cluster_plan.etcd.connection) }}"
+    group/holdfast.persistence.etcd: "{{ lookup('holdfast.persistence._reveal', cluster_plan.etcd.connection) }}"
   run_once: true
   # In check mode the members may not exist yet.
   when: not ansible_check_mode

@@ -3,9 +3,9 @@
 # Beside the alarm a Patroni that starts anew waits for etcd for ever, with PostgreSQL down or unmanaged, and no other member can take over.
 # A host that cannot be reached, or an etcd that does not answer, is told by what comes next.
 - name: refuse_full | Ask etcd for alarms
-  holdfast.persistence.ask:
+  holdfast.persistence._query:
     module: holdfast.persistence.etcd_cluster_info
-    options: "{{ lookup('holdfast.persistence.reveal', cluster_plan.etcd.connection) | combine({'fail_on': 'none'}) }}"
+    options: "{{ lookup('holdfast.persistence._reveal', cluster_plan.etcd.connection) | combine({'fail_on': 'none'}) }}"
   register: __etcd_alarms
 
 - name: refuse_full | Refuse beside an alarm

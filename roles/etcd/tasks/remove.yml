@@ -1,7 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
 - name: remove | Stop etcd, delete configuration and data
-  holdfast.persistence.service:
+  holdfast.persistence._service:
     absent_units: [etcd.service]
     absent_paths:
       - "{{ cluster_plan.etcd.data_dir }}"

@@ -8,4 +8,4 @@
     # Another member may restart at this moment, by update.yml or by its host.
     patience: "{{ cluster_plan.etcd.restart_patience }}"
   module_defaults:
-    group/holdfast.persistence.etcd: "{{ lookup('holdfast.persistence.reveal', cluster_plan.etcd.connection) }}"
+    group/holdfast.persistence.etcd: "{{ lookup('holdfast.persistence._reveal', cluster_plan.etcd.connection) }}"

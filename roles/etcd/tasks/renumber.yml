@@ -8,10 +8,10 @@
     __etcd_start: false
 
 - name: renumber | Ask whether the cluster can decide
-  holdfast.persistence.ask:
+  holdfast.persistence._query:
     module: holdfast.persistence.etcd_cluster_info
     # With patience: where a leader is just being elected, all members would restart at once for nothing.
-    options: "{{ lookup('holdfast.persistence.reveal', cluster_plan.etcd.connection) | combine({'endpoints': cluster_plan.etcd.possible_endpoints, 'fail_on': 'none', 'patience': 15}) }}"
+    options: "{{ lookup('holdfast.persistence._reveal', cluster_plan.etcd.connection) | combine({'endpoints': cluster_plan.etcd.possible_endpoints, 'fail_on': 'none', 'patience': 15}) }}"
   register: __etcd_before
   run_once: true
 
@@ -31,6 +31,6 @@
   when: not ansible_check_mode
 
 - name: renumber | End the detour
-  holdfast.persistence.service:
+  holdfast.persistence._service:
     absent_units: ["{{ __etcd_detour_unit | basename }}"]
     absent_paths: ["{{ __etcd_detour_unit }}", "{{ __etcd_detour_rules }}"]

@@ -1,7 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
 - name: update | Look at the packages, and at the program that runs
-  holdfast.persistence.package_status:
+  holdfast.persistence._package_status:
     programs: [{name: etcd.service, packages: "{{ cluster_plan.platform.packages.etcd }}"}]
     upgrades: "{{ __options.update_packages }}"
   register: __etcd_status
@@ -10,7 +10,7 @@
   holdfast.persistence.etcd_cluster_info:
     fail_on: none
   module_defaults:
-    group/holdfast.persistence.etcd: "{{ lookup('holdfast.persistence.reveal', cluster_plan.etcd.connection) }}"
+    group/holdfast.persistence.etcd: "{{ lookup('holdfast.persistence._reveal', cluster_plan.etcd.connection) }}"
   register: __etcd_now
   run_once: true
 

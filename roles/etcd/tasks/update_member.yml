@@ -21,7 +21,7 @@
 
     # Also true where somebody else upgraded the package and nobody restarted the member.
     - name: update_member | Read whether the member runs an old program now
-      holdfast.persistence.package_status:
+      holdfast.persistence._package_status:
         programs: [{name: etcd.service, packages: "{{ cluster_plan.platform.packages.etcd }}"}]
         upgrades: false
       register: __etcd_upgraded

@@ -1,7 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
 - name: Configure and start HAProxy, and keepalived if there is a virtual IP address
-  holdfast.persistence.service:
+  holdfast.persistence._service:
     files:
       - {path: /etc/haproxy/hold.lua, src: hold.lua}
       - {path: /etc/haproxy/haproxy.cfg, template: haproxy.cfg.j2, validate: [haproxy, -c, -f, "%s"]}
@@ -31,7 +31,7 @@
 
 # There is then always another host that can take the virtual IP address.
 - name: Restart or reload keepalived on one host at a time
-  holdfast.persistence.service:
+  holdfast.persistence._service:
     units: "{{ __haproxy_configured.deferred }}"
   throttle: 1
   when: __haproxy_configured.deferred | length > 0

@@ -1,7 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
 - name: remove | Stop routing and delete the configuration
-  holdfast.persistence.service:
+  holdfast.persistence._service:
     # Units stop in this order: the address moves to another balancer before routing ends here.
     absent_units: [keepalived.service, haproxy.service]
     absent_paths:

@@ -21,7 +21,7 @@
       {{ ['127.0.0.0/8', '::1'] + (cluster_plan.host.firewall_management if __host_port | int in cluster_plan.host.management_ports else [])
          + cluster_plan.host.firewall_open | selectattr('port', 'in', [__host_port | int, __host_port | string]) | map(attribute='networks') | flatten }}
   ansible.builtin.assert:
-    that: __host_source | holdfast.persistence.in_networks(__host_admitted)
+    that: __host_source | holdfast.persistence._in_networks(__host_admitted)
     fail_msg: >-
       {{ inventory_hostname }}: this run comes from {{ __host_source }} to port {{ __host_port }}, and host_firewall would admit only
       {{ cluster_plan.host.firewall_management | join(', ') | default('nobody', true) }} to the ports {{ cluster_plan.host.management_ports | join(', ') }};

@@ -9,7 +9,7 @@
 
 # The timer of an interrupted run would bring back rules that are no longer wanted, and their file would mark the ports as closed.
 - name: firewall | Load or delete the rules
-  holdfast.persistence.service:
+  holdfast.persistence._service:
     units: "{{ __host_configured.deferred }}"
     absent_units: "{{ [] if cluster_plan.host.has_rules else ['holdfast-firewall-back.timer', 'holdfast-firewall.service'] }}"
     absent_paths: "{{ [] if cluster_plan.host.has_rules else [__host_firewall_kept, __host_firewall_rules] }}"

@@ -13,7 +13,7 @@
   when: (cluster_plan.host.missing_packages + cluster_plan.host.missing_users) | length > 0
 
 - name: Configure the host
-  holdfast.persistence.service:
+  holdfast.persistence._service:
     files:
       - {path: "{{ __host_firewall_rules }}", template: firewall.nft.j2, only_if: &rules "{{ cluster_plan.host.has_rules }}"}
       - {path: "{{ __host_firewall_unit }}", template: holdfast-firewall.service.j2, only_if: *rules}
@@ -47,7 +47,7 @@
   register: __host_configured
 
 - name: Apply the kernel settings
-  holdfast.persistence.kernel_settings:
+  holdfast.persistence._kernel_settings:
     settings: "{{ cluster_plan.host.sysctl | combine(cluster_plan.host.hugepages) }}"
 
 # The unit stays active if someone changes the rules in the kernel.

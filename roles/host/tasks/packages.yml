@@ -4,7 +4,7 @@
   when: cluster_plan.host.missing_packages | length > 0
   block:
     - name: packages | Write the files that control what the packages start
-      holdfast.persistence.service:
+      holdfast.persistence._service:
         files:
           - path: /etc/postgresql-common/createcluster.d/holdfast.conf
             template: createcluster.conf.j2

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # The time service and the packages stay. Kernel settings stay until the next reboot.
 - name: remove | Delete the host's own files
-  holdfast.persistence.service:
+  holdfast.persistence._service:
     absent_units: [holdfast-firewall-back.timer, holdfast-firewall.service]
     absent_paths: "{{ __host_paths + ([] if cluster_plan.host.foreign_policy else ['/usr/sbin/policy-rc.d']) }}"
   vars:

@@ -1,7 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
 - name: sources | Add the suite that Valkey's packages come from
-  holdfast.persistence.apt_backports:
+  holdfast.persistence._apt_backports:
     release: "{{ cluster_plan.release }}"
     suite: "{{ cluster_plan.host.valkey_source.suite }}"
     packages: "{{ cluster_plan.host.valkey_source.packages }}"

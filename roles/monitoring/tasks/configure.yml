@@ -2,13 +2,13 @@
 # SPDX-License-Identifier: Apache-2.0
 # The exporters read their certificates for every connection.
 - name: configure | Configure and start the exporters
-  holdfast.persistence.service:
+  holdfast.persistence._service:
     absent_units: "{{ cluster_plan.monitoring.obsolete_units }}"
     absent_paths: "{{ cluster_plan.monitoring.obsolete_files }}"
     files:
       - {path: /etc/holdfast/web.yml, template: web.yml.j2, vars: {pem: exporter.pem}}
       - path: "{{ __monitoring_passwords }}"
-        content: "{{ lookup('holdfast.persistence.reveal', cluster_plan.monitoring.valkey_passwords) | to_nice_json(sort_keys=true) }}\n"
+        content: "{{ lookup('holdfast.persistence._reveal', cluster_plan.monitoring.valkey_passwords) | to_nice_json(sort_keys=true) }}\n"
         owner: prometheus
         mode: "0600"
         sensitive: true

@@ -5,7 +5,7 @@
   when: cluster_plan.monitoring.has_exporters
   block:
     - name: remove | Stop the exporters, Prometheus and Alertmanager, and delete their files
-      holdfast.persistence.service:
+      holdfast.persistence._service:
         programs: "{{ cluster_plan.monitoring.programs | map('combine', {'state': 'absent'}) }}"
         absent_units: >-
           {{ cluster_plan.monitoring.exporter_units | map(attribute='name') + cluster_plan.monitoring.obsolete_units
@@ -18,5 +18,5 @@
              + (['/var/lib/prometheus/metrics2', '/var/lib/prometheus/alertmanager'] if __options.confirm_destroy | default('') else []) }}
 
     - name: remove | Delete the file that marks the exporters as the collection's
-      holdfast.persistence.service:
+      holdfast.persistence._service:
         absent_paths: [/etc/holdfast/web.yml]

@@ -1,7 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
 - name: server | Configure and start Prometheus and Alertmanager
-  holdfast.persistence.service:
+  holdfast.persistence._service:
     files:
       - {path: "{{ __monitoring_folder }}"}
       - {path: "{{ __monitoring_folder }}/web.yml", template: web.yml.j2, vars: {pem: monitoring.pem}}
@@ -24,7 +24,7 @@
       - {path: /etc/systemd/system/prometheus-alertmanager.service.d/holdfast.conf, template: alertmanager.conf.j2}
       - {path: "{{ __monitoring_folder }}/consoles"}
       - {path: "{{ __monitoring_folder }}/user"}
-      - "{{ query('holdfast.persistence.dashboards', 'console', prefix=__monitoring_folder ~ '/') }}"
+      - "{{ query('holdfast.persistence._dashboards', 'console', prefix=__monitoring_folder ~ '/') }}"
     # Until it is reloaded, Prometheus keeps connections that use an old certificate (prometheus#9512).
     units:
       - name: prometheus-alertmanager.service
@@ -45,7 +45,7 @@
 
 # Of two monitoring hosts, one keeps running.
 - name: server | Restart or reload on one host at a time
-  holdfast.persistence.service:
+  holdfast.persistence._service:
     units: "{{ __monitoring_configured.deferred }}"
   throttle: 1
   when: __monitoring_configured.deferred | length > 0

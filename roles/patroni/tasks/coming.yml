@@ -2,12 +2,12 @@
 # SPDX-License-Identifier: Apache-2.0
 # __patroni_version: the major version. Nothing reads the file until the running version has stopped.
 - name: coming | Resolve the inventory for another version of PostgreSQL
-  holdfast.persistence.resolve:
+  holdfast.persistence._resolve:
     variables: {cluster_postgresql_version: "{{ __patroni_version | string }}"}
   register: __patroni_resolved
 
 - name: coming | Write Patroni's configuration for another version of PostgreSQL
-  holdfast.persistence.service:
+  holdfast.persistence._service:
     files:
       - {path: /var/lib/holdfast/upgrade, mode: "0700"}
       - path: "/var/lib/holdfast/upgrade/{{ __patroni_config_name | default('config.yml') }}"

@@ -8,7 +8,7 @@
     or cluster_plan.tls.revoked | length > 0 or not cluster_plan.platform.patroni.quorum
 
 - name: configure | Check that the data directory belongs to this cluster
-  holdfast.persistence.patroni_data_directory:
+  holdfast.persistence._patroni_data_directory:
     path: "{{ cluster_plan.patroni.data_dir }}"
     cluster_name: "{{ cluster_plan.name }}"
     version: "{{ cluster_plan.platform.postgresql.version }}"
@@ -21,7 +21,7 @@
   register: __patroni_data
 
 - name: configure | Check that PostgreSQL accepts the parameters
-  holdfast.persistence.postgresql_settings:
+  holdfast.persistence._postgresql_settings:
     parameters: "{{ cluster_plan.patroni.all_parameters }}"
     extension_prefixes: "{{ cluster_plan.patroni.extension_prefixes }}"
     library_dir: "{{ cluster_plan.platform.postgresql.bin_dir | dirname }}/lib"
@@ -31,7 +31,7 @@
   any_errors_fatal: true
 
 - name: configure | Configure Patroni and its helper programs
-  holdfast.persistence.service:
+  holdfast.persistence._service:
     files:
       # Patroni runs as postgres, which cannot create a directory in one that it does not own.
       - {path: "{{ cluster_plan.patroni.data_dir | dirname }}", owner: postgres, only_if: "{{ __patroni_data.parent == '' }}"}

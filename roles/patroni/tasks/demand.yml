@@ -50,7 +50,7 @@
   when: "'postgresql' in group_names and __patroni_unready | length == 0"
   block:
     - name: demand | Resolve the inventory with the stricter rules
-      holdfast.persistence.resolve:
+      holdfast.persistence._resolve:
         variables: {__patroni_strict: true}
       register: __patroni_resolved
 

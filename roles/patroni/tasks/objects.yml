@@ -3,7 +3,7 @@
 # The module changes nothing on a replica, which includes every member of a standby cluster.
 - name: objects | Manage roles, databases, extensions, schemas and privileges
   holdfast.persistence.postgresql_objects:
-    roles: "{{ lookup('holdfast.persistence.reveal', cluster_plan.patroni.roles) if __patroni_cluster.leader == inventory_hostname else [] }}"
+    roles: "{{ lookup('holdfast.persistence._reveal', cluster_plan.patroni.roles) if __patroni_cluster.leader == inventory_hostname else [] }}"
     databases: "{{ cluster_plan.patroni.databases }}"
     sql_files: "{{ dict(cluster_plan.patroni.sql_files | zip(query('ansible.builtin.file', *cluster_plan.patroni.sql_files))) }}"
     scripts:

@@ -6,7 +6,7 @@
     state: reloaded
 
 - name: reload | Wait until Patroni presents the certificate
-  holdfast.persistence.tls_check:
+  holdfast.persistence._tls_check:
     endpoints: "{{ cluster_plan.tls.endpoints | selectattr('name', 'eq', 'Patroni') }}"
     ca_cert: "{{ cluster_plan.ca_cert }}"
     patience: 30

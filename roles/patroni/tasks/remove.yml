@@ -2,11 +2,11 @@
 # SPDX-License-Identifier: Apache-2.0
 # This comes first, so that none of them reacts to Patroni stopping.
 - name: remove | Stop and delete the helper programs
-  holdfast.persistence.service:
+  holdfast.persistence._service:
     programs: "{{ cluster_plan.patroni.programs | map('combine', {'state': 'absent'}) }}"
 
 - name: remove | Stop Patroni and PostgreSQL, and delete their configuration and data
-  holdfast.persistence.service:
+  holdfast.persistence._service:
     absent_units: [patroni.service]
     absent_paths:
       - "{{ cluster_plan.patroni.data_dir }}"

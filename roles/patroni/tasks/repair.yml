@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Parameters that keep PostgreSQL from starting are in etcd, so waiting for the member before correcting them would never end.
 - name: repair | Query Patroni
-  holdfast.persistence.ask:
+  holdfast.persistence._query:
     module: holdfast.persistence.patroni_cluster_info
     options: "{{ cluster_plan.patroni.connection }}"
   register: __patroni_queried

@@ -10,7 +10,7 @@
   run_once: true
 
 - name: replace_check | See whether the host answers
-  holdfast.persistence.ask:
+  holdfast.persistence._query:
     module: holdfast.persistence.patroni_cluster_info
     options: "{{ cluster_plan.patroni.connection }}"
     candidates:

@@ -6,7 +6,7 @@
     members: "{{ cluster_plan.patroni.replication_check.members }}"
     patroni_urls: "{{ cluster_plan.patroni.urls }}"
     login_user: rewinder
-    login_password: "{{ lookup('holdfast.persistence.reveal', cluster_plan.postgresql_rewind_password) }}"
+    login_password: "{{ lookup('holdfast.persistence._reveal', cluster_plan.postgresql_rewind_password) }}"
     ca_cert: "{{ cluster_plan.ca_cert }}"
     client_cert: "{{ cluster_plan.tls_dir }}/rewinder.pem"
   register: __patroni_proof

@@ -7,6 +7,6 @@
     roles: "{{ cluster_plan.patroni.role_settings }}"
     login_port: "{{ cluster_plan.ports.postgresql }}"
     pools: >-
-      {{ cluster_plan.patroni.pools | combine({'password': lookup('holdfast.persistence.reveal', cluster_plan.pgbouncer_console_password)})
+      {{ cluster_plan.patroni.pools | combine({'password': lookup('holdfast.persistence._reveal', cluster_plan.pgbouncer_console_password)})
          if cluster_plan.groups.balancer else omit }}
   when: __patroni_cluster.leader | default('') == inventory_hostname and not __patroni_cluster.standby

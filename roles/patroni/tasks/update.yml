@@ -1,7 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
 - name: update | Look at the packages, and at the programs that run
-  holdfast.persistence.package_status:
+  holdfast.persistence._package_status:
     programs:
       - {name: patroni.service, packages: "{{ cluster_plan.platform.packages.postgresql }}"}
       - {name: postgresql, packages: [], pid_file: "{{ cluster_plan.patroni.data_dir }}/postmaster.pid"}
@@ -22,7 +22,7 @@
 - name: update | Remember the steps
   ansible.builtin.set_fact:
     __patroni_update_steps: >-
-      {{ __patroni_now.members | holdfast.persistence.patroni_restart_order(
+      {{ __patroni_now.members | holdfast.persistence._patroni_restart_order(
            dict(ansible_play_hosts | zip(ansible_play_hosts | map('extract', hostvars) | map(attribute='__patroni_status')))) }}
 
 - name: update | Show which members are updated, in this order, and why

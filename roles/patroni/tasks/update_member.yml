@@ -46,7 +46,7 @@
   rescue:
     # Patroni answers only that the restart failed; why stands in the journal.
     - name: update_member | Find out why PostgreSQL did not start
-      holdfast.persistence.ask:
+      holdfast.persistence._query:
         module: holdfast.persistence.patroni_cluster_info
         options: "{{ cluster_plan.patroni.connection | combine({'expect': cluster_plan.patroni.healthy, 'unit': 'patroni.service'}) }}"
       register: __patroni_why

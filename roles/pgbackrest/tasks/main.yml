@@ -1,7 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
 - name: Configure pgBackRest and start its TLS server
-  holdfast.persistence.service:
+  holdfast.persistence._service:
     files:
       - {path: /etc/pgbackrest.conf, template: pgbackrest.conf.j2, group: postgres, mode: "0640", sensitive: true}
       - {path: /etc/systemd/system/pgbackrest-server.service, template: pgbackrest-server.service.j2}

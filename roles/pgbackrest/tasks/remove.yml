@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Repositories are deleted only with destroy_repositories.
 - name: remove | Stop pgBackRest's server and delete its configuration
-  holdfast.persistence.service:
+  holdfast.persistence._service:
     programs: "{{ cluster_plan.pgbackrest.programs | map('combine', {'state': 'absent'}) }}"
     absent_units: [pgbackrest-server.service]
     absent_paths: >-

@@ -1,7 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
 - name: update | Look at the packages, and at the server that runs
-  holdfast.persistence.package_status:
+  holdfast.persistence._package_status:
     programs: [{name: pgbackrest-server.service, packages: "{{ cluster_plan.pgbackrest.packages }}"}]
     upgrades: "{{ __pgbackrest_upgrades | default(__options.update_packages) }}"
   register: __pgbackrest_status
@@ -21,7 +21,7 @@
   when: __pgbackrest_status.newer | length > 0
 
 - name: update | See whether the server runs an old program now
-  holdfast.persistence.package_status:
+  holdfast.persistence._package_status:
     programs: [{name: pgbackrest-server.service, packages: "{{ cluster_plan.pgbackrest.packages }}"}]
     upgrades: false
   register: __pgbackrest_upgraded

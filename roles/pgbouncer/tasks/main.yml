@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # A password rotation first writes only the files (__pgbouncer_start is false).
 - name: Configure and start PgBouncer
-  holdfast.persistence.service:
+  holdfast.persistence._service:
     files:
       - {path: "{{ __pgbouncer_library }}/pgbouncer-serve", src: pgbouncer-serve, mode: "0755"}
       - {path: "{{ __pgbouncer_library }}/pgbouncer-takeover", src: pgbouncer-takeover, mode: "0755"}
@@ -29,7 +29,7 @@
   register: __pgbouncer_configured
 
 - name: Reload or replace PgBouncer on one host at a time
-  holdfast.persistence.service:
+  holdfast.persistence._service:
     units: "{{ __pgbouncer_configured.deferred }}"
   throttle: 1
   when: __pgbouncer_configured.deferred | length > 0

@@ -1,7 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
 - name: remove | Stop PgBouncer and delete its configuration and helper programs
-  holdfast.persistence.service:
+  holdfast.persistence._service:
     programs: "{{ cluster_plan.pgbouncer.programs | map('combine', {'state': 'absent'}) }}"
     absent_units: [pgbouncer.service]
     absent_paths:

@@ -6,16 +6,16 @@
   tags: [always]
   block:
     - name: Inspect the host
-      holdfast.persistence.host_probe:
+      holdfast.persistence._host_probe:
       register: cluster_probe # noqa: var-naming[no-role-prefix]
 
     - name: Check that the required packages are available
-      holdfast.persistence.package_probe:
+      holdfast.persistence._package_probe:
       register: __preflight_packages
       when: "'package_unavailable' not in preflight_skip_rules"
 
 - name: Validate the inventory and all hosts
-  holdfast.persistence.preflight:
+  holdfast.persistence._preflight:
     # A playbook that repairs what a rule rejects passes the rule's name.
     skip_rules: "{{ preflight_skip_rules + __mended_rules | default([]) }}"
     extra_groups: "{{ preflight_extra_groups }}"

@@ -1,7 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
 - name: check | See that every server uses the certificates that are on disk
-  holdfast.persistence.tls_check:
+  holdfast.persistence._tls_check:
     endpoints: "{{ cluster_plan.tls.endpoints }}"
     ca_cert: "{{ cluster_plan.ca_cert }}"
     # The action makes throw-away certificates of each authority in this folder: which of them a server takes shows whom it trusts.

@@ -1,7 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
 - name: Issue and install the host's certificates
-  holdfast.persistence.tls_files:
+  holdfast.persistence._tls_files:
     provider: "{{ cluster_plan.tls.provider }}"
     folder: "{{ cluster_plan.tls.folder }}"
     dest: "{{ cluster_plan.tls_dir }}"

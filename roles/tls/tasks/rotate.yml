@@ -12,7 +12,7 @@
 
 # Only files change here. The hosts get them from the role's main entry, one after the other.
 - name: rotate | Take the step on the controller
-  holdfast.persistence.tls_rotation:
+  holdfast.persistence._tls_rotation:
     folder: "{{ cluster_plan.tls.folder }}"
     organization: "{{ cluster_plan.name }}"
     step: "{{ tls_rotation_step }}"

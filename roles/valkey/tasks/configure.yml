@@ -1,15 +1,15 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
 - name: configure | Write and apply the configuration
-  holdfast.persistence.valkey_config:
+  holdfast.persistence._valkey_config:
     instances: "{{ cluster_plan.valkey.instances }}"
     config: "{{ lookup('ansible.builtin.template', 'valkey.conf.j2') }}"
     settings: "{{ cluster_plan.valkey.settings }}"
     acl: "{{ lookup('ansible.builtin.template', 'users.acl.j2') }}"
-    password: "{{ lookup('holdfast.persistence.reveal', cluster_plan.valkey_admin_password) }}"
+    password: "{{ lookup('holdfast.persistence._reveal', cluster_plan.valkey_admin_password) }}"
     # The servers still know the password from before the rotation, and the module has to log in to change it.
-    previous_passwords: "{{ lookup('holdfast.persistence.reveal', cluster_plan.valkey.other_admin_passwords) }}"
-    replication_password: "{{ lookup('holdfast.persistence.reveal', cluster_plan.valkey_replication_password) }}"
+    previous_passwords: "{{ lookup('holdfast.persistence._reveal', cluster_plan.valkey.other_admin_passwords) }}"
+    replication_password: "{{ lookup('holdfast.persistence._reveal', cluster_plan.valkey_replication_password) }}"
     version: "{{ cluster_plan.platform.valkey.version }}"
     memory_fraction: "{{ cluster_plan.valkey.memory_fraction }}"
   register: __valkey_configured

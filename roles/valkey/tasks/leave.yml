@@ -7,7 +7,7 @@
     port: "{{ item.port }}"
     away_from: "{{ cluster_plan.address | holdfast.persistence.uri_host }}:{{ item.port }}"
   module_defaults:
-    group/holdfast.persistence.valkey: "{{ lookup('holdfast.persistence.reveal', cluster_plan.valkey.connection) }}"
+    group/holdfast.persistence.valkey: "{{ lookup('holdfast.persistence._reveal', cluster_plan.valkey.connection) }}"
   loop: "{{ cluster_plan.valkey.instances }}"
   loop_control:
     label: "{{ item.port }}"

@@ -16,7 +16,7 @@
     max_p99: "{{ cluster_plan.valkey.migration_max_p99 or omit }}"
     check_room: "{{ cluster_plan.valkey.migration_check_room }}"
   module_defaults:
-    group/holdfast.persistence.valkey: "{{ lookup('holdfast.persistence.reveal', cluster_plan.valkey.connection) }}"
+    group/holdfast.persistence.valkey: "{{ lookup('holdfast.persistence._reveal', cluster_plan.valkey.connection) }}"
   register: __valkey_cluster
   # Two planners would undo each other's slot migrations.
   run_once: true
@@ -25,7 +25,7 @@
 - name: Plan the restarts of instances with pending settings
   ansible.builtin.set_fact:
     __valkey_restart_steps: >-
-      {{ __valkey_cluster.nodes | default([]) | holdfast.persistence.valkey_restart_order(
+      {{ __valkey_cluster.nodes | default([]) | holdfast.persistence._valkey_restart_order(
            dict(ansible_play_hosts | zip(ansible_play_hosts | map('extract', hostvars) | map(attribute='__valkey_configured.instances', default=[])))) }}
   run_once: true
 

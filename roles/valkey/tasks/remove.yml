@@ -2,10 +2,10 @@
 # SPDX-License-Identifier: Apache-2.0
 # The programs stop first, because valkey-respread could promote a replica that is about to be deleted.
 - name: remove | Delete the helper programs
-  holdfast.persistence.service:
+  holdfast.persistence._service:
     programs: "{{ [cluster_plan.valkey.respread_program, cluster_plan.valkey.yield_program] | map('combine', {'state': 'absent'}) }}"
 
 - name: remove | Stop Valkey, and delete its configuration and data
-  holdfast.persistence.service:
+  holdfast.persistence._service:
     absent_units: "{{ ['valkey-server.service'] + cluster_plan.valkey.units | map(attribute='name') }}"
     absent_paths: "{{ ['/etc/valkey/users.acl'] + cluster_plan.valkey.paths }}"

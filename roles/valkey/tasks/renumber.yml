@@ -8,9 +8,9 @@
 
 # The bus knows addresses only, so nodes that all moved at once never find each other by themselves.
 - name: renumber | Bring the nodes together at their new addresses
-  holdfast.persistence.valkey_meet:
+  holdfast.persistence._valkey_meet:
     nodes: "{{ cluster_plan.valkey.nodes }}"
   module_defaults:
-    group/holdfast.persistence.valkey: "{{ lookup('holdfast.persistence.reveal', cluster_plan.valkey.connection) }}"
+    group/holdfast.persistence.valkey: "{{ lookup('holdfast.persistence._reveal', cluster_plan.valkey.connection) }}"
   run_once: true
   when: not ansible_check_mode or __valkey_configured.running

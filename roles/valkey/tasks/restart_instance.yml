@@ -6,7 +6,7 @@
   any_errors_fatal: true
   when: inventory_hostname == __valkey_step.host
   module_defaults:
-    group/holdfast.persistence.valkey: "{{ lookup('holdfast.persistence.reveal', cluster_plan.valkey.connection) }}"
+    group/holdfast.persistence.valkey: "{{ lookup('holdfast.persistence._reveal', cluster_plan.valkey.connection) }}"
     holdfast.persistence.valkey_failover:
       host: "{{ cluster_plan.address }}"
       port: "{{ __valkey_step.port }}"

@@ -12,7 +12,7 @@
 # A replica of a newer version that took over meanwhile would leave the old primary, which can't read its data, without a shard.
 # The timer is started again after the last restart, at the latest by the run that finishes an interrupted one.
 - name: rolling_restart | Stop the timer that spreads primaries
-  holdfast.persistence.service:
+  holdfast.persistence._service:
     units:
       - name: valkey-respread.timer
         state: stopped

@@ -2,16 +2,16 @@
 # SPDX-License-Identifier: Apache-2.0
 # A server starts as a stranger without its nodes.conf, and not at all with a damaged one.
 - name: service | Make a lost or damaged nodes.conf of this host's instances again
-  holdfast.persistence.valkey_identity:
+  holdfast.persistence._valkey_identity:
     address: "{{ cluster_plan.address }}"
     ports: "{{ cluster_plan.valkey.ports }}"
     nodes: "{{ cluster_plan.valkey.nodes }}"
   module_defaults:
-    group/holdfast.persistence.valkey: "{{ lookup('holdfast.persistence.reveal', cluster_plan.valkey.connection) }}"
+    group/holdfast.persistence.valkey: "{{ lookup('holdfast.persistence._reveal', cluster_plan.valkey.connection) }}"
 
 # valkey-yield keeps a primary that was killed from starting until a replica has been promoted.
 - name: service | Start the host's instances, and stop the one that the package has created
-  holdfast.persistence.service:
+  holdfast.persistence._service:
     programs: ["{{ cluster_plan.valkey.yield_program }}"]
     units:
       - {name: valkey-server.service, enabled: false, state: stopped}

@@ -264,11 +264,11 @@ def test_data_directory(patroni: Patroni, connection: dict[str, Any], tmp_path: 
     ours = str(data_directory(tmp_path / "ours"))
     foreign = str(data_directory(tmp_path / "foreign", system="42"))
 
-    assert run_module("patroni_data_directory", {**beside, "path": str(tmp_path / "missing")})["state"] == "empty"
-    assert run_module("patroni_data_directory", {**beside, "path": ours})["state"] == "ours"
-    assert "belongs to the database system 42" in fail_module("patroni_data_directory", {**beside, "path": foreign})
-    assert "never ran under Patroni" in fail_module("patroni_data_directory", {**nobody, "path": ours})
+    assert run_module("_patroni_data_directory", {**beside, "path": str(tmp_path / "missing")})["state"] == "empty"
+    assert run_module("_patroni_data_directory", {**beside, "path": ours})["state"] == "ours"
+    assert "belongs to the database system 42" in fail_module("_patroni_data_directory", {**beside, "path": foreign})
+    assert "never ran under Patroni" in fail_module("_patroni_data_directory", {**nobody, "path": ours})
     running = {**beside, "url": patroni.url, "path": foreign}
-    assert run_module("patroni_data_directory", running)["state"] == "running"
+    assert run_module("_patroni_data_directory", running)["state"] == "running"
     renamed = {**running, "cluster_name": "orders"}
-    assert "this host runs the cluster lab" in fail_module("patroni_data_directory", renamed)
+    assert "this host runs the cluster lab" in fail_module("_patroni_data_directory", renamed)

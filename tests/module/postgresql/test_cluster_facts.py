@@ -150,7 +150,7 @@ def found(cluster, filled, rendered, tmp_path_factory):
         }
         path = tmp_path_factory.mktemp("patroni") / "config.yml"
         path.write_text("# Written by Ansible (holdfast.persistence.patroni).\n" + yaml.safe_dump(config))
-        return run_module("cluster_facts", {"patroni_config": str(path), "valkey_ports": [1]}), path
+        return run_module("_cluster_facts", {"patroni_config": str(path), "valkey_ports": [1]}), path
 
 
 def planned(result: dict[str, Any]) -> Plan:
@@ -212,7 +212,7 @@ def test_a_patroni_that_does_not_answer_is_told_of(found, tmp_path) -> None:
     config = yaml.safe_load(path.read_text())
     config["restapi"]["connect_address"] = "127.0.0.1:1"
     (tmp_path / "config.yml").write_text(yaml.safe_dump(config))
-    alone = run_module("cluster_facts", {"patroni_config": str(tmp_path / "config.yml"), "valkey_ports": [1]})
+    alone = run_module("_cluster_facts", {"patroni_config": str(tmp_path / "config.yml"), "valkey_ports": [1]})
     assert "127.0.0.1:1/config" in alone["patroni"]["error"]
     assert alone["patroni"]["dynamic"] == result["patroni"]["dynamic"]
     assert any("was not asked" in note.text for note in planned(alone).notes)
@@ -223,12 +223,12 @@ def test_a_server_that_is_down_is_told_of(found, tmp_path) -> None:
     config = yaml.safe_load(path.read_text())
     config["postgresql"]["data_dir"] = str(tmp_path)
     (tmp_path / "config.yml").write_text(yaml.safe_dump(config))
-    alone = run_module("cluster_facts", {"patroni_config": str(tmp_path / "config.yml"), "valkey_ports": [1]})
+    alone = run_module("_cluster_facts", {"patroni_config": str(tmp_path / "config.yml"), "valkey_ports": [1]})
     assert alone["postgresql"] == {}
     assert str(tmp_path) in alone["postgresql_error"]
 
 
 def test_what_is_no_configuration_is_refused(tmp_path) -> None:
     (tmp_path / "config.yml").write_text("scope: [")
-    assert "not understood" in fail_module("cluster_facts", {"patroni_config": str(tmp_path / "config.yml")})
-    assert "/nowhere.yml: no such configuration" in fail_module("cluster_facts", {"patroni_config": "/nowhere.yml"})
+    assert "not understood" in fail_module("_cluster_facts", {"patroni_config": str(tmp_path / "config.yml")})
+    assert "/nowhere.yml: no such configuration" in fail_module("_cluster_facts", {"patroni_config": "/nowhere.yml"})

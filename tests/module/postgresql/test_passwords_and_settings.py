@@ -31,7 +31,7 @@ def socket_of(server):
 
 
 def ask(server, parameters, **options):
-    return run_module("postgresql_settings", {"parameters": parameters, **socket_of(server), **options})
+    return run_module("_postgresql_settings", {"parameters": parameters, **socket_of(server), **options})
 
 
 def test_every_setting_takes_what_it_has(server):
@@ -80,7 +80,7 @@ def test_the_verdict_is_the_servers_own(server, name, value):
 
 def test_all_problems_come_at_once(server):
     message = fail_module(
-        "postgresql_settings",
+        "_postgresql_settings",
         {"parameters": {"wrok_mem": 1, "wal_level": "full"}, **socket_of(server)},
     )
     assert message.startswith("Settings are refused, nothing was changed: ")
@@ -90,7 +90,7 @@ def test_all_problems_come_at_once(server):
 
 def test_a_server_that_does_not_run_is_not_asked(tmp_path):
     arguments = {"parameters": {"wrok_mem": 1}, "login_unix_socket": str(tmp_path)}
-    assert run_module("postgresql_settings", arguments)["checked"] is False
+    assert run_module("_postgresql_settings", arguments)["checked"] is False
 
 
 def login(cluster, password):
@@ -166,7 +166,7 @@ def stranger():
 def look(cluster, *, patience=0, **options):
     endpoints = options.pop("endpoints", [endpoint(cluster)])
     return run_module(
-        "tls_check",
+        "_tls_check",
         {"endpoints": endpoints, "ca_cert": str(cluster.authority.ca), "patience": patience, "fail": False, **options},
     )["problems"]
 
@@ -196,7 +196,7 @@ def test_another_certificate_than_its_file_has_is_seen(cluster, tmp_path):
 
 def test_a_port_where_nobody_listens_is_a_failure_that_names_it(cluster):
     message = fail_module(
-        "tls_check",
+        "_tls_check",
         {"endpoints": [endpoint(cluster, port=1)], "ca_cert": str(cluster.authority.ca), "patience": 0},
     )
     assert "PostgreSQL (127.0.0.1:1): a client of the cluster cannot connect: " in message

@@ -108,7 +108,7 @@ def test_what_clients_left_on_connections_is_found(tier, bouncer):
 
     def left() -> list[str]:
         asked = {"clients": {"candidates": [{}], "options": {"pools": pools}}}
-        told = run_module("status", {"questions": json.dumps(asked)})["answers"]["clients"]
+        told = run_module("_status", {"questions": json.dumps(asked)})["answers"]["clients"]
         assert told["errors"] == []
         return [finding["found"] for finding in told["result"]["findings"]]
 

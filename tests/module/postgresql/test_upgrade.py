@@ -116,11 +116,11 @@ class Member:
 
     def step(self, step: str, **options: Any) -> dict[str, Any]:
         """Run a step of the module."""
-        return run_module("postgresql_upgrade", self.options(step, **options))
+        return run_module("_postgresql_upgrade", self.options(step, **options))
 
     def begin(self, step: str) -> subprocess.Popen[str]:
         """Start a step of the module."""
-        return start("postgresql_upgrade", self.options(step))
+        return start("_postgresql_upgrade", self.options(step))
 
 
 def wait_for(condition: Callable[[], bool]) -> None:

@@ -21,7 +21,7 @@ from run_module import ModuleFailedError, run_module, start
 # The tests are the consecutive steps of one upgrade.
 pytestmark = [pytest.mark.full, pytest.mark.random_order(disabled=True)]
 
-MODULE = "postgresql_upgrade_copy"
+MODULE = "_postgresql_upgrade_copy"
 PRIMARY, REPLICA = "n1", "n2"
 ROWS = 20_000
 SHOP = f"""

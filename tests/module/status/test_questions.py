@@ -21,7 +21,7 @@ def ask(**questions: dict[str, Any]) -> dict[str, Any]:
     asked = {
         name: {"candidates": options.pop("candidates", [{}]), "options": options} for name, options in questions.items()
     }
-    return run_module("status", {"questions": json.dumps(asked)})["answers"]
+    return run_module("_status", {"questions": json.dumps(asked)})["answers"]
 
 
 def test_what_is_away_hides_nothing_else(tmp_path: Path) -> None:
@@ -55,4 +55,4 @@ def test_what_is_away_hides_nothing_else(tmp_path: Path) -> None:
 
 def test_what_cannot_be_meant_is_refused() -> None:
     asked = {"haproxy": {"candidates": [{}], "options": {"sockets": "/run/haproxy/admin.sock"}}}
-    assert "sockets" in fail_module("status", {"questions": json.dumps(asked)})
+    assert "sockets" in fail_module("_status", {"questions": json.dumps(asked)})

@@ -93,7 +93,7 @@ def planned(servers: ValkeyServers, found: dict[str, Any]) -> Plan:
 
 
 def test_what_was_declared_comes_back(servers: ValkeyServers, read) -> None:
-    found = run_module("cluster_facts", read(**ADMIN))
+    found = run_module("_cluster_facts", read(**ADMIN))
     assert not found["changed"]
     assert [server["error"] for server in found["valkey"]] == [""] * 6
     made = planned(servers, found)
@@ -108,7 +108,7 @@ def test_what_was_declared_comes_back(servers: ValkeyServers, read) -> None:
 
 
 def test_without_a_user_the_files_say_the_same_and_a_note_tells(servers: ValkeyServers, read) -> None:
-    found = run_module("cluster_facts", read())
+    found = run_module("_cluster_facts", read())
     assert all("NOPERM" in server["error"] for server in found["valkey"])
     made = planned(servers, found)
     assert made.variables["valkey"] == WISH
@@ -118,7 +118,7 @@ def test_without_a_user_the_files_say_the_same_and_a_note_tells(servers: ValkeyS
 def test_no_secret_leaves_the_host(servers: ValkeyServers, read) -> None:
     words = (PASSWORD, APPLICATION)
     for options in ({}, ADMIN):
-        found = run_module("cluster_facts", read(**options))
+        found = run_module("_cluster_facts", read(**options))
         found.pop("invocation", None)
         text = json.dumps(found)
         assert [word for word in words if word in text or hashlib.sha256(word.encode()).hexdigest() in text] == []
@@ -128,13 +128,13 @@ def test_no_secret_leaves_the_host(servers: ValkeyServers, read) -> None:
 def test_a_value_that_was_set_at_run_time_counts(servers: ValkeyServers, read) -> None:
     servers.all("CONFIG", "SET", "maxmemory-policy", "volatile-ttl")
     try:
-        made = planned(servers, run_module("cluster_facts", read(**ADMIN)))
+        made = planned(servers, run_module("_cluster_facts", read(**ADMIN)))
     finally:
         servers.all("CONFIG", "SET", "maxmemory-policy", "allkeys-lru")
     assert made.variables["valkey"]["valkey_maxmemory_policy"] == "volatile-ttl"
 
 
 def test_members_that_were_not_looked_at_are_named(servers: ValkeyServers, read) -> None:
-    found = run_module("cluster_facts", read(valkey_ports=servers.ports[:5], **ADMIN))
+    found = run_module("_cluster_facts", read(valkey_ports=servers.ports[:5], **ADMIN))
     with pytest.raises(Exception, match=f"not looked at: 127.0.0.1:{servers.ports[5]}"):
         planned(servers, found)

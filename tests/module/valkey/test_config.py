@@ -112,7 +112,7 @@ def host(request: pytest.FixtureRequest) -> Iterator[Host]:
 
 
 def configure(host: Host, **kwargs: Any) -> dict[str, Any]:
-    return run_module("valkey_config", host.arguments(), **kwargs)
+    return run_module("_valkey_config", host.arguments(), **kwargs)
 
 
 def entry(result: dict[str, Any]) -> dict[str, Any]:
@@ -181,7 +181,7 @@ def test_users_that_the_server_refuses_stay_as_they_were(running: Host) -> None:
     before = (running.folder / "users.acl").read_text()
     users = running.ask("ACL", "LIST")
     running.users = running.users.replace("off", "off +ping") + "user new on >secret\nuser broken on >secret nonsense\n"
-    told = fail_module("valkey_config", running.arguments())
+    told = fail_module("_valkey_config", running.arguments())
     assert f"valkey {running.port}: " in told and "Correct valkey_users; the servers keep the users they had" in told
     assert (running.folder / "users.acl").read_text() == before
     assert running.ask("ACL", "LIST") == users
@@ -202,7 +202,7 @@ def test_an_old_server_gets_one_by_one_the_users_that_a_start_would_give_it(runn
 
 def test_an_unknown_setting_is_refused_before_anything_changes(running: Host) -> None:
     running.settings = {"maxmemory-polici": "allkeys-lru"}
-    told = fail_module("valkey_config", running.arguments())
+    told = fail_module("_valkey_config", running.arguments())
     assert "has no setting maxmemory-polici. Did you mean maxmemory-policy?" in told
     assert "polici" not in running.config_file.read_text()
 
@@ -218,7 +218,7 @@ def test_fewer_databases_than_hold_keys_are_refused_before_anything_changes(host
     assert host.ask("-n", "2", "SET", "key", "value") == "OK"
     text = host.config_file.read_text()
     host.settings["cluster-databases"] = "2"
-    told = fail_module("valkey_config", host.arguments())
+    told = fail_module("_valkey_config", host.arguments())
     assert "cluster-databases 2 is too few, database 2 holds keys. Nothing was changed. Set it to 3 or more" in told
     assert host.config_file.read_text() == text
     host.settings["cluster-databases"] = "3"
@@ -239,7 +239,7 @@ def test_killed_at_any_moment_the_next_run_ends_the_same(running: Host) -> None:
             "timeout": turn,
         }
         running.users = USERS.format(password=PASSWORD) + f"user reader{turn} on >secret ~* +get\n"
-        killed = start("valkey_config", running.arguments())
+        killed = start("_valkey_config", running.arguments())
         time.sleep(chance.uniform(0.2, 1.0))
         killed.kill()
         killed.communicate()

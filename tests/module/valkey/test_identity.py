@@ -47,12 +47,12 @@ def test_identities_come_back(version: str, secure: bool) -> None:
         ids = {int(node["name"].rpartition(":")[2]): node["id"] for node in formed["nodes"]}
         primaries = [port for port in servers.ports if "master" in servers.cli(port, "ROLE")]
         replica = next(port for port in servers.ports if port not in primaries)
-        assert not run_module("valkey_identity", arguments(servers, *servers.ports))["changed"]
+        assert not run_module("_valkey_identity", arguments(servers, *servers.ports))["changed"]
 
         # One runs: it has all in memory.
         running = primaries[0]
         file_of(servers, running).write_text("")
-        assert run_module("valkey_identity", arguments(servers, running))["made"] == {str(running): ids[running]}
+        assert run_module("_valkey_identity", arguments(servers, running))["made"] == {str(running): ids[running]}
         assert ids[running] in file_of(servers, running).read_text()
 
         lost = [primaries[1], replica]
@@ -61,17 +61,17 @@ def test_identities_come_back(version: str, secure: bool) -> None:
         damaged = file_of(servers, primaries[1])
         damaged.write_bytes(damaged.read_bytes()[:40] + b"\xff\x00")
         file_of(servers, replica).unlink()
-        told = run_module("valkey_identity", arguments(servers, *lost), check=True)
+        told = run_module("_valkey_identity", arguments(servers, *lost), check=True)
         assert told["made"] == {str(port): ids[port] for port in lost}
         assert not file_of(servers, replica).exists()
-        assert run_module("valkey_identity", arguments(servers, *lost))["made"] == told["made"]
+        assert run_module("_valkey_identity", arguments(servers, *lost))["made"] == told["made"]
         assert len(list(damaged.parent.glob("nodes.conf.damaged-*"))) == 1
         start(servers, *lost)
         run_module("valkey_cluster", wish)
         servers.witness()
         assert {port: servers.cli(port, "CLUSTER", "MYID") for port in servers.ports} == ids
         assert valkey_load.missing(servers.ports[0], KEYS, 0, servers.login) == []
-        assert not run_module("valkey_identity", arguments(servers, *servers.ports))["changed"]
+        assert not run_module("_valkey_identity", arguments(servers, *servers.ports))["changed"]
         assert not run_module("valkey_cluster", wish)["changed"]
 
 
@@ -83,15 +83,15 @@ def test_what_would_lose_data_is_refused() -> None:
         file_of(servers, new).unlink()
         servers.kill(new)
         shutil.rmtree(servers.folder / str(new))
-        assert not run_module("valkey_identity", arguments(servers, new))["changed"]
+        assert not run_module("_valkey_identity", arguments(servers, new))["changed"]
         servers.kill(owner)
         file_of(servers, owner).write_text("")
         shutil.move(servers.folder / str(owner) / "appendonlydir", servers.folder / "aside")
-        message = fail_module("valkey_identity", arguments(servers, owner))
+        message = fail_module("_valkey_identity", arguments(servers, owner))
         assert "owns slots 0-5461 and has no data" in message
         shutil.move(servers.folder / "aside", servers.folder / str(owner) / "appendonlydir")
         for port in servers.ports[1:3]:
             servers.kill(port)
-        message = fail_module("valkey_identity", arguments(servers, owner))
+        message = fail_module("_valkey_identity", arguments(servers, owner))
         assert f"nodes.conf is empty, and no other member that answers knows 127.0.0.1:{owner}" in message
         assert file_of(servers, owner).read_text() == ""

@@ -46,7 +46,7 @@ def test_a_reshard_of_a_million_keys_says_how_far_it_is(tmp_path: Path) -> None:
             for line in playbook.stdout:
                 text += line
                 if LINE.match(line) and "seen" not in locals():
-                    seen = run_module("status", single_query("host", certificates=""))["answers"]["host"]["result"][
+                    seen = run_module("_status", single_query("host", certificates=""))["answers"]["host"]["result"][
                         "work"
                     ]
         assert playbook.returncode == 0, text
@@ -60,6 +60,8 @@ def test_a_reshard_of_a_million_keys_says_how_far_it_is(tmp_path: Path) -> None:
         assert int(servers.cli(target, "DBSIZE")) == KEYS
         assert [
             work
-            for work in run_module("status", single_query("host", certificates=""))["answers"]["host"]["result"]["work"]
+            for work in run_module("_status", single_query("host", certificates=""))["answers"]["host"]["result"][
+                "work"
+            ]
             if work["operation"] == "Moving slots"
         ] == []

@@ -7,7 +7,7 @@ import hashlib
 from pathlib import Path
 
 import pytest
-from ansible_collections.holdfast.persistence.plugins.action import endpoints
+from ansible_collections.holdfast.persistence.plugins.action import _endpoints as endpoints
 from ansible_collections.holdfast.persistence.plugins.module_utils.applications.settings import NOTE
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql import scram
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal

@@ -11,7 +11,7 @@ import yaml
 from ansible_collections.holdfast.persistence.plugins.module_utils.events import azure
 from ansible_collections.holdfast.persistence.plugins.module_utils.events.azure import Blob, Proof, Read, Survey
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from ansible_collections.holdfast.persistence.plugins.modules import akka_azure_migrate
+from ansible_collections.holdfast.persistence.plugins.modules import _akka_azure_migrate as akka_azure_migrate
 from azure_journal import SETS, Recorded, entities
 from hypothesis import given
 from hypothesis import strategies as st

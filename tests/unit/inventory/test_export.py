@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 import yaml
-from ansible_collections.holdfast.persistence.plugins.action.export_inventory import dump, refuse_other_content
+from ansible_collections.holdfast.persistence.plugins.action._export_inventory import dump, refuse_other_content
 from ansible_collections.holdfast.persistence.plugins.module_utils.inventory import (
     balancer,
     configuration,

@@ -19,5 +19,5 @@ ROLE = Path(__file__).resolve().parents[3] / "roles/monitoring"
 def test_marker_is_deleted_last(name: str, marker: str) -> None:
     tasks = yaml.safe_load((ROLE / f"tasks/{name}.yml").read_text())
     *others, last = tasks[0].get("block", tasks)
-    assert last["holdfast.persistence.service"] == {"absent_paths": [marker]}
+    assert last["holdfast.persistence._service"] == {"absent_paths": [marker]}
     assert marker not in str(others)

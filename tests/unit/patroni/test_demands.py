@@ -9,8 +9,8 @@ from pathlib import Path
 import pytest
 import yaml
 from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.rest import login_of
-from ansible_collections.holdfast.persistence.plugins.modules.host_probe import managed
-from ansible_collections.holdfast.persistence.plugins.modules.patroni_data_directory import digest
+from ansible_collections.holdfast.persistence.plugins.modules._host_probe import managed
+from ansible_collections.holdfast.persistence.plugins.modules._patroni_data_directory import digest
 from plans import PASSWORDS, probe, render_into
 
 

@@ -23,10 +23,10 @@ CONTROLLER = {
     "ansible.builtin.group_by",
     "ansible.builtin.meta",
     "ansible.builtin.set_fact",
-    "holdfast.persistence.contract",
-    "holdfast.persistence.preflight",
-    "holdfast.persistence.resolve",
-    "holdfast.persistence.screen",
+    "holdfast.persistence._contract",
+    "holdfast.persistence._preflight",
+    "holdfast.persistence._resolve",
+    "holdfast.persistence._report",
 }
 PLAYS = [
     pytest.param(play, path, id=f"{path.relative_to(ROOT)}: {play['name']}")
@@ -67,7 +67,7 @@ def test_a_play_for_all_hosts_leaves_out_those_that_are_not_ours(play: Play, pat
 
 def tells_secrets(task: Task, around: object) -> bool:
     """Return whether a program is told on its standard input what may hold a password, and Ansible notes it in the host's journal."""
-    options = task.get("ansible.builtin.command") or (task.get("holdfast.persistence.progress") or {}).get(
+    options = task.get("ansible.builtin.command") or (task.get("holdfast.persistence._progress") or {}).get(
         "options", {}
     )
     stdin = str((options if isinstance(options, dict) else {}).get("stdin", ""))
@@ -91,7 +91,7 @@ def test_no_password_goes_through_the_journal() -> None:
     ]
     assert found == []
     wish = {"stdin": "{{ __wish }}"}
-    for said in ({"ansible.builtin.command": wish}, {"holdfast.persistence.progress": {"options": wish}}):
+    for said in ({"ansible.builtin.command": wish}, {"holdfast.persistence._progress": {"options": wish}}):
         assert tells_secrets({"vars": {}, **said}, {"__wish": {"password": "x"}})
 
 

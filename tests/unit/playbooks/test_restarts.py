@@ -11,7 +11,7 @@ import pytest
 
 from .play_files import IMPORT_PLAYBOOK, PLAYBOOKS, ROOT, Task, content, playbook_files, plays, tasks, tasks_of
 
-SERVICE = "holdfast.persistence.service"
+SERVICE = "holdfast.persistence._service"
 SYSTEMD = "ansible.builtin.systemd_service"
 
 # Units that may restart on all hosts at the same moment, each with what goes on meanwhile.

@@ -5,8 +5,8 @@ from __future__ import annotations
 
 import pytest
 from ansible.errors import AnsibleActionFail, AnsibleConnectionFailure
-from ansible_collections.holdfast.persistence.plugins.action import ask
-from ansible_collections.holdfast.persistence.plugins.action.ask import ActionModule, reason, rows
+from ansible_collections.holdfast.persistence.plugins.action import _query as ask
+from ansible_collections.holdfast.persistence.plugins.action._query import ActionModule, reason, rows
 
 
 @pytest.fixture(name="run")

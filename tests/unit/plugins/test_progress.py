@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 import yaml
 from ansible.errors import AnsibleConnectionFailure
-from ansible_collections.holdfast.persistence.plugins.action.progress import ActionModule
+from ansible_collections.holdfast.persistence.plugins.action._progress import ActionModule
 
 ROOT = Path(__file__).resolve().parents[3]
 ROUTES = yaml.safe_load((ROOT / "meta/runtime.yml").read_text(encoding="utf-8"))["plugin_routing"]["modules"]
@@ -17,7 +17,7 @@ ROUTES = yaml.safe_load((ROOT / "meta/runtime.yml").read_text(encoding="utf-8"))
 def test_the_modules_that_tell_are_there() -> None:
     assert all((ROOT / f"plugins/modules/{name}.py").exists() for name in ROUTES)
     assert {tuple(route.items()) for route in ROUTES.values()} == {
-        (("action_plugin", "holdfast.persistence.progress"),)
+        (("action_plugin", "holdfast.persistence._progress"),)
     }
 
 

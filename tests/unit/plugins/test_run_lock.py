@@ -13,8 +13,8 @@ import time
 from pathlib import Path
 
 import pytest
-from ansible_collections.holdfast.persistence.plugins.action import run_lock as action
-from ansible_collections.holdfast.persistence.plugins.modules.run_lock import take
+from ansible_collections.holdfast.persistence.plugins.action import _run_lock as action
+from ansible_collections.holdfast.persistence.plugins.modules._run_lock import take
 
 ROOT = Path(__file__).resolve().parents[3]
 ANNA, BERT = {"id": "a:1:1", "who": "anna"}, {"id": "b:2:2", "who": "bert"}
@@ -94,7 +94,7 @@ def wait_for(path: Path, there: bool) -> None:
 @pytest.mark.parametrize("end", [signal.SIGKILL, signal.SIGINT, None], ids=["killed", "interrupted", "ended"])
 def test_the_lock_lives_as_long_as_its_run(tmp_path: Path, end: signal.Signals | None) -> None:
     path, gate = tmp_path / "run.lock", tmp_path / "gate"
-    lock = {"holdfast.persistence.run_lock": {"path": str(path)}}
+    lock = {"holdfast.persistence._run_lock": {"path": str(path)}}
     wait: dict[str, object] = {"ansible.builtin.wait_for": {"path": str(gate), "timeout": 300}}
     # A test run that a shell has put into the background would hand on that SIGINT is ignored.
     command = ["env", "--default-signal=INT", *playbook(tmp_path, lock, lock, wait)]

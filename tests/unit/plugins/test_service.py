@@ -7,7 +7,7 @@ import json
 from typing import Any
 
 import pytest
-from ansible_collections.holdfast.persistence.plugins.action.service import add_program, entries
+from ansible_collections.holdfast.persistence.plugins.action._service import add_program, entries
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 
 FOLLOW = {"name": "patroni-follow", "user": "postgres", "settings": {"port": 5432}}

@@ -3,7 +3,7 @@
 
 from __future__ import annotations
 
-from ansible_collections.holdfast.persistence.plugins.filter.weak_passwords import weak_passwords
+from ansible_collections.holdfast.persistence.plugins.filter._weak_passwords import weak_passwords
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.scram import matches, verifier
 from hypothesis import given
 from hypothesis import settings as options

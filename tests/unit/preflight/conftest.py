@@ -7,7 +7,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 import pytest
-from ansible_collections.holdfast.persistence.plugins.action import preflight as action
+from ansible_collections.holdfast.persistence.plugins.action import _preflight as action
 from ansible_collections.holdfast.persistence.plugins.module_utils.preflight import judge
 from ansible_collections.holdfast.persistence.plugins.module_utils.preflight.model import (
     Collection,

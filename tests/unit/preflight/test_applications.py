@@ -3,7 +3,7 @@
 
 from __future__ import annotations
 
-from ansible_collections.holdfast.persistence.plugins.action.preflight import collection, without_strangers
+from ansible_collections.holdfast.persistence.plugins.action._preflight import collection, without_strangers
 from ansible_collections.holdfast.persistence.plugins.module_utils.preflight.variables import wrong_places
 
 

@@ -8,13 +8,13 @@ import subprocess
 from pathlib import Path
 
 import pytest
-from ansible_collections.holdfast.persistence.plugins.action import preflight as action
+from ansible_collections.holdfast.persistence.plugins.action import _preflight as action
 from ansible_collections.holdfast.persistence.plugins.module_utils.preflight.controller import (
     NEWEST_ANSIBLE_CORE,
     OLDEST_ANSIBLE_CORE,
     SECRETS,
 )
-from ansible_collections.holdfast.persistence.plugins.modules import host_probe
+from ansible_collections.holdfast.persistence.plugins.modules import _host_probe as host_probe
 
 OURS, OTHERS, NEXT = "11" * 32, "22" * 32, "33" * 32
 

@@ -14,8 +14,8 @@ from ansible.inventory.manager import InventoryManager
 from ansible.parsing.dataloader import DataLoader
 from ansible.vars.hostvars import HostVars
 from ansible.vars.manager import VariableManager
-from ansible_collections.holdfast.persistence.plugins.action import preflight as action
-from ansible_collections.holdfast.persistence.plugins.action.preflight import not_probed, read_inventory
+from ansible_collections.holdfast.persistence.plugins.action import _preflight as action
+from ansible_collections.holdfast.persistence.plugins.action._preflight import not_probed, read_inventory
 from ansible_collections.holdfast.persistence.plugins.module_utils.preflight import judge
 from ansible_collections.holdfast.persistence.plugins.module_utils.preflight.model import KNOWN_GROUPS
 
@@ -204,7 +204,7 @@ def rules_named(tree):
 
 def test_every_rule_registers_the_names_of_its_problems():
     folder = ROOT / "plugins" / "module_utils" / "preflight"
-    sources = [*folder.glob("*.py"), ROOT / "plugins" / "action" / "preflight.py"]
+    sources = [*folder.glob("*.py"), ROOT / "plugins" / "action" / "_preflight.py"]
     named = {name for path in sources for name in rules_named(ast.parse(path.read_text(encoding="utf-8")))}
     assert sorted(named) == list(judge.RULE_NAMES)
 

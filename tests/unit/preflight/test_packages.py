@@ -8,7 +8,7 @@ from ansible.inventory.manager import InventoryManager
 from ansible.parsing.dataloader import DataLoader
 from ansible.vars.hostvars import HostVars
 from ansible.vars.manager import VariableManager
-from ansible_collections.holdfast.persistence.plugins.action.package_probe import wanted_packages
+from ansible_collections.holdfast.persistence.plugins.action._package_probe import wanted_packages
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.variables import of_inventory_host
 from plans import probe
 

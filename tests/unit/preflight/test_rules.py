@@ -4,7 +4,7 @@
 from __future__ import annotations
 
 import pytest
-from ansible_collections.holdfast.persistence.plugins.action.preflight import read_unwritable
+from ansible_collections.holdfast.persistence.plugins.action._preflight import read_unwritable
 from ansible_collections.holdfast.persistence.plugins.module_utils.apt.availability import Unavailable
 from ansible_collections.holdfast.persistence.plugins.module_utils.preflight import judge
 from ansible_collections.holdfast.persistence.plugins.module_utils.preflight.model import (

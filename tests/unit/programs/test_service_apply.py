@@ -16,7 +16,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.files import 
 from ansible_collections.holdfast.persistence.plugins.module_utils.programs import disk as folders
 from ansible_collections.holdfast.persistence.plugins.module_utils.programs import layout, remains
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from ansible_collections.holdfast.persistence.plugins.modules import service_apply
+from ansible_collections.holdfast.persistence.plugins.modules import _service_apply as service_apply
 
 Run = Callable[..., dict[str, Any]]
 EMPTY: dict[str, Any] = {"files": [], "units": [], "absent_units": [], "absent_paths": []}

@@ -6,7 +6,7 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
-from ansible_collections.holdfast.persistence.plugins.modules.host_probe import managed
+from ansible_collections.holdfast.persistence.plugins.modules._host_probe import managed
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.cluster import Facts
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.machine import MARKERS
 from plans import plan, render_into

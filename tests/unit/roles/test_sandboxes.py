@@ -9,7 +9,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.backup import
 
 from .role_files import ROOT
 
-SERVICE = "holdfast.persistence.service"
+SERVICE = "holdfast.persistence._service"
 SHARED = set(yaml.safe_load((ROOT / "roles/cluster/vars/main.yml").read_text())["cluster_sandbox"].splitlines())
 UNITS = {path.name: path.read_text(encoding="utf-8").splitlines() for path in ROOT.glob("roles/*/files/*.service")}
 UNITS["a backup job"] = list(jobs.SANDBOX)

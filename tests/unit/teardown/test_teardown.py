@@ -68,7 +68,7 @@ def test_a_description_lists_units_and_paths():
 def run(paths, *, check=False):
     """Run the module without units; return its result, of a failure too."""
     try:
-        return run_module("service_apply", {"absent_paths": [str(path) for path in paths]}, check=check)
+        return run_module("_service_apply", {"absent_paths": [str(path) for path in paths]}, check=check)
     except ModuleFailedError as failure:
         return failure.result
 

@@ -1,0 +1,245 @@
+# Copyright: the holdfast.persistence authors
+# Apache License 2.0 (see LICENSE) or, at your option,
+# GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
+# SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
+"""Action plugin endpoints: tries how applications connect, and writes it on the controller; see the module of its name."""
+
+from __future__ import annotations
+
+import difflib
+import os
+import re
+
+from ansible.errors import AnsibleActionFail, AnsibleError
+from ansible.plugins.action import ActionBase
+from ansible_collections.holdfast.persistence.plugins.module_utils.applications import settings
+from ansible_collections.holdfast.persistence.plugins.module_utils.applications.access import (
+    Actors,
+    Application,
+    Postgresql,
+    Valkey,
+    pools,
+)
+from ansible_collections.holdfast.persistence.plugins.module_utils.applications.model import (
+    EVENT_STORES,
+    GROUP,
+    JOURNALS,
+    entries,
+)
+from ansible_collections.holdfast.persistence.plugins.module_utils.applications.stores import daemon_pool
+from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ansible_collections.holdfast.persistence.plugins.modules._endpoints import ARGUMENTS
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.model import reveal, variables
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls.store import read_if_there, write_whole
+
+# What an application gets of its certificate: the file in the folder, and its ending among the clients' files.
+CERTIFICATE_FILES = {"client.crt": ".crt", "client.key": ".key"}
+OTHER_FORMS = {"client.der": ".der", "client.p12": ".p12", "client.p12.password": ".p12.password"}
+
+
+# In place of a password that only its owner knows: PostgreSQL's form, and Valkey's.
+VERIFIER = re.compile(r"SCRAM-SHA-256\$|#[0-9a-f]{64}\Z")
+
+
+class ActionModule(ActionBase):
+    """Reads the inventory on the controller, logs in from the task's host, writes on the controller."""
+
+    TRANSFERS_FILES = False
+
+    def run(self, tmp=None, task_vars=None):
+        """Return changed_paths and folders. Nothing is written where a login fails."""
+        super().run(tmp, task_vars)
+        _checked, arguments = self.validate_argument_spec(ARGUMENTS)
+        try:
+            tier = Tier(self._loader, task_vars)
+            arguments["dest"] = os.path.abspath(arguments["dest"] or os.path.join(tier.secrets, "endpoints"))
+            wanted = tier.applications(arguments)
+            contents = {
+                os.path.join(arguments["dest"], application.name): {
+                    **{name: text.encode() for name, text in settings.files(application).items()},
+                    **tier.certificates(application),
+                }
+                for application in wanted
+            }
+            refuse_others(contents)
+        except (Refusal, AnsibleError, OSError, ValueError) as error:
+            raise AnsibleActionFail(f"Nothing was written. {error}") from None
+        places = {"postgresql": [], "valkey": []}
+        for application in wanted:
+            for engine, found in logins(application).items():
+                places[engine] += found
+        result = self._execute_module(
+            module_name="holdfast.persistence.endpoint_check",
+            module_args={**places, **{name: arguments[name] for name in ("ca_cert", "client_cert")}},
+            task_vars=task_vars,
+        )
+        if result.get("failed"):
+            return result
+        if result["problems"]:
+            problems = "; ".join(result["problems"])
+            raise AnsibleActionFail(f"Nothing was written. {problems}. If an application is new, run site.yml first.")
+        changed = write(contents, self._task.check_mode)
+        folders = {os.path.basename(folder): folder for folder in contents}
+        silent = [
+            f"Nobody listens at {place}; applications go elsewhere until it is back." for place in result["silent"]
+        ]
+        told = {"warnings": silent} if silent else {}
+        return {"changed": bool(changed), "changed_paths": changed, "folders": folders, **told}
+
+
+class Tier:
+    """The inventory as roles see it."""
+
+    def __init__(self, loader, task_vars):
+        self._cluster = variables.of_inventory(loader, task_vars)
+        first = next(iter(self._cluster.group("postgresql") + self._cluster.group("valkey")), None)
+        if first is None:
+            raise Refusal("The inventory has neither postgresql nor valkey", "Put hosts into one of these groups")
+        self._host = self._cluster.hosts[first]
+        self.secrets = self._host["cluster_secrets_dir"]
+
+    def applications(self, arguments):
+        """Return the wished applications. Raises Refusal for a name that is none."""
+        found = {str(entry["name"]): entry for entry in entries(self._host["cluster_applications"])}
+        if not found:
+            raise Refusal("applications is empty: there is nothing to write", "Declare them as docs/endpoints.md says")
+        for name in arguments["names"]:
+            if name not in found:
+                near = difflib.get_close_matches(name, found, n=1)
+                raise Refusal(
+                    f"{name} is no application: allowed is {', '.join(found)}", f"Write {near[0]}" if near else ""
+                )
+        wished = arguments["names"] or list(found)
+        return [self._application(found[name], arguments) for name in wished]
+
+    def _application(self, entry, arguments):
+        name = entry["name"]
+        place = arguments["path"].replace("NAME", name) or os.path.join(arguments["dest"], name)
+        return Application(
+            name=name,
+            language=entry.get("language") or "",
+            folder=place.rstrip("/"),
+            postgresql=self._postgresql(entry) if entry.get("databases") else None,
+            valkey=self._valkey(name) if entry.get("valkey") else None,
+            actors=self._actors(name),
+        )
+
+    def _postgresql(self, entry):
+        name = entry["name"]
+        balancers = self._cluster.group("balancer")
+        if not balancers:
+            raise Refusal(
+                "The group balancer is empty, and applications connect to its pools", "Fill it, and run site.yml"
+            )
+        vip = self._host["cluster_vip"]
+        stores = [store for store in entries(self._host[EVENT_STORES]) if store["name"] == name]
+        return Postgresql(
+            hosts=(vip,) if vip else tuple(self._address(host) for host in balancers),
+            port=self._host.ports["pgbouncer"],
+            user=name,
+            password=self._password("patroni_users", "postgresql_user_", name),
+            databases=tuple(entry["databases"]),
+            certificate=self._host["pgbouncer_client_certificates"],
+            daemon={store["database"]: daemon_pool(store) for store in stores},
+        )
+
+    def _valkey(self, name):
+        nodes = [(node["address"], node["port"]) for node in self._cluster.valkey_nodes(self._cluster.group("valkey"))]
+        return Valkey(
+            nodes=tuple(nodes),
+            user=name,
+            password=self._password("valkey_users", "valkey_user_", name),
+            certificate=self._host["valkey_client_certificates"],
+        )
+
+    def _actors(self, name):
+        journal = next((each for each in entries(self._host[JOURNALS]) if each["name"] == name), None)
+        if journal is None:
+            return None
+        port = journal.get("port") or 4053
+        return Actors(journal, tuple(f"{self._address(host)}:{port}" for host in self._cluster.group(GROUP)))
+
+    def _address(self, host):
+        return self._host["cluster_addresses"][host]
+
+    def _password(self, variable, prefix, name):
+        """Return the password of a user: the inventory's, or the one that site.yml made."""
+        own = next((user.get("password") for user in self._host.declared.lists[variable] if user["name"] == name), None)
+        if own:
+            return own
+        password = reveal.read_or_create(self.secrets, prefix + name, may_create=False)
+        if VERIFIER.match(password):
+            raise Refusal(
+                f"The file {prefix}{name} in {self.secrets} came from recover_secrets.yml and has no password, only what one is checked by",
+                f"Write the password of {name} into the file, or make a new one with rotate_passwords.yml",
+            )
+        return password
+
+    def certificates(self, application):
+        """Return the files that belong to the application's certificate. Raises Refusal where the pair is missing."""
+        found = {"ca.crt": read_if_there(os.path.join(self._host["tls_folder"], "ca.crt"))}
+        base = os.path.join(self._host["tls_folder"], "clients", application.name)
+        found |= {name: read_if_there(base + ending) for name, ending in CERTIFICATE_FILES.items()}
+        missing = [name for name, content in found.items() if content is None]
+        if missing:
+            raise Refusal(
+                f"{base} lacks what becomes {', '.join(missing)} of {application.name}",
+                "Run site.yml, which issues certificates; with tls_provider own put them there",
+            )
+        found |= {name: read_if_there(base + ending) for name, ending in OTHER_FORMS.items()}
+        return {name: content for name, content in found.items() if content is not None}
+
+
+def logins(application):
+    """Return the places where an application logs in, as endpoint_check takes them."""
+    found = {"postgresql": [], "valkey": []}
+    if application.postgresql:
+        postgresql = application.postgresql
+        login = {"port": postgresql.port, "user": postgresql.user, "password": postgresql.password}
+        names = {name for database in postgresql.databases for name in pools(database)} | set(
+            postgresql.daemon.values()
+        )
+        found["postgresql"] = [
+            {**login, "host": host, "database": name} for host in postgresql.hosts for name in sorted(names)
+        ]
+    if application.valkey:
+        valkey = application.valkey
+        login = {"user": valkey.user, "password": valkey.password}
+        found["valkey"] = [{**login, "host": host, "port": port} for host, port in valkey.nodes]
+    return found
+
+
+def refuse_others(contents):
+    """Raise a Refusal for a folder with files of these names that are somebody else's, such as an application's own settings."""
+    for folder in contents:
+        there = [name for name in sorted(KNOWN_FILES) if os.path.lexists(os.path.join(folder, name))]
+        first = read_if_there(os.path.join(folder, FIRST)) or b""
+        if there and settings.NOTE.encode() not in first:
+            raise Refusal(
+                f"{folder} has {', '.join(there)}, which endpoints.yml did not write",
+                "Choose another endpoints_dir, or move these files away",
+            )
+
+
+def write(contents, check_mode):
+    """Write what differs, delete what an earlier run wrote and nobody needs any more; return the paths."""
+    changed = []
+    for folder, files in contents.items():
+        # What tells that the folder is ours comes first, so that a killed run can be repeated.
+        for name in sorted(KNOWN_FILES | files.keys(), key=lambda name: (name != FIRST, name)):
+            path = os.path.join(folder, name)
+            found = read_if_there(path)
+            if found == files.get(name):
+                continue
+            changed.append(path)
+            if check_mode:
+                continue
+            if name in files:
+                write_whole(path, files[name])
+            else:
+                os.unlink(path)
+    return changed
+
+
+FIRST = "environment"
+KNOWN_FILES = {*settings.FILES, "ca.crt", *CERTIFICATE_FILES, *OTHER_FORMS}

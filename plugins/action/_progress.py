@@ -1,0 +1,92 @@
+# Copyright: the holdfast.persistence authors
+# Apache License 2.0 (see LICENSE) or, at your option,
+# GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
+# SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
+"""Action plugin: run a module, and tell every few seconds how far the work on its host is."""
+
+from __future__ import annotations
+
+import contextlib
+import contextvars
+import copy
+import time
+from threading import Event, Thread
+
+from ansible.errors import AnsibleError
+from ansible.plugins.action.normal import ActionModule as Normal
+from ansible.utils.display import Display
+from ansible_collections.holdfast.persistence.plugins.module_utils.figures import span
+from ansible_collections.holdfast.persistence.plugins.module_utils.status.whom import single_query
+from ansible_collections.holdfast.persistence.plugins.modules._progress import DOCUMENTATION
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.arguments import documented
+
+DISPLAY = Display()
+# From one question to the next. A line comes at least every 10 s: an answer takes a moment.
+SECONDS = 8.0
+OWN = "holdfast.persistence._progress"
+# Reads what is under way, and nothing else of a host.
+LOOK = {"module_name": "holdfast.persistence._status", "module_args": single_query("host", certificates="")}
+
+
+class ActionModule(Normal):
+    """Stands in for the modules that meta/runtime.yml leads here, and runs the one that the module `progress` names.
+
+    A module speaks only at its end. So this one asks the host beside it, over a connection of its own.
+    """
+
+    def run(self, tmp=None, task_vars=None):
+        if self._task.action == OWN:
+            _spec, options = self.validate_argument_spec(documented(DOCUMENTATION))
+            # From here on it is a task of that module.
+            self._task = copy.copy(self._task)
+            self._task.action, self._task.args = options["module"], dict(options["options"])
+        if self._task.check_mode or self._task.async_val:
+            return super().run(tmp, task_vars)
+        with self._telling(task_vars or {}):
+            result = super().run(tmp, task_vars)
+        # A program has said why it refuses; the module `command` only that it did.
+        if result.get("rc") and result.get("cmd") and result.get("stderr"):
+            result["msg"] = result["stderr"].strip()
+        return result
+
+    @contextlib.contextmanager
+    def _telling(self, task_vars):
+        """Tell how far work is while the block runs."""
+        host = self._task.delegate_to or task_vars.get("inventory_hostname", "")
+        over, begun = Event(), time.monotonic()
+
+        def tell():
+            turn = begun + SECONDS
+            while not over.wait(max(0.0, turn - time.monotonic())):
+                turn = time.monotonic() + SECONDS
+                for line in self._aside()._look(task_vars) or [f"at work for {span(time.monotonic() - begun)}"]:
+                    if not over.is_set():
+                        DISPLAY.display(f"  {host}: {line}")
+
+        teller = Thread(target=contextvars.copy_context().run, args=(tell,), daemon=True)
+        teller.start()
+        try:
+            yield
+        finally:
+            over.set()
+            teller.join()
+
+    def _aside(self):
+        """Return a twin that may run another module at the same time: what connections keep of a command is its own."""
+        twin = copy.copy(self)
+        twin._connection = copy.copy(self._connection)
+        twin._connection._shell = copy.copy(self._connection._shell)
+        twin._connection._shell.tmpdir = None
+        twin._connection.become = copy.copy(self._connection.become)
+        return twin
+
+    def _look(self, task_vars):
+        """Return a line for each work under way on the host, or why nobody knows."""
+        try:
+            answer = self._execute_module(**copy.deepcopy(LOOK), task_vars=task_vars)
+            self.cleanup(force=True)
+        except AnsibleError as error:
+            answer = {"failed": True, "msg": str(error)}
+        if answer.get("failed"):
+            return [f"at work; how far can't be read: {answer.get('msg', 'no answer')}"]
+        return [work["text"] for work in answer["answers"]["host"]["result"].get("work", ())]

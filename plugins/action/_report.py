@@ -1,0 +1,124 @@
+# Copyright: the holdfast.persistence authors
+# Apache License 2.0 (see LICENSE) or, at your option,
+# GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
+# SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
+"""Action plugin: show a cluster, or what is wrong with it, to a person or a program."""
+
+from __future__ import annotations
+
+import datetime
+import json
+import os
+from dataclasses import asdict
+
+from ansible.errors import AnsibleActionFail
+from ansible.plugins.action import ActionBase
+from ansible.utils.display import Display
+from ansible_collections.holdfast.persistence.plugins.module_utils.files.content import replace_file
+from ansible_collections.holdfast.persistence.plugins.module_utils.findings import (
+    at_least,
+    by_severity,
+    to_dict,
+    worst,
+)
+from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.sessions import Session, check_pools
+from ansible_collections.holdfast.persistence.plugins.module_utils.programs import folder
+from ansible_collections.holdfast.persistence.plugins.module_utils.programs.layout import path_of
+from ansible_collections.holdfast.persistence.plugins.module_utils.status import model, render, verdict
+from ansible_collections.holdfast.persistence.plugins.module_utils.tls.authority import digests
+from ansible_collections.holdfast.persistence.plugins.modules._report import DOCUMENTATION
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.arguments import documented
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.programs import collection
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.report import page
+
+DISPLAY = Display()
+# The question with an engine's own rules, and what the inventory has where they apply.
+CHECKS = {"replication": ("postgresql", "patroni"), "shards": ("valkey", "valkey")}
+
+
+class ActionModule(ActionBase):
+    """Prints through Ansible's display, past the callback, so that lines stay lines; see the module `screen`."""
+
+    _requires_connection = False
+
+    def run(self, tmp=None, task_vars=None):
+        result = super().run(tmp, task_vars)
+        _spec, options = self.validate_argument_spec(documented(DOCUMENTATION))
+        answers = model.by_question(options["answers"], options["again"] or [{}] * len(options["answers"]))
+        seen = model.build(
+            cluster=options["cluster"],
+            time=datetime.datetime.now(datetime.UTC).strftime("%Y-%m-%d %H:%M:%S UTC"),
+            timing=options["timing"],
+            vip=options["vip"],
+            addresses=options["addresses"],
+            engines=options["engines"],
+            answers={**answers, "programs": [judged(answer) for answer in answers["programs"]]},
+            declared=options["declared"],
+            authorities=read_authorities(options["authority"]),
+            zones=options["zones"],
+        )
+        if options["view"] == "status":
+            show(options["format"], seen, render.render(seen))
+            return {**result, "changed": False}
+        findings = judge(seen, answers, options)
+        if options["view"] == "report":
+            return {**result, **self._write(options["file"], seen, findings)}
+        summary = {"findings": [to_dict(finding) for finding in findings], "worst": worst(findings) or ""}
+        show(options["format"], {"cluster": options["cluster"], **summary}, verdict.text(options["cluster"], findings))
+        grave = at_least(findings, options["fail_on"])
+        if grave:
+            message = f"{options['cluster']}: {verdict.headline(grave)}; each is listed above with its remedy"
+            return {**result, "changed": False, "failed": True, "msg": message}
+        return {**result, "changed": False}
+
+    def _write(self, file, seen, findings):
+        """Write the page; in check mode only say so. Its time makes every page a new one."""
+        path = os.path.abspath(file)
+        told = f"{seen['cluster']}: {verdict.headline(findings)}"
+        if self._task.check_mode:
+            return {"changed": True, "path": path, "msg": f"Would write {path}. {told}"}
+        try:
+            # It names addresses and databases: whoever made it decides who reads it.
+            replace_file(path, page.render(seen, findings), mode=0o600)
+        except OSError as error:
+            raise AnsibleActionFail(f"{path}: {error.strerror}; name another file in report_file") from error
+        return {"changed": True, "path": path, "msg": f"Wrote {path}. {told}"}
+
+
+def read_authorities(path):
+    """Return the digests of the authorities in the controller's file, none where there is no file."""
+    if not path or not os.path.exists(path):
+        return []
+    with open(path, encoding="utf-8") as stream:
+        return digests(stream.read())
+
+
+def judged(answer):
+    """Return how the collection's programs on a host compare with those that this controller would install."""
+    found = [
+        asdict(folder.state_of(name, path_of(name), collection.folder_of(name), seen))
+        for name, seen in answer.get("result", {}).items()
+    ]
+    return {"programs": found, "errors": answer.get("errors", [])}
+
+
+def judge(seen, answers, options):
+    """Return the findings of the model, of the engines' own rules, and of what pools and their primary tell only together."""
+    checks = {
+        name: next(filter(None, answers[question]), {}) if engine in options["engines"] else None
+        for question, (name, engine) in CHECKS.items()
+    }
+    days = options["certificate_days_warning"], options["certificate_days_critical"]
+    primary = (checks["postgresql"] or {}).get("result", {})
+    sessions = [Session(**session) for session in primary.get("sessions", [])]
+    pools = {
+        balancer: answer["servers"]
+        for balancer, answer in zip(options["addresses"], answers["pgbouncer"], strict=True)
+        if answer
+    }
+    return by_severity([*verdict.judge(seen, checks, days), *check_pools(sessions, pools)])
+
+
+def show(form, data, lines):
+    """Print data as JSON or the lines as they are."""
+    DISPLAY.display(json.dumps(data, indent=2) if form == "json" else "\n".join(lines))

@@ -1,0 +1,71 @@
+# Copyright: the holdfast.persistence authors
+# Apache License 2.0 (see LICENSE) or, at your option,
+# GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
+# SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
+"""Action that writes into the controller's folder which secrets and certificates a host has."""
+
+from __future__ import annotations
+
+import datetime
+import os
+
+from ansible.errors import AnsibleActionFail
+from ansible.plugins.action import ActionBase
+from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ansible_collections.holdfast.persistence.plugins.modules._secrets_recovery import ARGUMENTS
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.secrets.found import is_same, secrets
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls.recovery import recover
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls.store import Terms, read_if_there, write_whole
+
+
+def keep(folder: str, found: dict[str, str], check_mode: bool) -> list[str]:
+    """Write the secrets that the folder lacks. Returns their names. Raises Refusal where it has another one, after all others."""
+    written, other = [], []
+    for name, value in sorted(found.items()):
+        path = os.path.join(folder, name)
+        there = read_if_there(path)
+        if there is None:
+            written.append(name)
+            if not check_mode:
+                write_whole(path, f"{value}\n".encode())
+        elif not is_same(there.decode().strip(), value):
+            other.append(name)
+    if other:
+        raise Refusal(
+            f"{folder} has another {', '.join(other)} than this host, as after a rotation of passwords that was killed",
+            "Write the valid one into the file, or delete the file to take this host's, then run again with --limit this host",
+        )
+    return written
+
+
+class ActionModule(ActionBase):
+    """The action plugin."""
+
+    TRANSFERS_FILES = False
+    _requires_connection = True
+
+    def run(self, tmp=None, task_vars=None):
+        result = super().run(tmp, task_vars)
+        _checked, params = self.validate_argument_spec(ARGUMENTS)
+        # The answer has secrets, which a connection would print with -vvv; the task's own result has none.
+        self._play_context.no_log = True
+        answer = self._execute_module(
+            module_name="holdfast.persistence._secrets_recovery", module_args=self._task.args, task_vars=task_vars
+        )
+        if answer.get("failed"):
+            return answer
+        files, check_mode = answer["files"], self._task.check_mode
+        inside = {os.path.basename(path): text for path, text in files.items() if path.startswith(params["tls_dir"])}
+        now = datetime.datetime.now(datetime.UTC)
+        # Nothing is issued here, so how long certificates last does not matter.
+        terms = Terms(params["organization"], now, 0, 0, params["ca_days"])
+        try:
+            found = secrets(files, params["valkey_users"])
+            found.update({f"postgresql_user_{name}": verifier for name, verifier in answer["verifiers"].items()})
+            written = keep(params["folder"], found, check_mode)
+            if "ca.crt" in inside and not check_mode:
+                names = recover(params["tls_folder"], task_vars["inventory_hostname"], inside, terms)
+                written += [f"tls/{name}" for name in names]
+        except (Refusal, OSError) as error:
+            raise AnsibleActionFail(f"secrets_recovery: {error}") from None
+        return {**result, "changed": bool(written), "written": written}

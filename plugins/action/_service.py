@@ -1,0 +1,97 @@
+# Copyright: the holdfast.persistence authors
+# Apache License 2.0 (see LICENSE) or, at your option,
+# GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
+# SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
+"""Action plugin `service`: renders templates and collects the code of helper programs, then runs service_apply."""
+
+from __future__ import annotations
+
+import json
+from pathlib import Path
+
+from ansible.errors import AnsibleActionFail
+from ansible.plugins.action import ActionBase
+from ansible.template import trust_as_template
+from ansible_collections.holdfast.persistence.plugins.module_utils.programs.layout import VERSION, command_text, path_of
+from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ansible_collections.holdfast.persistence.plugins.modules._service import DOCUMENTATION
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.arguments import documented
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.reveal import Secrets
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.programs import collection
+
+UNITS = "/etc/systemd/system"
+ARGUMENTS = documented(DOCUMENTATION)
+RENDER = trust_as_template("lookup('ansible.builtin.template', __template, template_vars=__template_vars)")
+
+
+class ActionModule(ActionBase):
+    """Prepares everything on the controller, so that the host runs one module."""
+
+    TRANSFERS_FILES = False
+
+    def run(self, tmp=None, task_vars=None):
+        super().run(tmp, task_vars)
+        _spec, options = self.validate_argument_spec(ARGUMENTS)
+        arguments = {name: entries(options[name]) for name in ("files", "units")}
+        arguments |= {name: list(options[name]) for name in ("absent_units", "absent_paths")} | {"programs": []}
+        try:
+            for program in entries(options["programs"]):
+                present = program.get("state", "present") == "present"
+                add_program(arguments, Secrets(self._loader, task_vars).reveal(program) if present else program)
+        except Refusal as error:
+            raise AnsibleActionFail(str(error)) from None
+        arguments["files"] = [self._with_content(file) for file in arguments["files"]]
+        return self._execute_module(
+            module_name="holdfast.persistence._service_apply", module_args=arguments, task_vars=task_vars
+        )
+
+    def _with_content(self, entry):
+        file = {key: value for key, value in entry.items() if key not in ("template", "vars", "src", "lines")}
+        if "template" in entry:
+            names = {"__template": entry["template"], "__template_vars": entry.get("vars", {})}
+            file["content"] = self._templar.evaluate_expression(RENDER, local_variables=names)
+        elif "src" in entry:
+            file["content"] = Path(self._find_needle("files", entry["src"])).read_text(encoding="utf-8")
+        elif "lines" in entry:
+            file["content"] = "".join(f"{line}\n" for line in entry["lines"])
+        return file
+
+
+def entries(listed):
+    """Return the entries of a list and of the lists in it, without those whose only_if is false."""
+    flat = [entry for item in listed for entry in (item if isinstance(item, list) else [item])]
+    return [{key: entry[key] for key in entry if key != "only_if"} for entry in flat if entry.get("only_if", True)]
+
+
+def add_program(arguments, program):
+    """Add a helper program's code, files and units to the arguments of service_apply. Raises Refusal."""
+    name, command, units = program["name"], program.get("command"), collection.units_of(program["name"])
+    files = [*program.get("files", ()), *({"path": f"{UNITS}/{unit}", "content": text} for unit, text in units.items())]
+    if "settings" in program:
+        files.append(
+            {
+                "path": program.get("settings_file", f"/etc/holdfast/{name}.json"),
+                "content": json.dumps(program["settings"], indent=4, sort_keys=True) + "\n",
+                "owner": program.get("user", "root"),
+                "mode": "0600",
+                "sensitive": program.get("sensitive", False),
+            }
+        )
+    if command:
+        files.append({"path": command, "content": command_text(name), "mode": "0755"})
+    paths = [file["path"] for file in files]
+    if program.get("state", "present") == "absent":
+        arguments["programs"].append({"name": name})
+        arguments["absent_units"] += units
+        arguments["absent_paths"] += paths
+        return
+    arguments["programs"].append(
+        {"name": name, "files": collection.folder_of(name), "commands": [command] if command else []}
+    )
+    arguments["files"] += files
+    if units:
+        first, *others = units
+        # A service has loaded its code and settings; a timer or a path unit only its unit files.
+        loaded = (UNITS, "/etc/holdfast/", path_of(name)) if first.endswith(".service") else (UNITS,)
+        restart_on = [path for path in (*paths, f"{path_of(name)}/{VERSION}") if path.startswith(loaded)]
+        arguments["units"].append({"name": first, "enabled": True, "restart_on": restart_on, "starts": others})

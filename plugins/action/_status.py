@@ -1,0 +1,69 @@
+# Copyright: the holdfast.persistence authors
+# Apache License 2.0 (see LICENSE) or, at your option,
+# GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
+# SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
+"""Action plugin of the module status: chooses the questions for a host, and lives with one that is away."""
+
+from __future__ import annotations
+
+import gc
+import json
+
+from ansible.errors import AnsibleActionFail, AnsibleConnectionFailure
+from ansible.plugins.action import ActionBase
+from ansible_collections.holdfast.persistence.plugins.action._query import reason, rows
+from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ansible_collections.holdfast.persistence.plugins.module_utils.status.whom import questions, single_query
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.reveal import Secrets
+
+
+class ActionModule(ActionBase):
+    """Runs the module once with all questions that are this host's."""
+
+    def run(self, tmp=None, task_vars=None):
+        result = {**super().run(tmp, task_vars), "changed": False, "answers": {}, "errors": []}
+        # This process is a fork of the controller's. Packing the large module would make the collector go through all that it inherited.
+        gc.freeze()
+        _spec, options = self.validate_argument_spec(
+            {
+                "rules": {"type": "bool", "default": False},
+                "silent": {"type": "list", "elements": "str"},
+                "query": {"type": "str"},
+            }
+        )
+        if options["query"]:
+            return self._one(options["query"], task_vars)
+        host, present = task_vars["inventory_hostname"], task_vars["ansible_play_hosts_all"]
+        groups = {name: [each for each in hosts if each in present] for name, hosts in task_vars["groups"].items()}
+        names = questions(host, groups, options["rules"], options["silent"])
+        queries, secrets = task_vars["cluster_plan"]["checks"]["queries"], Secrets(self._loader, task_vars)
+        try:
+            wanted = {name: secrets.reveal(queries[name]) for name in names if name in queries}
+        except Refusal as error:
+            raise AnsibleActionFail(str(error)) from None
+        asked = {
+            name: {"candidates": rows(value.pop("candidates", None)), "options": value}
+            for name, value in wanted.items()
+        }
+        if not asked:
+            return result
+        try:
+            answer = self._execute_module(
+                module_name="holdfast.persistence._status",
+                module_args={"questions": json.dumps(asked)},
+                task_vars=task_vars,
+            )
+        except AnsibleConnectionFailure as error:
+            answer = {"failed": True, "msg": str(error)}
+        if answer.get("failed"):
+            return {**result, "errors": [reason("", answer)]}
+        return {**result, "answers": answer["answers"]}
+
+    def _one(self, name, task_vars):
+        """Return the result of one query with its default options."""
+        module = "holdfast.persistence._status"
+        done = self._execute_module(module_name=module, module_args=single_query(name), task_vars=task_vars)
+        answer = done.get("answers", {}).get(name, {})
+        if done.get("failed") or answer["errors"]:
+            raise AnsibleActionFail("; ".join(answer.get("errors", ())) or reason("", done))
+        return {"changed": False, **answer["result"]}

@@ -1,0 +1,60 @@
+# Copyright: the holdfast.persistence authors
+# Apache License 2.0 (see LICENSE) or, at your option,
+# GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
+# SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
+"""Lookup that returns the next steps of an operation."""
+
+from __future__ import annotations
+
+DOCUMENTATION = r"""
+name: _decide
+short_description: Return the next steps of an operation
+version_added: 0.3.0
+author: The holdfast.persistence authors (@holdfast)
+description:
+  - This lookup is private to the collection. It can change or be removed in any release.
+  - Passes the results that the playbook has registered on all hosts to the operation's planner, and returns its decision for the current host.
+  - A play variable with this lookup is evaluated for each task, so the decision always includes the latest results.
+options:
+  _terms:
+    description: The operation.
+    choices: [postgresql_upgrade, switchover]
+    required: true
+"""
+
+EXAMPLES = r"""
+- name: Show the steps
+  ansible.builtin.debug:
+    msg: "{{ lookup('holdfast.persistence._decide', 'switchover').steps }}"
+"""
+
+RETURN = r"""
+_raw:
+  description: C(steps), the names of the steps that apply to the host, and the values that they need.
+  type: list
+  elements: dict
+"""
+
+from ansible.plugins.lookup import LookupBase
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.operations import postgresql_upgrade, switchover
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.operations.run import Run
+
+OPERATIONS = {"postgresql_upgrade": postgresql_upgrade, "switchover": switchover}
+
+
+class LookupModule(LookupBase):
+    """The lookup plugin."""
+
+    def run(self, terms, variables=None, **kwargs):
+        operation, hostvars, groups = OPERATIONS[terms[0]], variables["hostvars"], variables["groups"]
+        hosts = dict.fromkeys(name for group in ("postgresql", "balancer", "backup") for name in groups.get(group, ()))
+        results = {
+            name: {
+                key.removeprefix(operation.PREFIX): value
+                for key, value in hostvars.raw_get(name).items()
+                if key.startswith(operation.PREFIX)
+            }
+            for name in hosts
+        }
+        run = Run(variables["__options"], groups, results, variables["ansible_check_mode"])
+        return [operation.decide(run, variables["inventory_hostname"])]

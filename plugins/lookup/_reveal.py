@@ -1,0 +1,52 @@
+# Copyright: the holdfast.persistence authors
+# Apache License 2.0 (see LICENSE) or, at your option,
+# GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
+# SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
+"""Lookup that fills in the secrets that a part of the host's plan refers to."""
+
+from __future__ import annotations
+
+DOCUMENTATION = r"""
+name: _reveal
+short_description: Fill in the secrets that a part of the host's plan refers to
+version_added: 0.3.0
+author: The holdfast.persistence authors (@holdfast)
+description:
+  - This lookup is private to the collection. It can change or be removed in any release.
+  - The variable C(cluster_plan) holds references in place of secrets. This lookup returns a copy of its argument with their current values.
+  - A missing secret is generated as by P(holdfast.persistence.secret#lookup).
+options:
+  _terms:
+    description: Parts of C(cluster_plan).
+    required: true
+"""
+
+EXAMPLES = r"""
+- name: Query etcd
+  holdfast.persistence.etcd_cluster_info:
+  module_defaults:
+    group/holdfast.persistence.etcd: "{{ lookup('holdfast.persistence._reveal', cluster_plan.etcd.connection) }}"
+"""
+
+RETURN = r"""
+_raw:
+  description: The arguments with their secrets.
+  type: list
+  elements: raw
+"""
+
+from ansible.errors import AnsibleError
+from ansible.plugins.lookup import LookupBase
+from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.reveal import Secrets
+
+
+class LookupModule(LookupBase):
+    """The lookup plugin."""
+
+    def run(self, terms, variables=None, **kwargs):
+        secrets = Secrets(self._loader, variables or {})
+        try:
+            return [secrets.reveal(term) for term in terms]
+        except Refusal as error:
+            raise AnsibleError(str(error)) from None

@@ -1,0 +1,436 @@
+#!/usr/bin/python
+# Copyright: the holdfast.persistence authors
+# Apache License 2.0 (see LICENSE) or, at your option,
+# GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
+# SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
+"""Module that runs one step of a restore on one host."""
+
+from __future__ import annotations
+
+DOCUMENTATION = r"""
+module: _pgbackrest_restore
+short_description: Run one step of the restore of a Patroni cluster
+version_added: 0.2.0
+author:
+  - The holdfast.persistence authors (@holdfast)
+description:
+  - This module is private to the collection. It can change or be removed in any release.
+  - Implements the steps of C(restore_postgresql.yml). Use that playbook instead of this module.
+  - Every step can be interrupted and repeated. A step waits for one that an interrupted run left behind on the same host.
+options:
+  step:
+    description:
+      - V(inspect) reports the host's data directory and the progress of a restore.
+      - V(plan) returns this host's remaining steps. On the restore host, it also chooses the backup and the timeline.
+      - V(guard) fails if starting Patroni would endanger a restore, the archive or existing backups.
+      - V(validate) checks directories and disk space. V(begin) records the plan.
+      - V(restore) sets the current data aside and copies the backup. V(set_aside) prepares a replica to be cloned.
+      - V(verify) recovers to the target in isolation, runs O(probes) and sets the passwords of O(users).
+      - V(reset_dcs) removes the cluster from etcd. V(roll_back) puts the original data back.
+      - V(serve) records that all members run. V(finish) ends the restore.
+      - V(cleanup) deletes the data that restores have kept.
+    type: str
+    choices: [inspect, plan, guard, validate, begin, restore, verify, reset_dcs, roll_back, set_aside, serve, finish, cleanup]
+    required: true
+  name:
+    description: Name of this host in the inventory.
+    type: str
+    required: true
+  stanza:
+    description: Name of the stanza and of the Patroni cluster.
+    type: str
+    required: true
+  data_dir:
+    description: PostgreSQL's data directory.
+    type: path
+    required: true
+  wal_dir:
+    description: Directory that C(pg_wal) links to. Empty if WAL is in O(data_dir).
+    type: path
+    default: ""
+  bin_dir:
+    description: Directory of PostgreSQL's programs.
+    type: path
+    required: true
+  version:
+    description: Installed major version of PostgreSQL.
+    type: str
+    required: true
+  socket_dir:
+    description: Directory of PostgreSQL's socket.
+    type: path
+    default: /var/run/postgresql
+  port:
+    description: Port of PostgreSQL.
+    type: int
+    default: 5432
+  state_dir:
+    description: Directory of the progress record and of the recovery log.
+    type: path
+    default: /var/lib/holdfast/restore
+  repositories:
+    description: Number of pgBackRest repositories.
+    type: int
+    default: 1
+  promotable:
+    description: Whether Patroni may promote this host.
+    type: bool
+    default: true
+  hosts:
+    description: RV(host) of every reachable PostgreSQL host, for V(plan) and V(guard).
+    type: list
+    elements: dict
+    default: []
+  absent:
+    description: Names of the PostgreSQL hosts that are not in O(hosts).
+    type: list
+    elements: str
+    default: []
+  action:
+    description: What V(plan) plans.
+    type: str
+    choices: [restore, back, cleanup]
+    default: restore
+  request:
+    description: The recovery target, for V(plan).
+    type: dict
+    suboptions:
+      type:
+        description: Type of the target.
+        type: str
+        choices: [latest, time, lsn, xid, name, backup]
+        default: latest
+      target:
+        description: The target. A time needs its UTC offset.
+        type: str
+        default: ""
+      exclusive:
+        description: Whether recovery stops just before the target.
+        type: bool
+        default: false
+      label:
+        description: Backup to start from. By default, the newest one before the target.
+        type: str
+        default: ""
+      timeline:
+        description: Timeline to follow. With V(0), the planner chooses.
+        type: int
+        default: 0
+      system_identifier:
+        description: System identifier of the cluster to restore. With V(0), the planner chooses.
+        type: int
+        default: 0
+  delta:
+    description: Whether the current data is overwritten instead of kept.
+    type: bool
+    default: false
+  new_cluster:
+    description: Whether V(guard) allows a new cluster although backups exist.
+    type: bool
+    default: false
+  restore:
+    description: RV(restore) of the restore host, for the steps after V(plan).
+    type: dict
+    default: {}
+  probes:
+    description: Queries that must each return true after recovery.
+    type: list
+    elements: dict
+    default: []
+    suboptions:
+      database:
+        description: Name of the database.
+        type: str
+        default: postgres
+      query:
+        description: SQL that returns one Boolean.
+        type: str
+        required: true
+  users:
+    description: Current passwords of roles. Roles that the restored data lacks are ignored.
+    type: list
+    elements: dict
+    default: []
+    suboptions:
+      name:
+        description: Name of the role.
+        type: str
+        required: true
+      password:
+        description: Password or SCRAM verifier.
+        type: str
+        required: true
+  timeout:
+    description: Seconds that recovery may take, and that a step waits for another one.
+    type: int
+    default: 3600
+attributes:
+  check_mode:
+    description: V(inspect), V(plan), V(guard) and V(validate) run. The other steps report a change without making it.
+    support: full
+  diff_mode:
+    description: There is no diff.
+    support: none
+"""
+
+EXAMPLES = r"""
+- name: Inspect the data directory
+  holdfast.persistence._pgbackrest_restore:
+    step: inspect
+    name: node1
+    stanza: lab
+    data_dir: /var/lib/postgresql/17/lab
+    bin_dir: /usr/lib/postgresql/17/bin
+    version: "17"
+  register: inspected
+
+- name: Preview a point-in-time recovery of a single host
+  holdfast.persistence._pgbackrest_restore:
+    step: plan
+    name: node1
+    stanza: lab
+    data_dir: /var/lib/postgresql/17/lab
+    bin_dir: /usr/lib/postgresql/17/bin
+    version: "17"
+    hosts: ["{{ inspected.host }}"]
+    request:
+      type: time
+      target: "2026-01-31 12:00:00+00:00"
+  check_mode: true
+"""
+
+RETURN = r"""
+host:
+  description: The host's data directory and its record of the last restore.
+  type: dict
+  returned: O(step=inspect)
+  sample: {name: node1, timeline: 2, primary: true, running: true}
+steps:
+  description: The remaining steps of this host, in order.
+  type: list
+  elements: str
+  returned: O(step=plan)
+  sample: [stop_replica, set_aside, start_replica]
+restore:
+  description: The restore. Only that of the restore host, which C(host) names, includes the plan.
+  type: dict
+  returned: O(step=plan)
+  sample: {id: 20261126T041243Z, host: node1, phase: planned}
+summary:
+  description: What the restore will do.
+  type: str
+  returned: O(step=plan)
+  sample: Restoring node1 to latest from backup 20261126-041243F on timeline 1.
+removed:
+  description: The directories that were deleted.
+  type: list
+  elements: str
+  returned: O(step=cleanup)
+  sample: [/var/lib/postgresql/17/lab.before-20261126T041243Z]
+"""
+
+import os
+import time
+from dataclasses import asdict, replace
+from typing import Any
+
+from ansible.module_utils.basic import AnsibleModule
+from ansible_collections.holdfast.persistence.plugins.module_utils.files.lock import locked
+from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest import (
+    archiver,
+    catalog,
+    locations,
+    recovery,
+    steps,
+)
+from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest.host import LocalHost, Settings
+from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest.repository import Backup
+from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest.steps import Host, State
+from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+
+READING = ("inspect", "plan", "guard", "validate")
+CHANGING = ("begin", "restore", "verify", "reset_dcs", "roll_back", "set_aside", "serve", "finish", "cleanup")
+
+
+def reported(params: dict[str, Any]) -> list[Host]:
+    """Return what the hosts have reported."""
+    return [Host(**{**host, "state": State(**host["state"])}) for host in params["hosts"]]
+
+
+def plan(module: AnsibleModule, local: LocalHost) -> dict[str, Any]:
+    """Return this host's steps and the restore. Raises Refusal."""
+    params, hosts = module.params, reported(module.params)
+    new_id = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime())
+    decision = steps.decide(params["action"], hosts, params["request"], delta=params["delta"], new_id=new_id)
+    state, summary = decision.state, ""
+    if params["action"] == "restore" and state.host == params["name"]:
+        if decision.needs_plan:
+            state = replace(state, plan=choose_backup(module, local, hosts))
+        for warning in state.plan["warnings"]:
+            module.warn(warning)
+        kept = "There is no rollback." if state.delta else f"The current data is kept as *.before-{state.id}."
+        summary = (
+            f"Finishing the restore {state.id}, which is open to clients already."
+            if "restore" not in decision.steps
+            else (
+                f"Restoring {state.host} to {steps.describe(state.request)} from backup {state.plan['backup']} on timeline "
+                f"{state.plan['timeline']}. The other hosts are cloned from it. {kept}"
+            )
+        )
+    return {"steps": decision.steps_of(params["name"]), "restore": asdict(state), "summary": summary}
+
+
+def choose_backup(module: AnsibleModule, local: LocalHost, hosts: list[Host]) -> dict[str, Any]:
+    """Return the plan for the request as plain data. Raises Refusal."""
+    params, options = module.params, dict(module.params["request"])
+    request = recovery.Request(recovery.parse_target(options.pop("type"), options.pop("target")), **options)
+    own = next(host for host in hosts if host.name == params["name"])
+    if params["absent"] and own.configured and (leader := local.leader()) in params["absent"]:
+        raise Refusal(
+            f"{leader} is in cluster_hosts_down, but holds the leader lock",
+            "Power it off and wait for the lock to expire, or remove it from cluster_hosts_down",
+        )
+    members = []
+    for host in hosts:
+        member = recovery.Member(
+            host.name, host.system_identifier, host.timeline, host.running and host.primary, position=host.position
+        )
+        if host is own and member.primary and module.check_mode:
+            member = replace(member, pending=member.position)
+        elif host is own and member.primary:
+            try:
+                member = replace(member, position=archiver.flush(local.server.query))
+            except Refusal as error:
+                module.warn(f"{host.name} could not archive its current WAL segment: {error}")
+        if member.system_identifier:
+            members.append(member)
+    found = catalog.read(local.pgbackrest, params["stanza"], range(1, params["repositories"] + 1))
+    chosen = recovery.plan(found, request, version=params["version"], now=time.time(), members=members)
+    return {
+        "backup": chosen.backup.label,
+        "size": chosen.backup.size,
+        "start": chosen.backup.start_lsn,
+        "tablespaces": catalog.tablespaces(local.pgbackrest, chosen.backup),
+        **{key: value for key, value in asdict(chosen).items() if key != "backup"},
+    }
+
+
+def guard(module: AnsibleModule, local: LocalHost) -> dict[str, Any]:
+    """Raise Refusal if Patroni must not be started or left as it is."""
+    params, hosts = module.params, reported(module.params)
+    steps.require_finished(hosts)
+    for host in hosts:
+        if host.overrides:
+            resets = " ".join(f"ALTER SYSTEM RESET {name};" for name in host.overrides)
+            raise Refusal(
+                f"postgresql.auto.conf on {host.name} overrides {', '.join(host.overrides)}, so its WAL may never reach the repository",
+                f"Run there: {resets} SELECT pg_reload_conf();",
+            )
+    # In check mode, a new host has neither pgBackRest nor its configuration yet.
+    unprepared = module.check_mode and not os.path.exists("/etc/systemd/system/pgbackrest-server.service")
+    if params["absent"] or unprepared or any(host.system_identifier for host in hosts):
+        return {}
+    backups: list[Backup] = []
+    for number in range(1, params["repositories"] + 1):
+        try:
+            backups += catalog.info(local.pgbackrest, params["stanza"], number).backups
+        except Refusal as error:
+            raise Refusal(f"Cannot read repository {number}: {error}", catalog.UNREADABLE) from error
+    if backups and not params["new_cluster"]:
+        newest = max(backups, key=lambda backup: backup.stop)
+        raise Refusal(
+            f"The PostgreSQL hosts have no data, but repository {newest.repository} holds backups of the cluster {params['stanza']} "
+            f"(the newest is {newest.label}). No new cluster was created",
+            f"To restore them, run restore_postgresql.yml -e confirm_restore={params['stanza']}, then site.yml again. "
+            f"To start with an empty cluster instead, run site.yml -e confirm_new_cluster={params['stanza']}",
+        )
+    # Patroni does not initialize a cluster while etcd remembers the previous one.
+    reset = params["new_cluster"] and all(host.configured for host in hosts)
+    if reset and not module.check_mode:
+        local.reset_dcs()
+    return {"changed": reset}
+
+
+def run(module: AnsibleModule, local: LocalHost) -> dict[str, Any]:
+    """Run the step and return the module's result. Raises Refusal, OSError."""
+    params, settings = module.params, local.settings
+    step, state = params["step"], State(**params["restore"])
+    # The kernel releases the lock when this process ends.
+    if os.path.isdir(settings.state_dir) and not locked(os.open(settings.state_dir, os.O_RDONLY), settings.timeout):
+        raise Refusal(
+            f"Another step of a restore is still running after {settings.timeout} s",
+            f"Find its process with `fuser -v {settings.state_dir}`",
+        )
+    if step == "inspect":
+        return {"host": asdict(local.inspect(params["name"], params["promotable"]))}
+    if step in ("plan", "guard"):
+        return {"plan": plan, "guard": guard}[step](module, local)
+    if step == "validate":
+        local.validate(replace(state, locations={}))
+        return {}
+    if step == "cleanup":
+        kept = locations.kept(settings.data_dir, local.load().locations)
+        for path in [] if module.check_mode else kept:
+            locations.Directories(settings.data_dir, {}, "").remove(path)
+        return {"changed": bool(kept), "removed": kept}
+    return {"changed": module.check_mode or steps.perform(step, local, state)}
+
+
+def main() -> None:
+    """Run the module."""
+    request = {
+        "type": {"type": "str", "default": "latest", "choices": list(recovery.KINDS)},
+        "target": {"type": "str", "default": ""},
+        "exclusive": {"type": "bool", "default": False},
+        "label": {"type": "str", "default": ""},
+        "timeline": {"type": "int", "default": 0},
+        "system_identifier": {"type": "int", "default": 0},
+    }
+    probe = {"database": {"type": "str", "default": "postgres"}, "query": {"type": "str", "required": True}}
+    user = {"name": {"type": "str", "required": True}, "password": {"type": "str", "required": True, "no_log": True}}
+    module = AnsibleModule(
+        argument_spec={
+            "step": {"type": "str", "required": True, "choices": [*READING, *CHANGING]},
+            "name": {"type": "str", "required": True},
+            "stanza": {"type": "str", "required": True},
+            "data_dir": {"type": "path", "required": True},
+            "wal_dir": {"type": "path", "default": ""},
+            "bin_dir": {"type": "path", "required": True},
+            "version": {"type": "str", "required": True},
+            "socket_dir": {"type": "path", "default": "/var/run/postgresql"},
+            "port": {"type": "int", "default": 5432},
+            "state_dir": {"type": "path", "default": "/var/lib/holdfast/restore"},
+            "repositories": {"type": "int", "default": 1},
+            "promotable": {"type": "bool", "default": True},
+            "hosts": {"type": "list", "elements": "dict", "default": []},
+            "absent": {"type": "list", "elements": "str", "default": []},
+            "action": {"type": "str", "default": "restore", "choices": ["restore", "back", "cleanup"]},
+            "request": {"type": "dict", "options": request},
+            "delta": {"type": "bool", "default": False},
+            "new_cluster": {"type": "bool", "default": False},
+            "restore": {"type": "dict", "default": {}},
+            "probes": {"type": "list", "elements": "dict", "default": [], "options": probe},
+            "users": {"type": "list", "elements": "dict", "default": [], "options": user},
+            "timeout": {"type": "int", "default": 3600},
+        },
+        required_if=[("step", "plan", ["request"])],
+        supports_check_mode=True,
+    )
+    params = module.params
+    settings = Settings(
+        # Behind a symbolic link, the restored data belongs where the original data was.
+        data_dir=os.path.realpath(params["data_dir"]),
+        wal_dir=params["wal_dir"] and os.path.realpath(params["wal_dir"]),
+        **{key: params[key] for key in ("stanza", "bin_dir", "socket_dir", "port", "state_dir", "timeout", "probes")},
+        passwords={user["name"]: user["password"] for user in params["users"]},
+    )
+    try:
+        module.exit_json(**{"changed": False, **run(module, LocalHost(settings))})
+    except Refusal as error:
+        module.fail_json(msg=f"{error}. Nothing was changed." if params["step"] in ("plan", "validate") else str(error))
+    except OSError as error:
+        module.fail_json(msg=f"{error}. Correct this and run the playbook again.")
+
+
+if __name__ == "__main__":
+    main()

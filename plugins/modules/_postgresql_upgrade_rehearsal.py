@@ -1,0 +1,199 @@
+#!/usr/bin/python
+# Copyright: the holdfast.persistence authors
+# Apache License 2.0 (see LICENSE) or, at your option,
+# GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
+# SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
+"""Module that tries an upgrade of PostgreSQL on a restored backup."""
+
+from __future__ import annotations
+
+DOCUMENTATION = r"""
+module: _postgresql_upgrade_rehearsal
+short_description: Try an upgrade of PostgreSQL on the newest backup
+version_added: 0.2.0
+author:
+  - The holdfast.persistence authors (@holdfast)
+description:
+  - This module is private to the collection. It can change or be removed in any release.
+  - Restores the newest physical backup on this host, where nobody uses it, upgrades it by C(pg_upgrade), and takes it down.
+  - Says how long the upgrade of the cluster will take. Needs a host on which the role C(backup) has set up drills, and room for the data.
+  - The verdict is kept beside the proofs of drills. A rehearsal that is killed counts as failed.
+options:
+  step:
+    description: V(rehearse) tries the upgrade. V(look) only tells whether the last rehearsal worked, and is younger than a day.
+    type: str
+    choices: [rehearse, look]
+    default: rehearse
+    version_added: 0.3.0
+  version:
+    description: The major version to go to.
+    type: int
+    required: true
+  bin_dir:
+    description: Folder of its programs.
+    type: path
+    required: true
+  probes:
+    description: Queries that must each return C(t) after the upgrade.
+    type: list
+    elements: dict
+    default: []
+    suboptions:
+      database:
+        description: Name of the database.
+        type: str
+        default: postgres
+      query:
+        description: SQL that returns one boolean.
+        type: str
+        required: true
+  timeout:
+    description: Seconds that recovery of the backup may take.
+    type: int
+    default: 86400
+attributes:
+  check_mode:
+    description: Only looks.
+    support: full
+  diff_mode:
+    description: There is no diff.
+    support: none
+"""
+
+EXAMPLES = r"""
+- name: Try the upgrade to PostgreSQL 17 on the newest backup
+  holdfast.persistence._postgresql_upgrade_rehearsal:
+    version: 17
+    bin_dir: /usr/lib/postgresql/17/bin
+  register: rehearsal
+
+- name: Try it, and ask whether the orders are there
+  holdfast.persistence._postgresql_upgrade_rehearsal:
+    version: 17
+    bin_dir: /usr/lib/postgresql/17/bin
+    probes:
+      - {database: orders, query: SELECT count(*) > 0 FROM orders}
+"""
+
+RETURN = r"""
+problem:
+  description: Why rehearsals do not speak for the upgrade; empty if the last one does.
+  type: str
+  returned: with O(step=look), and in check mode
+  sample: the upgrade to PostgreSQL 17 was not rehearsed
+  version_added: 0.3.0
+backup:
+  description: Label of the backup.
+  type: str
+  returned: after a rehearsal
+  sample: 20261126-041243F
+seconds:
+  description: How long the upgrade took (C(upgrade)), sorting indexes anew (C(sort)), and how long clients will wait (C(stop)), estimated.
+  type: dict
+  returned: after a rehearsal
+  sample: {upgrade: 4.1, sort: 0.3, stop: 14.4}
+indexes:
+  description: How many indexes had to be sorted anew.
+  type: int
+  returned: after a rehearsal
+  sample: 12
+"""
+
+import os
+from functools import partial
+from typing import Any
+
+from ansible.module_utils.basic import AnsibleModule
+from ansible_collections.holdfast.persistence.plugins.module_utils.backup import (
+    account,
+    clock,
+    instance,
+    physical,
+    proofs,
+    store,
+)
+from ansible_collections.holdfast.persistence.plugins.module_utils.backup import context as contexts
+from ansible_collections.holdfast.persistence.plugins.module_utils.backup.context import Context
+from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest.repository import newest
+from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.rehearsal import (
+    Rehearsal,
+    rehearse,
+)
+from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.server import Server
+from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+
+# Beside that of drills.
+PORT = 5435
+
+
+def look(version: int) -> dict[str, Any]:
+    """Tell what earlier rehearsals say of an upgrade; a host without backup jobs has had none. Raises Refusal."""
+    found, _unreadable = store.read_proofs(contexts.load().backup_dir) if os.path.exists(contexts.CONFIG) else ([], [])
+    return {"problem": proofs.unrehearsed(found, version, clock.now().timestamp())}
+
+
+def note(context: Context, label: str, version: int, problem: str, stop: float | None = None) -> None:
+    """Keep the verdict over a backup. stop: seconds that clients will wait. Raises Refusal, OSError."""
+    verdict, checks = "failed" if problem else "proved", (proofs.Check("upgrade", not problem, problem),)
+    name = proofs.rehearsal_name(version)
+    proof = proofs.Proof(proofs.UPGRADE, label, name, clock.stamp(), verdict, rto_seconds=stop, checks=checks)
+    with account.working_in(context.backup_dir):
+        store.write_proof(context.backup_dir, proof)
+
+
+def try_on(context: Context, arguments: list[str], params: dict[str, Any]) -> Rehearsal:
+    """Restore a backup by these arguments of pgBackRest, and upgrade it. Raises Refusal, OSError."""
+    parent = os.path.join(context.backup_dir, account.SERVERS)
+    with instance.restored(context, arguments, parent=parent, port=PORT, timeout=params["timeout"]) as found:
+        where = (instance.USER, found.folder, found.port)
+        version = int(found.query("SHOW server_version_num")) // 10000
+        old = Server(version, found.data_dir, found.bin_dir, *where, os.path.join(found.folder, "postgresql.conf"))
+        new = Server(params["version"], os.path.join(found.folder, "new"), params["bin_dir"], *where)
+        return rehearse(old, new, params["probes"], os.cpu_count() or 1)
+
+
+def run(context: Context, params: dict[str, Any]) -> dict[str, Any]:
+    """Try the upgrade on the newest backup, keep the verdict, tell. Raises Refusal, OSError."""
+    own = [item for item in context.section("pgbackrest")["repositories"] if item["own"]]
+    if not own:
+        raise Refusal("this host restores from no repository", "Run the rehearsal on the backup host")
+    number = own[0]["number"]
+    backup = newest([item for item in physical.look(context, number).backups if item.repository == number])
+    if backup is None:
+        raise Refusal(f"repository {own[0]['name']} has no backup", "Make one by backup.yml")
+    keep = partial(note, context, backup.label, params["version"])
+    with contexts.lock("drill", 60, "a rehearsal of an upgrade"):
+        keep("it did not come to its end")
+        try:
+            done = try_on(context, [f"--repo={number}", f"--set={backup.label}", "--type=default"], params)
+        except (Refusal, OSError) as error:
+            keep(str(error))
+            raise
+        keep("", round(done.stop, 1))
+    seconds = {"upgrade": round(done.upgrade, 1), "sort": round(done.sort, 1), "stop": round(done.stop, 1)}
+    return {"backup": backup.label, "seconds": seconds, "indexes": done.indexes}
+
+
+def main() -> None:
+    """Run the module."""
+    probe = {"database": {"type": "str", "default": "postgres"}, "query": {"type": "str", "required": True}}
+    module = AnsibleModule(
+        argument_spec={
+            "step": {"type": "str", "choices": ["rehearse", "look"], "default": "rehearse"},
+            "version": {"type": "int", "required": True},
+            "bin_dir": {"type": "path", "required": True},
+            "probes": {"type": "list", "elements": "dict", "default": [], "options": probe},
+            "timeout": {"type": "int", "default": 86400},
+        },
+        supports_check_mode=True,
+    )
+    try:
+        if module.check_mode or module.params["step"] == "look":
+            module.exit_json(changed=False, **look(module.params["version"]))
+        module.exit_json(changed=True, **run(contexts.load(), module.params))
+    except (Refusal, OSError) as error:
+        module.fail_json(msg=f"The cluster was not touched. The upgrade would fail, or could not be tried: {error}")
+
+
+if __name__ == "__main__":
+    main()

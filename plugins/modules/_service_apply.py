@@ -1,0 +1,304 @@
+#!/usr/bin/python
+# Copyright: the holdfast.persistence authors
+# Apache License 2.0 (see LICENSE) or, at your option,
+# GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
+# SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
+"""Module that installs helper programs, writes files and manages units in one execution."""
+
+from __future__ import annotations
+
+DOCUMENTATION = r"""
+module: _service_apply
+short_description: Apply the helper programs, files and units of a service
+version_added: 0.3.0
+author:
+  - The holdfast.persistence authors (@holdfast)
+description:
+  - This module is private to the collection. It can change or be removed in any release.
+  - The action M(holdfast.persistence._service) runs this module with the code and the files that it has prepared. Use that action.
+  - C(/usr/local/lib/holdfast/programs/NAME) is a symbolic link to a build in the same directory. A new build is written completely and
+    compiled before the link moves, so that a start or an interrupted run finds either the old program or the new one.
+options:
+  programs:
+    description: The helper programs.
+    type: list
+    elements: dict
+    default: []
+    suboptions:
+      name: {description: Name of the program., type: str, required: true}
+      files:
+        description: Content of each file, by its path in the program's directory. Without files the program is deleted.
+        type: dict
+        default: {}
+      commands:
+        description: Paths at which the program is called, which are therefore not left over from an earlier release.
+        type: list
+        elements: path
+        default: []
+  files:
+    description: Files and directories. Missing parent directories are created for root, with mode 0755.
+    type: list
+    elements: dict
+    default: []
+    suboptions:
+      path: {description: Absolute path., type: path, required: true}
+      content: {description: Content of the file. A path without content is a directory., type: str}
+      owner: {description: Name of the owning user., type: str, default: root}
+      group: {description: Name of the owning group. The name of the user if not given., type: str}
+      mode: {description: "Permissions in octal. The default is V(0644), or V(0755) for a directory.", type: str}
+      sensitive: {description: Never show the content in a diff., type: bool, default: false}
+      validate: {description: Command that validates the new file. C(%s) stands for its path., type: list, elements: str}
+  units:
+    description: See O(holdfast.persistence._service#module:units).
+    type: list
+    elements: dict
+    default: []
+  absent_units:
+    description: Units to stop and disable first.
+    type: list
+    elements: str
+    default: []
+  absent_paths:
+    description: Paths to delete first.
+    type: list
+    elements: path
+    default: []
+attributes:
+  check_mode:
+    description: Reports what would be installed, written, restarted and deleted.
+    support: full
+  diff_mode:
+    description: Shows the lines that change, except in sensitive files.
+    support: full
+"""
+
+EXAMPLES = r"""
+- name: Install a program of one file
+  holdfast.persistence._service_apply:
+    programs:
+      - name: example
+        files:
+          __main__.py: print("example")
+          VERSION: 0.3.0
+
+- name: Start a unit
+  holdfast.persistence._service_apply:
+    units:
+      - name: example.service
+"""
+
+RETURN = r"""
+replaced:
+  description: The programs that were installed or deleted. M(holdfast.persistence._service) describes the other results.
+  type: list
+  elements: str
+  returned: always
+  sample: [patroni-guard]
+"""
+
+import compileall
+import glob
+import os
+import shutil
+import tempfile
+import time
+from collections.abc import Collection, Mapping
+from dataclasses import replace
+from typing import Any
+
+from ansible.module_utils.basic import AnsibleModule
+from ansible_collections.holdfast.persistence.plugins.module_utils.files.content import make_folders, read_text, sync
+from ansible_collections.holdfast.persistence.plugins.module_utils.files.keep import FILE, keep_files
+from ansible_collections.holdfast.persistence.plugins.module_utils.programs.disk import read_build
+from ansible_collections.holdfast.persistence.plugins.module_utils.programs.folder import (
+    FILE_MODE,
+    Build,
+    diff_of,
+    differences,
+)
+from ansible_collections.holdfast.persistence.plugins.module_utils.programs.layout import FOLDER, VERSION, path_of
+from ansible_collections.holdfast.persistence.plugins.module_utils.programs.remains import (
+    CODE,
+    PLACES,
+    Old,
+    old_paths,
+    remains_of,
+)
+from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ansible_collections.holdfast.persistence.plugins.module_utils.systemd.keep import keep_unit
+from ansible_collections.holdfast.persistence.plugins.module_utils.systemd.remove import remove_all
+from ansible_collections.holdfast.persistence.plugins.module_utils.systemd.unit import CLOCK_GRAIN
+
+FOLDER_MODE = 0o755
+UNITS = "/etc/systemd/system"
+
+
+def install(name: str, files: Mapping[str, str]) -> None:
+    """Write a new build and move the program's link to it. Raises OSError, after which the old one is in place."""
+    make_folders(FOLDER, FOLDER_MODE)
+    build = tempfile.mkdtemp(prefix=f".{name}.", dir=FOLDER)
+    try:
+        write_files(build, files)
+        compileall.compile_dir(build, quiet=2, stripdir=build, prependdir=path_of(name))
+        # Whatever the umask is: services of other users read them, too.
+        for folder, _folders, names in os.walk(build):
+            os.chmod(folder, FOLDER_MODE)
+            for each in names:
+                os.chmod(os.path.join(folder, each), FILE_MODE)
+            sync(folder)
+        link = f"{build}.link"
+        os.symlink(os.path.basename(build), link)
+        os.replace(link, path_of(name))
+    except BaseException:
+        shutil.rmtree(build)
+        raise
+    sync(FOLDER)
+
+
+def write_files(build: str, files: Mapping[str, str]) -> None:
+    """Write the files of a build, each on disk."""
+    for relative, content in files.items():
+        path = os.path.join(build, relative)
+        os.makedirs(os.path.dirname(path), exist_ok=True)
+        with open(path, "w", encoding="utf-8") as stream:
+            os.fchmod(stream.fileno(), FILE_MODE)
+            stream.write(content)
+            stream.flush()
+            os.fsync(stream.fileno())
+
+
+def clean(name: str) -> None:
+    """Delete what belongs to no build in use."""
+    for entry in read_build(name).others:
+        path = os.path.join(FOLDER, entry)
+        if os.path.islink(path):
+            os.unlink(path)
+        else:
+            shutil.rmtree(path)
+
+
+def read_old(names: Collection[str]) -> Old:
+    """Return what an earlier release may have left. The units of these programs are about to be written anew."""
+    files, code = {}, []
+    for place in filter(os.path.isdir, PLACES):
+        for entry in os.scandir(place):
+            if entry.is_file(follow_symlinks=False):
+                files[entry.path] = CODE in read_text(entry.path)
+        if os.path.isdir(f"{place}/{CODE}"):
+            code.append(place)
+    possible = old_paths(names) & set(files)
+    texts = [read_text(path) for path in glob.glob(f"{UNITS}/*.service") if stem(path) not in names] if possible else []
+    words = {word for text in texts for word in text.split()}
+    return Old(files, code, possible & words)
+
+
+def stem(path: str) -> str:
+    """Return the name of a unit file without its type."""
+    return os.path.basename(path).rpartition(".")[0]
+
+
+def needs_change(name: str, files: Mapping[str, str], build: Build) -> bool:
+    """Return whether a program is not as wished."""
+    if files:
+        return not build.exists or bool(build.others) or bool(differences(path_of(name), files, build))
+    return build.exists or bool(build.others) or os.path.islink(path_of(name))
+
+
+def keep_folders(module: AnsibleModule) -> dict[str, Any]:
+    """Read, replace where not in check mode, return the folders' part of the result. Raises Refusal and OSError."""
+    wishes = {element["name"]: element["files"] for element in module.params["programs"]}
+    builds = {name: read_build(name) for name in wishes}
+    if blockers := [build.blocker for build in builds.values() if build.blocker]:
+        raise Refusal(f"{'; '.join(blockers)}. Nothing was changed.")
+    changing = [name for name, files in wishes.items() if needs_change(name, files, builds[name])]
+    commands = [path for element in module.params["programs"] for path in element["commands"]]
+    old = read_old(wishes) if wishes else Old({}, [], set())
+    remains = remains_of(wishes, commands, old)
+    later = [path for path in remains_of(wishes, commands, replace(old, called=())) if path not in remains]
+    if not module.check_mode:
+        for name in changing:
+            if wishes[name]:
+                if differences(path_of(name), wishes[name], builds[name]) or not builds[name].exists:
+                    install(name, wishes[name])
+            elif os.path.islink(path_of(name)):
+                os.unlink(path_of(name))
+            clean(name)
+    return {
+        "changed": bool(changing),
+        "replaced": changing,
+        "remains": remains,
+        "called": later,
+        "diff": [{"prepared": diff_of(path_of(name), wishes[name], builds[name])} for name in changing],
+    }
+
+
+def keep_units(module: AnsibleModule, pending: list[str]) -> tuple[dict[str, Any], list[dict[str, Any]]]:
+    """Return the result for each unit, and the options of those that are left for a later call. Raises Refusal and OSError."""
+    results, deferred = {}, []
+    for unit in module.params["units"]:
+        options = {name: value for name, value in unit.items() if name != "defer"}
+        results[unit["name"]] = done = keep_unit(module, {**options, "pending": pending}, unit.get("defer", ()))
+        # The later call waits for a unit that was started without blocking.
+        starting = unit.get("defer") and unit.get("no_block") and done["state"] != "active" and not module.check_mode
+        if done.get("deferred") or starting:
+            deferred.append({**options, "no_block": False})
+    return results, deferred
+
+
+def run(module: AnsibleModule) -> dict[str, Any]:
+    """Remove what is absent, then apply programs, files and units in this order. Raises Refusal and OSError."""
+    params = module.params
+    removed = remove_all(module, params["absent_units"], params["absent_paths"])
+    folders = keep_folders(module)
+    files = keep_files(module, params["files"])
+    if (files["changed"] or folders["changed"]) and params["units"]:
+        # A file that changed just before its unit started would count as not loaded.
+        time.sleep(CLOCK_GRAIN)
+    versions = [f"{path_of(name)}/{VERSION}" for name in folders["replaced"]]
+    units, deferred = keep_units(module, [*files["changed_paths"], *versions])
+    remains = remove_all(module, [], folders["remains"])
+    changes = [part for part in (removed, *units.values(), remains) if part["changed"]]
+    return {
+        "changed": bool(folders["changed"] or files["changed"] or changes),
+        "changed_paths": files["changed_paths"],
+        "replaced": folders["replaced"],
+        "called": folders["called"],
+        "units": {name: {key: unit[key] for key in ("state", "actions", "reasons")} for name, unit in units.items()},
+        "deferred": deferred,
+        "diff": [*folders["diff"], *files["diff"], *(part["diff"] for part in changes)],
+    }
+
+
+class ServiceModule(AnsibleModule):
+    """A module whose journal entry has names only, and no code, settings or file content."""
+
+    def _log_invocation(self) -> None:
+        names = [entry["name"] for entry in (*self.params["programs"], *self.params["units"])]
+        self.log("Invoked for " + ", ".join([*names, *(file["path"] for file in self.params["files"])]))
+
+
+def main() -> None:
+    """Run the module."""
+    program = {
+        "name": {"type": "str", "required": True},
+        "files": {"type": "dict", "default": {}},
+        "commands": {"type": "list", "elements": "path", "default": []},
+    }
+    module = ServiceModule(
+        argument_spec={
+            "programs": {"type": "list", "elements": "dict", "default": [], "options": program},
+            "files": {"type": "list", "elements": "dict", "default": [], "options": FILE},
+            "units": {"type": "list", "elements": "dict", "default": []},
+            "absent_units": {"type": "list", "elements": "str", "default": []},
+            "absent_paths": {"type": "list", "elements": "path", "default": []},
+        },
+        supports_check_mode=True,
+    )
+    try:
+        module.exit_json(**run(module))
+    except (Refusal, OSError) as error:
+        module.fail_json(msg=str(error))
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,97 @@
+#!/usr/bin/python
+# Copyright: the holdfast.persistence authors
+# Apache License 2.0 (see LICENSE) or, at your option,
+# GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
+# SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
+"""Module that deletes all keys of a Valkey cluster."""
+
+from __future__ import annotations
+
+DOCUMENTATION = r"""
+module: _valkey_flush
+short_description: Delete all keys of a Valkey cluster
+version_added: 0.2.0
+author:
+  - The holdfast.persistence authors (@holdfast)
+description:
+  - This module is private to the collection. It can change or be removed in any release.
+  - For a cache whose database was taken to an earlier state. What it holds is newer than the database then, and wrong.
+  - Every slot must have a primary that answers, so that no key stays behind.
+options:
+  nodes:
+    description: Where members of the cluster listen, each as C(address:port). The first that answers is asked for the others.
+    type: list
+    elements: str
+    required: true
+extends_documentation_fragment:
+  - holdfast.persistence.valkey
+attributes:
+  check_mode:
+    description: Says how many keys would be deleted.
+    support: full
+  diff_mode:
+    description: Shows the number of keys before and after.
+    support: full
+seealso:
+  - module: holdfast.persistence.valkey_restore
+"""
+
+EXAMPLES = r"""
+- name: Empty the cache
+  holdfast.persistence._valkey_flush:
+    nodes: ["198.18.0.11:7001", "198.18.0.12:7001"]
+
+- name: Count what would be deleted
+  holdfast.persistence._valkey_flush:
+    nodes: ["198.18.0.11:7001", "198.18.0.12:7001"]
+  check_mode: true
+"""
+
+RETURN = r"""
+deleted:
+  description: Number of keys that were deleted, or would be.
+  type: int
+  returned: success
+  sample: 48213
+"""
+
+from typing import Any
+
+from ansible.module_utils.basic import AnsibleModule, missing_required_lib
+from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ansible_collections.holdfast.persistence.plugins.module_utils.valkey import connection
+from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.connection import Fleet, ValkeyError
+from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.nodes import endpoints
+from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.saving.restore_run import Target
+
+ARGUMENTS: dict[str, Any] = {
+    "nodes": {"type": "list", "elements": "str", "required": True},
+    **connection.argument_spec(),
+}
+
+
+def run(module: AnsibleModule) -> dict[str, Any]:
+    """Delete, or say what would be. Returns the result. Raises Refusal, ValkeyError."""
+    with Fleet(connection.options_from(module.params)) as fleet:
+        cluster = Target(endpoints(module.params["nodes"]), fleet)
+        view = cluster.look()
+        keys = sum(server.keys for server in cluster.servers(view).values())
+        if keys and not module.check_mode:
+            cluster.flush(view)
+    return {"changed": keys > 0, "deleted": keys, "diff": {"before": f"{keys} keys\n", "after": "0 keys\n"}}
+
+
+def main() -> None:
+    """Run the module."""
+    module = AnsibleModule(argument_spec=ARGUMENTS, supports_check_mode=True)
+    if connection.library is None:
+        module.fail_json(msg=missing_required_lib("valkey or redis"), exception=connection.LIBRARY_ERROR)
+    try:
+        result = run(module)
+    except (Refusal, ValkeyError) as error:
+        module.fail_json(msg=str(error))
+    module.exit_json(**result)
+
+
+if __name__ == "__main__":
+    main()
