@@ -12,23 +12,23 @@ import re
 
 from ansible.errors import AnsibleActionFail, AnsibleError
 from ansible.plugins.action import ActionBase
-from ansible_collections.holdfast.persistence.plugins.module_utils.applications import settings
-from ansible_collections.holdfast.persistence.plugins.module_utils.applications.access import (
+from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ansible_collections.holdfast.persistence.plugins.modules._endpoints import ARGUMENTS
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.applications import settings
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.applications.access import (
     Actors,
     Application,
     Postgresql,
     Valkey,
     pools,
 )
-from ansible_collections.holdfast.persistence.plugins.module_utils.applications.model import (
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.applications.model import (
     EVENT_STORES,
     GROUP,
     JOURNALS,
     entries,
 )
-from ansible_collections.holdfast.persistence.plugins.module_utils.applications.stores import daemon_pool
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from ansible_collections.holdfast.persistence.plugins.modules._endpoints import ARGUMENTS
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.applications.stores import daemon_pool
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.model import reveal, variables
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls.store import read_if_there, write_whole
 

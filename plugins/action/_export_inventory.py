@@ -14,12 +14,12 @@ import yaml
 from ansible import template
 from ansible.errors import AnsibleActionFail, AnsibleError
 from ansible.plugins.action import ActionBase
-from ansible_collections.holdfast.persistence.plugins.module_utils.inventory import document
 from ansible_collections.holdfast.persistence.plugins.module_utils.inventory.model import Host
-from ansible_collections.holdfast.persistence.plugins.module_utils.inventory.plan import plan
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 from ansible_collections.holdfast.persistence.plugins.modules._export_inventory import DOCUMENTATION
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.arguments import documented
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.export import document
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.export.plan import plan
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.model import definitions
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.templates import plain
 

@@ -10,9 +10,9 @@ import contextlib
 import time
 
 from ansible.plugins.action import ActionBase
-from ansible_collections.holdfast.persistence.plugins.module_utils.preflight import clock
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.model import monitoring, variables
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.preflight import clock
 
 
 class ActionModule(ActionBase):

@@ -13,11 +13,11 @@ import pwd
 import yaml
 from ansible.errors import AnsibleActionFail, AnsibleError
 from ansible.plugins.action import ActionBase
-from ansible_collections.holdfast.persistence.plugins.module_utils.kubernetes import render
-from ansible_collections.holdfast.persistence.plugins.module_utils.kubernetes.model import Postgresql, Tier, Valkey
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal, Refusals
 from ansible_collections.holdfast.persistence.plugins.modules._kubernetes_manifests import DOCUMENTATION
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.arguments import documented
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.kubernetes import render
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.kubernetes.model import Postgresql, Tier, Valkey
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.model import patroni, reveal, secrets, variables
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.cluster import Facts
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.templates import plain

@@ -14,11 +14,16 @@ from collections.abc import Mapping
 
 from ansible.plugins.action import ActionBase
 from ansible.release import __version__
-from ansible_collections.holdfast.persistence.plugins.module_utils.applications.declare import declare
-from ansible_collections.holdfast.persistence.plugins.module_utils.applications.model import GROUP
 from ansible_collections.holdfast.persistence.plugins.module_utils.apt.availability import Unavailable
-from ansible_collections.holdfast.persistence.plugins.module_utils.preflight import judge
-from ansible_collections.holdfast.persistence.plugins.module_utils.preflight.model import (
+from ansible_collections.holdfast.persistence.plugins.module_utils.tls.ca import digests
+from ansible_collections.holdfast.persistence.plugins.modules._preflight import DOCUMENTATION
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.applications.declare import declare
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.applications.model import GROUP
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.arguments import documented
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.model import definitions, variables
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.cluster import VariableError
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.preflight import validation
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.preflight.model import (
     KNOWN_GROUPS,
     Collection,
     Host,
@@ -26,11 +31,6 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.preflight.mod
     Probe,
     Problem,
 )
-from ansible_collections.holdfast.persistence.plugins.module_utils.tls.authority import digests
-from ansible_collections.holdfast.persistence.plugins.modules._preflight import DOCUMENTATION
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.arguments import documented
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.model import definitions, variables
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.cluster import VariableError
 
 
 class ActionModule(ActionBase):
@@ -49,10 +49,10 @@ class ActionModule(ActionBase):
         inventory = read_inventory(self._loader, task_vars, arguments)
         leaving, tiers = arguments["leaving_host"], arguments["leaving_groups"]
         if leaving:
-            verdict = judge.judge_left(inventory, leaving, tiers, arguments["skip_rules"])
+            verdict = validation.judge_left(inventory, leaving, tiers, arguments["skip_rules"])
             message = _message_left(leaving, tiers, verdict)
         else:
-            verdict = judge.judge(inventory, arguments["skip_rules"], not_probed(inventory, task_vars))
+            verdict = validation.judge(inventory, arguments["skip_rules"], not_probed(inventory, task_vars))
             message = _message(inventory, verdict)
         result.update(changed=False, msg=message)
         if arguments["details"]:
@@ -62,7 +62,7 @@ class ActionModule(ActionBase):
                 accepted=[problem.as_dict() for problem in verdict.accepted],
             )
         if verdict.warnings:
-            result["warnings"] = [judge.sentence(problem) for problem in verdict.warnings]
+            result["warnings"] = [validation.sentence(problem) for problem in verdict.warnings]
         if verdict.problems:
             result["failed"] = True
         return result
@@ -122,7 +122,7 @@ def _read_host(name, groups, hostvars, *, loader, arguments):
     set_by_tasks = (variables.PROBE, variables.PLAN, *variables.READ_ONLY)
     given = frozenset(key for key in own.raw if isinstance(key, str) and key not in set_by_tasks)
     values, failed = {}, {}
-    for variable in sorted({name for name in judge.NEEDED if name in own} | (given & collection().options.keys())):
+    for variable in sorted({name for name in validation.NEEDED if name in own} | (given & collection().options.keys())):
         try:
             values[variable] = own[variable]
         except VariableError as error:
@@ -228,7 +228,7 @@ def _message_left(leaving, tiers, verdict):
         return f"Without {place} the inventory is as sound as it was."
     rules = ", ".join(f'"{problem.rule}"' for problem in verdict.problems)
     return (
-        f"Nothing was changed. Without {place} site.yml would refuse the inventory:\n{judge.render(verdict.problems)}\n"
+        f"Nothing was changed. Without {place} site.yml would refuse the inventory:\n{validation.render(verdict.problems)}\n"
         "Mend that first (change the inventory and run site.yml). Where a further step mends it, run this playbook again with"
         f""" -e '{{"preflight_skip_rules": [{rules}]}}'; site.yml runs again once the inventory is sound."""
     )
@@ -242,4 +242,4 @@ def _message(inventory, verdict):
         return f"No problems found on {hosts}.{accepted}"
     count = len(verdict.problems)
     head = f"{count} problem{'' if count == 1 else 's'} found; no host was changed.{accepted}"
-    return f"{head}\n{judge.render(verdict.problems)}"
+    return f"{head}\n{validation.render(verdict.problems)}"

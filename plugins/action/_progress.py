@@ -16,7 +16,7 @@ from ansible.errors import AnsibleError
 from ansible.plugins.action.normal import ActionModule as Normal
 from ansible.utils.display import Display
 from ansible_collections.holdfast.persistence.plugins.module_utils.figures import span
-from ansible_collections.holdfast.persistence.plugins.module_utils.status.whom import single_query
+from ansible_collections.holdfast.persistence.plugins.module_utils.status.targets import single_query
 from ansible_collections.holdfast.persistence.plugins.modules._progress import DOCUMENTATION
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.arguments import documented
 

@@ -24,12 +24,12 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.findings impo
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.sessions import Session, check_pools
 from ansible_collections.holdfast.persistence.plugins.module_utils.programs import folder
 from ansible_collections.holdfast.persistence.plugins.module_utils.programs.layout import path_of
-from ansible_collections.holdfast.persistence.plugins.module_utils.status import model, render, verdict
-from ansible_collections.holdfast.persistence.plugins.module_utils.tls.authority import digests
+from ansible_collections.holdfast.persistence.plugins.module_utils.status import model, verdict
+from ansible_collections.holdfast.persistence.plugins.module_utils.tls.ca import digests
 from ansible_collections.holdfast.persistence.plugins.modules._report import DOCUMENTATION
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.arguments import documented
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.programs import collection
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.report import page
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.report import page, terminal
 
 DISPLAY = Display()
 # The question with an engine's own rules, and what the inventory has where they apply.
@@ -58,7 +58,7 @@ class ActionModule(ActionBase):
             zones=options["zones"],
         )
         if options["view"] == "status":
-            show(options["format"], seen, render.render(seen))
+            show(options["format"], seen, terminal.render(seen))
             return {**result, "changed": False}
         findings = judge(seen, answers, options)
         if options["view"] == "report":

@@ -13,7 +13,7 @@ from ansible.errors import AnsibleActionFail, AnsibleConnectionFailure
 from ansible.plugins.action import ActionBase
 from ansible_collections.holdfast.persistence.plugins.action._query import reason, rows
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from ansible_collections.holdfast.persistence.plugins.module_utils.status.whom import questions, single_query
+from ansible_collections.holdfast.persistence.plugins.module_utils.status.targets import questions, single_query
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.reveal import Secrets
 
 

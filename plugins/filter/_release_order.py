@@ -54,14 +54,14 @@ _value:
   type: dict
 """
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.upgrade import hosts
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.operations import release_upgrade
 
 
 def release_order(found, target, releases, leader=""):
     """Plan the way. Parameters: as documented above. Returns a dict with first, last and problems."""
-    known = hosts.from_facts(found)
-    first, last = hosts.order(known, target, leader)
-    return {"first": first, "last": last, "problems": hosts.problems(known, target, list(releases))}
+    known = release_upgrade.from_facts(found)
+    first, last = release_upgrade.order(known, target, leader)
+    return {"first": first, "last": last, "problems": release_upgrade.problems(known, target, list(releases))}
 
 
 class FilterModule:

@@ -270,8 +270,8 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible_collections.holdfast.persistence.plugins.module_utils.preflight import parse
-from ansible_collections.holdfast.persistence.plugins.module_utils.tls.authority import digests
+from ansible_collections.holdfast.persistence.plugins.module_utils import host_facts
+from ansible_collections.holdfast.persistence.plugins.module_utils.tls.ca import digests
 
 _MIB = 1024 * 1024
 KNOCK_SECONDS = 3
@@ -367,7 +367,7 @@ def interfaces():
         netlink.send(struct.pack("=IHHIIB3x", 20, _RTM_GETADDR, _NLM_F_REQUEST_DUMP, 1, 0, socket.AF_UNSPEC))
         last = False
         while not last:
-            addresses, last = parse.interface_addresses(netlink.recv(65536))
+            addresses, last = host_facts.interface_addresses(netlink.recv(65536))
             found += addresses
     return [
         {"name": socket.if_indextoname(index), "address": address, "prefix": prefix}
@@ -378,7 +378,7 @@ def interfaces():
 
 def listeners():
     """Return the listening sockets with their processes."""
-    sockets = [item for table in ("tcp", "tcp6") for item in parse.listening(read_text("/proc/net/" + table))]
+    sockets = [item for table in ("tcp", "tcp6") for item in host_facts.listening(read_text("/proc/net/" + table))]
     owners = socket_owners({inode for _port, _address, inode in sockets})
     found = []
     for port, address, inode in sorted(sockets):
@@ -450,7 +450,7 @@ def postgresql_dirs(root, more):
         {
             "path": path,
             "version": read_text(os.path.join(path, "PG_VERSION")).strip(),
-            "system_identifier": parse.system_identifier(read_bytes(os.path.join(path, "global/pg_control"))),
+            "system_identifier": host_facts.system_identifier(read_bytes(os.path.join(path, "global/pg_control"))),
             "empty": not names(path),
             "real": os.path.realpath(path),
             "mount": os.path.ismount(os.path.realpath(path)),
@@ -475,8 +475,8 @@ def missing_locales(wanted):
 
 def etcd_dirs(root, more, etc):
     """Return root's folders, more of them that lie elsewhere, and the one that etcd is configured for."""
-    settings = parse.environment(read_text(os.path.join(etc, "default/etcd")))
-    settings.update(parse.environment(read_text(os.path.join(etc, "default/etcd-bootstrap"))))
+    settings = host_facts.environment(read_text(os.path.join(etc, "default/etcd")))
+    settings.update(host_facts.environment(read_text(os.path.join(etc, "default/etcd-bootstrap"))))
     # What Debian's unit says where its environment file doesn't.
     configured = settings.get("ETCD_DATA_DIR") or os.path.join(root, "default")
     return [
@@ -496,7 +496,7 @@ def valkey_dirs(root, etc):
     owners = {}
     for name in names(folder):
         if name.endswith(".conf"):
-            settings = parse.valkey(read_text(os.path.join(folder, name)))
+            settings = host_facts.valkey(read_text(os.path.join(folder, name)))
             if settings["dir"]:
                 owners[settings["dir"]] = "cluster" if settings["cluster"] else "single"
     return [
@@ -512,7 +512,7 @@ def valkey_dirs(root, etc):
 
 def patroni(etc):
     """Return what Patroni's configuration says, and where its data directory is behind symbolic links."""
-    settings = parse.patroni(read_text(os.path.join(etc, "patroni/config.yml")))
+    settings = host_facts.patroni(read_text(os.path.join(etc, "patroni/config.yml")))
     return {**settings, "real_dir": os.path.realpath(settings["data_dir"]) if settings["data_dir"] else ""}
 
 
@@ -535,7 +535,7 @@ def managed(etc, tls_dir):
     owner = os.stat(key).st_uid if os.path.exists(key) else -1
     rules = read_text(os.path.join(etc, "holdfast/firewall.nft"))
     return {
-        "packages": parse.installed_packages(read_text("/var/lib/dpkg/status")),
+        "packages": host_facts.installed_packages(read_text("/var/lib/dpkg/status")),
         "users": [name for name in ("pgbouncer", "holdfast-backup") if user_id(name) is not None],
         "files": sorted(path for pattern in MARKERS for path in glob.glob(os.path.join(etc, pattern))),
         "pgbouncer_user": next((name for name in ("postgres", "pgbouncer") if user_id(name) == owner), ""),
@@ -551,11 +551,11 @@ def probe(parameters):
     data_dirs = [*parameters["postgresql_data_dirs"], *filter(None, [configured["data_dir"]])]
     measured = [*parameters["paths"], *parameters["postgresql_data_dirs"], *parameters["etcd_data_dirs"]]
     return {
-        "os": parse.os_release(read_text("/etc/os-release")),
+        "os": host_facts.os_release(read_text("/etc/os-release")),
         "architecture": platform.machine(),
         "python": platform.python_version(),
-        "memory_mib": parse.memory_mib(read_text("/proc/meminfo"), cgroup_limit()),
-        "memory_total_mib": parse.memory_mib(read_text("/proc/meminfo"), ""),
+        "memory_mib": host_facts.memory_mib(read_text("/proc/meminfo"), cgroup_limit()),
+        "memory_total_mib": host_facts.memory_mib(read_text("/proc/meminfo"), ""),
         "cpus": len(os.sched_getaffinity(0)),
         "cpus_total": os.cpu_count(),
         "managed": managed(parameters["etc"], parameters["tls_dir"]),
@@ -568,15 +568,17 @@ def probe(parameters):
         "etcd_dirs": etcd_dirs(parameters["etcd_root"], parameters["etcd_data_dirs"], parameters["etc"]),
         "valkey_dirs": valkey_dirs(parameters["valkey_root"], parameters["etc"]),
         "patroni": configured,
-        "missing_locales": missing_locales(parse.locales(parameters["initdb"])),
+        "missing_locales": missing_locales(host_facts.locales(parameters["initdb"])),
         "authorities": digests(read_text(os.path.join(parameters["tls_dir"], "ca.crt"))),
         "secrets": read_text(os.path.join(parameters["etc"], "holdfast/secrets")).split(),
-        "address": parse.known_address(
+        "address": host_facts.known_address(
             read_text(os.path.join(parameters["etc"], "holdfast/address")),
             read_text(os.path.join(parameters["etc"], "default/etcd-bootstrap")),
         ),
         "unreached": unreached(parameters["targets"]),
-        "postgresql_version": parse.known_version(read_text(os.path.join(parameters["etc"], "holdfast/cluster.fact"))),
+        "postgresql_version": host_facts.known_version(
+            read_text(os.path.join(parameters["etc"], "holdfast/cluster.fact"))
+        ),
         "postgresql_programs": [name for name in names(SERVERS) if os.path.exists(f"{SERVERS}/{name}/bin/postgres")],
     }
 

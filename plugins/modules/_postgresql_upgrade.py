@@ -150,11 +150,11 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.etcd.client i
 from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.rest import PatroniError
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade import (
     after,
-    carry,
+    cutover,
+    data_transfer,
     planning,
     steps,
     stopping,
-    turning,
 )
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.host import Host
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.options import (
@@ -198,7 +198,7 @@ class Step:
     def link(self) -> None:
         """Build a replica's data. Raises OSError."""
         if self._params["catalogs"]:
-            carry.keep(self._host.places.archive, base64.b64decode(self._params["catalogs"]))
+            data_transfer.keep(self._host.places.archive, base64.b64decode(self._params["catalogs"]))
         stopping.link(self._host)
 
     def start(self) -> None:
@@ -211,7 +211,7 @@ class Step:
                     self._host.old.stop()
                     self._host.save(late=True)
                 self._host.take_place()
-            turning.start(self._host, self._params["config_file"], lead=self._params["lead"])
+            cutover.start(self._host, self._params["config_file"], lead=self._params["lead"])
         # In this order Patroni starts while systemd reads its units anew, which takes a second.
         self._host.systemctl("start")
         self._host.systemctl("enable")
@@ -219,7 +219,7 @@ class Step:
 
     def sort(self) -> None:
         """Build indexes anew. Raises Refusal."""
-        turning.wait_until_leading(self._host.new, LEAD_SECONDS)
+        cutover.wait_until_leading(self._host.new, LEAD_SECONDS)
         after.sort_anew(self._host.new, self._host.state["moved"], self._jobs)
         after.first_statistics(self._host.new, self._jobs, self._params["statistics_seconds"])
 
@@ -228,8 +228,8 @@ class Step:
         wish, config_file = self._params["replica"], self._params["config_file"]
         if wish != "none":
             patience = self._params["patience"]
-            turning.wait_for_replica(self._host, config_file, synchronous=wish == "synchronous", seconds=patience)
-        turning.let_in(self._host, config_file)
+            cutover.wait_for_replica(self._host, config_file, synchronous=wish == "synchronous", seconds=patience)
+        cutover.let_in(self._host, config_file)
         self._host.systemctl("reload")
 
     def statistics(self) -> dict[str, Any]:
@@ -239,22 +239,22 @@ class Step:
 
     def done(self) -> None:
         """End the upgrade. Raises OSError."""
-        turning.end(self._host)
+        cutover.end(self._host)
 
     def back(self) -> None:
         """Return to the old data. Raises Refusal, OSError, EtcdError."""
         steps.refuse_back(self._host.state, self._params["accept"])
         self._host.systemctl("disable", "--now")
-        turning.back(self._host, self._params["config_file"], lead=self._params["lead"])
+        cutover.back(self._host, self._params["config_file"], lead=self._params["lead"])
 
     def forget(self) -> None:
         """End an upgrade that went back. Raises Refusal, OSError."""
         steps.refuse_back(self._host.state, self._params["accept"])
-        turning.forget(self._host)
+        cutover.forget(self._host)
 
     def cleanup(self) -> None:
         """Delete the old data. Raises Refusal, OSError."""
-        turning.clean_up(self._host)
+        cutover.clean_up(self._host)
 
 
 def plan(host: Host, params: Mapping[str, Any]) -> dict[str, Any]:

@@ -202,23 +202,23 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.rest 
 from ansible_collections.holdfast.persistence.plugins.module_utils.pgbouncer.remote import OPTION, open_pools
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.reader import find_driver
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade import steps
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.following import (
-    judge,
+from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.host import Host
+from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.logical import (
     planning,
-    questions,
+    prerequisites,
+    queries,
 )
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.following.beside import (
+from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.logical.copy_servers import (
     Beside,
     Source,
 )
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.following.copying import Copying
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.following.proving import prove
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.following.switching import (
+from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.logical.copying import Copying
+from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.logical.switching import (
     Switch,
     step_aside,
 )
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.following.traces import Traces
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.host import Host
+from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.logical.traces import Traces
+from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.logical.verification import prove
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.options import (
     argument_spec,
     host_of,
@@ -270,8 +270,8 @@ class Step:
 
 def plan(host: Host, params: Mapping[str, Any]) -> dict[str, Any]:
     """Tell what prevents a copy. Raises Refusal, OSError."""
-    size = int(host.old.ask(questions.SIZE)) if host.old.exists and not steps.is_under_way(host.state) else 0
-    found: dict[str, Any] = {"problems": host.obstacles(judge.room_needed(size))}
+    size = int(host.old.ask(queries.SIZE)) if host.old.exists and not steps.is_under_way(host.state) else 0
+    found: dict[str, Any] = {"problems": host.obstacles(prerequisites.room_needed(size))}
     if params["lead"]:
         installed = os.path.exists(os.path.join(host.new.bin_dir, "initdb"))
         asked = planning.make(host.old, host.new, params["accept"], jobs_of(params)).to_dict() if installed else {}

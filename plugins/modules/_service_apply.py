@@ -108,7 +108,7 @@ from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
 from ansible_collections.holdfast.persistence.plugins.module_utils.files.content import make_folders, read_text, sync
-from ansible_collections.holdfast.persistence.plugins.module_utils.files.keep import FILE, keep_files
+from ansible_collections.holdfast.persistence.plugins.module_utils.files.reconcile import FILE, keep_files
 from ansible_collections.holdfast.persistence.plugins.module_utils.programs.disk import read_build
 from ansible_collections.holdfast.persistence.plugins.module_utils.programs.folder import (
     FILE_MODE,
@@ -117,7 +117,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.programs.fold
     differences,
 )
 from ansible_collections.holdfast.persistence.plugins.module_utils.programs.layout import FOLDER, VERSION, path_of
-from ansible_collections.holdfast.persistence.plugins.module_utils.programs.remains import (
+from ansible_collections.holdfast.persistence.plugins.module_utils.programs.legacy import (
     CODE,
     PLACES,
     Old,
@@ -125,7 +125,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.programs.rema
     remains_of,
 )
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from ansible_collections.holdfast.persistence.plugins.module_utils.systemd.keep import keep_unit
+from ansible_collections.holdfast.persistence.plugins.module_utils.systemd.reconcile import keep_unit
 from ansible_collections.holdfast.persistence.plugins.module_utils.systemd.remove import remove_all
 from ansible_collections.holdfast.persistence.plugins.module_utils.systemd.unit import CLOCK_GRAIN
 

@@ -81,7 +81,7 @@ import json
 
 from ansible.module_utils.basic import AnsibleModule
 from ansible_collections.holdfast.persistence.plugins.module_utils.running import run
-from ansible_collections.holdfast.persistence.plugins.module_utils.status.questions import ask
+from ansible_collections.holdfast.persistence.plugins.module_utils.status.queries import ask
 
 
 def main() -> None:

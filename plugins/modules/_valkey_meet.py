@@ -121,8 +121,8 @@ from typing import Any
 from ansible.module_utils.basic import AnsibleModule, missing_required_lib
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey import connection, meeting
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.agreeing import Agreement, unsettled
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.connection import Endpoint, Fleet, ValkeyError
+from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.consensus import Agreement, unsettled
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.nodes import NODE_OPTIONS, resolved
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.topology import View, parse_nodes
 

@@ -172,13 +172,13 @@ from typing import Any
 from ansible.module_utils.basic import AnsibleModule, missing_required_lib
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup import account
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup import context as contexts
+from ansible_collections.holdfast.persistence.plugins.module_utils.backup.valkey import backup
+from ansible_collections.holdfast.persistence.plugins.module_utils.backup.valkey.backup import Giver
+from ansible_collections.holdfast.persistence.plugins.module_utils.backup.valkey.backup_take import Taking, Wish, take
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey import connection, ranges
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.connection import ValkeyError
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.nodes import endpoints
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.saving import backup
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.saving.backup import Giver
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.saving.backup_take import Taking, Wish, take
 
 MEBIBYTE = 1 << 20
 

@@ -236,9 +236,9 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.connec
     Fleet,
     ValkeyError,
 )
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.moving import converge
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.moving.converge import Converger
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.nodes import NODE_OPTIONS, declared_node
+from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.resharding import converge
+from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.resharding.converge import Converger
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.shape import Declared, Planner, States
 
 ARGUMENTS: dict[str, Any] = {

@@ -162,13 +162,13 @@ from ansible.module_utils.basic import AnsibleModule, missing_required_lib
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup import account
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup import context as contexts
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.runner import STORE
+from ansible_collections.holdfast.persistence.plugins.module_utils.backup.valkey import backup, restore, restore_source
+from ansible_collections.holdfast.persistence.plugins.module_utils.backup.valkey.restore import State
+from ansible_collections.holdfast.persistence.plugins.module_utils.backup.valkey.restore_run import Restoring, Wish
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey import connection
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.connection import ValkeyError
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.nodes import endpoints
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.saving import backup, restore, restore_source
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.saving.restore import State
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.saving.restore_run import Restoring, Wish
 
 # For another backup or restore of Valkey on this host.
 LOCK_SECONDS = 10.0

@@ -215,9 +215,9 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.valkey import
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.assignment import Assigner, Request
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.cluster import Cluster
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.connection import Endpoint, Fleet
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.moving import converge
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.moving.converge import Converger
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.nodes import resolved
+from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.resharding import converge
+from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.resharding.converge import Converger
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.shape import States
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.topology import parse_nodes
 

@@ -30,11 +30,11 @@ from ansible.parsing.dataloader import DataLoader
 from ansible.vars.hostvars import HostVars
 from ansible.vars.manager import VariableManager
 from ansible_collections.holdfast.persistence.plugins.action._preflight import read_inventory
-from ansible_collections.holdfast.persistence.plugins.module_utils.preflight import judge
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey import rules
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.connection import Endpoint
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.shape import Declared, Planner, State
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.topology import parse_nodes, parse_server
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.preflight import validation
 from labs import machine, spread
 from unit.preflight.test_inventories import ARGUMENTS, plausible
 
@@ -108,7 +108,7 @@ def preflight(hosts: int) -> bool:
         for name, own in everybody.items():
             variables.set_nonpersistent_facts(name, {"cluster_probe": plausible(own["ansible_host"])})
         known = {"groups": manager.get_groups_dict(), "hostvars": HostVars(manager, variables, loader)}
-        return not judge.judge(read_inventory(loader, known, ARGUMENTS)).problems
+        return not validation.judge(read_inventory(loader, known, ARGUMENTS)).problems
 
 
 def timed(name: str, work: Callable[[], object]) -> float:

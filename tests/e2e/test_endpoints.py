@@ -17,13 +17,13 @@ from pathlib import Path
 
 import pytest
 import yaml
-from ansible_collections.holdfast.persistence.plugins.module_utils.applications.access import (
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.applications.access import (
     Actors,
     Application,
     Postgresql,
     Valkey,
 )
-from ansible_collections.holdfast.persistence.plugins.module_utils.applications.settings import files
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.applications.settings import files
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls.certificates import key_der, parse_key
 from drivers.catalogue import install_libraries
 from drivers.tier import DATABASE, OWNER, Tier

@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 import yaml
-from ansible_collections.holdfast.persistence.plugins.module_utils.preflight.network import PORT_NAMES
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.cluster import PORTS
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.preflight.network import PORT_NAMES
 
 ROOT = Path(__file__).resolve().parents[2]
 COPY = "holdfast.persistence._postgresql_upgrade_copy"

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 import yaml
-from ansible_collections.holdfast.persistence.plugins.module_utils.preflight.controller import (
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.preflight.controller import (
     NEWEST_ANSIBLE_CORE,
     OLDEST_ANSIBLE_CORE,
 )

@@ -35,7 +35,7 @@ NOBODY_LAYS_A_LINK = {
     f"{UTILS}/events/azure_read.py: _copied": "a descriptor, whose file is open",
     f"{UTILS}/events/psql.py: compress": "backup_dir, or the folder that an operator names",
     f"{UTILS}/files/rights.py: hand_over": "a descriptor, which was opened without following a link",
-    f"{UTILS}/valkey/saving/restore_source.py: Source._start": RUN,
+    f"{UTILS}/backup/valkey/restore_source.py: Source._start": RUN,
     "plugins/modules/_kernel_settings.py: write": "/proc/sys and /sys are the kernel's",
     "plugins/modules/_package_probe.py: Apt.prepare": "a temporary folder of its own",
     "plugins/modules/pgbouncer_pool.py: pause": RUN,

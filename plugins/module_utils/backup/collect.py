@@ -13,7 +13,7 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup import (
-    catalogue,
+    backup_catalog,
     clock,
     offsite,
     physical,
@@ -24,13 +24,14 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.backup import
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup import context as contexts
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup import manifest as manifests
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup import metrics as exposed
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.catalogue import Entry, Limits
+from ansible_collections.holdfast.persistence.plugins.module_utils.backup.backup_catalog import Entry, Limits
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.context import Context
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.jobs import PREFIX
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.proofs import Proof
 from ansible_collections.holdfast.persistence.plugins.module_utils.findings import Finding, to_dict
 from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest import recovery
 from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest.repository import Stanza
+from ansible_collections.holdfast.persistence.plugins.module_utils.progress.command import run_program
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 
 LOCAL = "local"
@@ -69,7 +70,7 @@ def collect(context: Context, deep: bool = False) -> Collected:
                 repositories[target.name] = ""
             except Refusal as error:
                 repositories[target.name] = str(error)
-    return replace(base, entries=catalogue.with_proofs(entries, proofs), repositories=repositories, faults=faults)
+    return replace(base, entries=backup_catalog.with_proofs(entries, proofs), repositories=repositories, faults=faults)
 
 
 def pgbackrest(context: Context) -> Collected:
@@ -84,7 +85,7 @@ def pgbackrest(context: Context) -> Collected:
 def _physical(context: Context) -> Collected:
     own, timeline = physical.own(context), physical.primary_timeline(context)
     found = physical.read(context)
-    entries = catalogue.from_stanza(
+    entries = backup_catalog.from_stanza(
         Stanza(context.section("pgbackrest")["stanza"], {}, (), found.backups, ()),
         {item["number"]: item["name"] for item in own},
         {item["number"]: item["path"] for item in own},
@@ -129,10 +130,10 @@ def _entry(found: store.Found, repository: str, days: int) -> Entry:
         moment = manifests.seconds(
             re.sub(r"^(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z.*$", r"\1-\2-\3T\4:\5:\6Z", found.label)
         )
-        return catalogue.broken(
+        return backup_catalog.broken(
             found.engine, found.label, repository, found.path, moment=moment, problem="; ".join(found.problems)
         )
-    return catalogue.from_manifest(
+    return backup_catalog.from_manifest(
         found.manifest, repository, found.path, sha256=found.sha256, problems=found.problems, days=days
     )
 
@@ -149,7 +150,9 @@ def plan_retention(context: Context, engine: str) -> list[retention.Decision]:
 def plan_items(entries: Sequence[Entry], context: Context, rule: retention.Rule) -> list[retention.Decision]:
     """Return what a rule makes of backups, with what drills said of them."""
     proofs, _faults = store.read_proofs(context.backup_dir)
-    return retention.plan(catalogue.items(catalogue.with_proofs(entries, proofs)), rule, clock.now().timestamp())
+    return retention.plan(
+        backup_catalog.items(backup_catalog.with_proofs(entries, proofs)), rule, clock.now().timestamp()
+    )
 
 
 def limits(context: Context) -> dict[str, Limits]:
@@ -186,7 +189,7 @@ def first_run(calendar: str, since: float) -> float | None:
     at the one before (systemd.timer(5), Persistent=).
     """
     command = ["systemd-analyze", "calendar", f"--base-time=@{int(since)}", "--", calendar]
-    return parse_elapse(contexts.run(command, environment={"LC_ALL": "C"}, seconds=TIMER_SECONDS))
+    return parse_elapse(run_program(command, environment={"LC_ALL": "C"}, seconds=TIMER_SECONDS))
 
 
 def parse_elapse(text: str) -> float | None:
@@ -203,7 +206,7 @@ def parse_elapse(text: str) -> float | None:
 def next_runs() -> dict[str, float | None]:
     """Return when each timer that runs elapses next, in seconds since 1970. Raises Refusal."""
     command = ["systemctl", "list-timers", "--output=json", "--no-pager", f"{PREFIX}*.timer"]
-    text = contexts.run(command, seconds=TIMER_SECONDS)
+    text = run_program(command, seconds=TIMER_SECONDS)
     try:
         return {entry["unit"]: entry["next"] / 1e6 if entry["next"] else None for entry in json.loads(text or "[]")}
     except (ValueError, KeyError, TypeError) as error:
@@ -256,7 +259,7 @@ def findings(context: Context, collected: Collected, found_jobs: Sequence[Mappin
     since = min((job["since"] for job in found_jobs), default=moment)
     result = [
         _young(finding, limits(context), moment - since)
-        for finding in catalogue.judge(collected.entries, limits(context), moment)
+        for finding in backup_catalog.judge(collected.entries, limits(context), moment)
     ]
     for name, problem in sorted(collected.repositories.items()):
         if problem:

@@ -8,7 +8,6 @@ import json
 import os
 import shutil
 import socket
-import subprocess
 import tempfile
 import time
 from collections.abc import Iterator, Mapping, Sequence
@@ -19,20 +18,12 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.files.content
 from ansible_collections.holdfast.persistence.plugins.module_utils.files.lock import locked
 from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.cluster import Cluster, Member, parse_cluster
 from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.rest import Client, PatroniError
-from ansible_collections.holdfast.persistence.plugins.module_utils.progress.program import follow
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from ansible_collections.holdfast.persistence.plugins.module_utils.running import finished
 
 CONFIG = "/etc/holdfast/backup.json"
 JOBS = "/etc/holdfast/backup-jobs.json"
 LOCKS = "/run/holdfast/locks"
 PATRONI_SECONDS = 5
-# Errors of programs are shown from their end: there stands what went wrong.
-_LONGEST_ERROR = 1500
-
-
-class TooLong(Refusal):
-    """A program was stopped, as its time was over."""
 
 
 @dataclass(frozen=True)
@@ -87,43 +78,6 @@ def load(path: str = CONFIG) -> Context:
             return Context(json.load(file))
     except (OSError, ValueError) as error:
         raise Refusal(f"{path}: {error}. Run site.yml.") from error
-
-
-def run(
-    command: Sequence[str],
-    *,
-    user: str = "",
-    environment: Mapping[str, str] | None = None,
-    seconds: float | None = None,
-    given: str | None = None,
-    what: str = "",
-    progress: str = "",
-) -> str:
-    """Run a program to its end; return what it printed. Raises Refusal with the program's own words, TooLong after `seconds`.
-
-    It ends with this process, also where that is killed: the next run finds nobody at work.
-    Parameters: user it runs as, that of this process if empty; environment in addition; seconds it may take; given, its standard input;
-    what, words for the error instead of the command's name; progress, what a program does that says how far it is.
-    """
-    name = what or os.path.basename(command[0])
-    options: dict[str, Any] = {"user": user, "env": {**os.environ, "LC_ALL": "C.UTF-8", **(environment or {})}}
-    if shutil.which(command[0]) is None:
-        raise Refusal(f"{name}: {command[0]} is not installed here")
-    whole = ["setpriv", "--pdeathsig=KILL", "--", *command]
-    try:
-        if progress:
-            status, told = follow(whole, progress, seconds=seconds, stdin=subprocess.DEVNULL, **options)
-        else:
-            done = finished(whole, given, seconds, cwd="/", **options)
-            status = done.returncode
-            told = done.stderr if status and done.stderr.strip() else done.stdout
-    except subprocess.TimeoutExpired as error:
-        raise TooLong(f"{name} was stopped after {seconds:.0f} s") from error
-    except (OSError, subprocess.SubprocessError) as error:
-        raise Refusal(f"{name} can't be started: {error}") from error
-    if status:
-        raise Refusal(f"{name} failed (status {status}): {told.strip()[-_LONGEST_ERROR:] or 'without a message'}")
-    return told
 
 
 @contextlib.contextmanager

@@ -15,11 +15,11 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup import account
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import context as contexts
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.context import Context
 from ansible_collections.holdfast.persistence.plugins.module_utils.files.content import replace_file
 from ansible_collections.holdfast.persistence.plugins.module_utils.files.rights import rights_of_user
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.sql import PSQL_OPTIONS, conninfo
+from ansible_collections.holdfast.persistence.plugins.module_utils.progress.command import run_program
 from ansible_collections.holdfast.persistence.plugins.module_utils.progress.work import TELLING
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 
@@ -62,7 +62,7 @@ class Instance:
 
     def query(self, sql: str, database: str = "postgres", seconds: float = 600) -> str:
         """Return what a query prints, fields by |, rows by lines. Raises Refusal."""
-        return contexts.run(
+        return run_program(
             [
                 f"{self.bin_dir}/psql",
                 *PSQL_OPTIONS,
@@ -143,7 +143,7 @@ def _restore(context: Context, arguments: Sequence[str], folder: str, data_dir: 
         text = configuration(file.read(), stanza, data_dir, folder)
     config = os.path.join(folder, "pgbackrest.conf")
     _write(config, text)
-    contexts.run(
+    run_program(
         [
             "pgbackrest",
             f"--config={config}",
@@ -167,7 +167,7 @@ def _write(path: str, text: str) -> None:
 
 def _configure(folder: str, data_dir: str, bin_dir: str, port: int, hot_standby: bool) -> None:
     # Recovery refuses less of these than the server had that wrote the WAL.
-    told = contexts.run([f"{bin_dir}/pg_controldata", data_dir], user=USER)
+    told = run_program([f"{bin_dir}/pg_controldata", data_dir], user=USER)
     control = dict(line.split(":", 1) for line in told.splitlines() if ":" in line)
     values = {
         name: control[f"{name} setting"].strip()
@@ -196,7 +196,7 @@ def _start(folder: str, data_dir: str, bin_dir: str, timeout: float) -> None:
     options += " -c listen_addresses= -c max_logical_replication_workers=0 -c synchronous_standby_names="
     command = [f"{bin_dir}/pg_ctl", f"--pgdata={data_dir}", f"--log={folder}/log", "-o", options, "--wait"]
     try:
-        contexts.run([*command, f"--timeout={timeout:.0f}", "start"], user=USER, seconds=timeout + STOP_SECONDS)
+        run_program([*command, f"--timeout={timeout:.0f}", "start"], user=USER, seconds=timeout + STOP_SECONDS)
     except Refusal as error:
         raise Refusal(f"the restored server did not come up in {timeout:.0f} s: {_tail(folder)}") from error
 
@@ -220,7 +220,7 @@ def _wait(instance: Instance, promote: bool, timeout: float) -> None:
 
 def _runs(instance: Instance) -> bool:
     try:
-        contexts.run([f"{instance.bin_dir}/pg_ctl", f"--pgdata={instance.data_dir}", "status"], user=USER, seconds=10)
+        run_program([f"{instance.bin_dir}/pg_ctl", f"--pgdata={instance.data_dir}", "status"], user=USER, seconds=10)
     except Refusal:
         return False
     return True
@@ -241,7 +241,7 @@ def remove(folder: str, bin_dir: str, user: str = USER) -> None:
     # pg_ctl fails if no server runs.
     with contextlib.suppress(Refusal):
         stop = [f"{bin_dir}/pg_ctl", f"--pgdata={folder}/data", "--mode=immediate", "--wait", "stop"]
-        contexts.run(stop, user=user, seconds=STOP_SECONDS)
+        run_program(stop, user=user, seconds=STOP_SECONDS)
     with contextlib.nullcontext() if os.geteuid() == 0 else rights_of_user(user):
         shutil.rmtree(folder)
 

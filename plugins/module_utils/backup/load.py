@@ -13,7 +13,6 @@ from dataclasses import dataclass
 from typing import Any
 
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup import clock, logical
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import context as contexts
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.context import Context
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.dump import (
     Dump,
@@ -24,7 +23,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.backup.dump i
     required_roles,
     role_statements,
 )
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.wish import Wish
+from ansible_collections.holdfast.persistence.plugins.module_utils.backup.selection import Wish
 from ansible_collections.holdfast.persistence.plugins.module_utils.own_users import RESTORER
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.sql import (
     PSQL_OPTIONS,
@@ -33,6 +32,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.sq
     literal,
     qualified,
 )
+from ansible_collections.holdfast.persistence.plugins.module_utils.progress.command import run_program
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 
 SWAP_SECONDS = 60
@@ -54,7 +54,7 @@ class Server:
         # What it makes belongs to the superuser, so that nothing hangs on a user that goes.
         # A large index needs more room than a session may usually take.
         role = {"PGOPTIONS": "-c temp_file_limit=-1 -c role=postgres"} if self.password else {}
-        return contexts.run(
+        return run_program(
             [logical.program(self.context, program), *reach, *options],
             environment={**logical.environment(self.context, self.password), **role},
             given=given,
@@ -108,7 +108,7 @@ AND NOT EXISTS (SELECT 1 FROM pg_depend d WHERE d.objid = c.oid AND d.deptype = 
 
 
 def _list(context: Context, folder: str) -> str:
-    return contexts.run([logical.program(context, "pg_restore"), "--list", folder], what="pg_restore --list")
+    return run_program([logical.program(context, "pg_restore"), "--list", folder], what="pg_restore --list")
 
 
 def _require_roles(server: Server, dump: Dump) -> None:

@@ -17,6 +17,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.backup.jobs i
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.manifest import Manifest
 from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.cluster import Member
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.sql import PSQL_OPTIONS, conninfo
+from ansible_collections.holdfast.persistence.plugins.module_utils.progress.command import run_program
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 
 ENGINE = "logical"
@@ -181,7 +182,7 @@ def read_properties(ask: Callable[[str], str], name: str) -> dict[str, Any]:
 
 
 def _dump_globals(context: Context, member: Member, folder: str) -> None:
-    contexts.run(
+    run_program(
         [
             program(context, "pg_dumpall"),
             "--globals-only",
@@ -195,7 +196,7 @@ def _dump_globals(context: Context, member: Member, folder: str) -> None:
 
 
 def _dump_database(context: Context, member: Member, folder: str, name: str, options: Sequence[str]) -> None:
-    contexts.run(
+    run_program(
         [
             program(context, "pg_dump"),
             "--format=directory",
@@ -208,7 +209,7 @@ def _dump_database(context: Context, member: Member, folder: str, name: str, opt
         environment=environment(context),
         what="pg_dump",
     )
-    contexts.run([program(context, "pg_restore"), "--list", f"{folder}/{DUMP}"], what="pg_restore --list")
+    run_program([program(context, "pg_restore"), "--list", f"{folder}/{DUMP}"], what="pg_restore --list")
 
 
 def program(context: Context, name: str) -> str:
@@ -238,7 +239,7 @@ def environment(context: Context, password: str = "") -> dict[str, str]:
 
 def query(context: Context, host: str, sql: str, database: str = "postgres") -> str:
     """Return what a query prints, fields by spaces, rows by lines. Raises Refusal."""
-    return contexts.run(
+    return run_program(
         [
             program(context, "psql"),
             *PSQL_OPTIONS,

@@ -24,12 +24,12 @@ from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import catalogue, clock, retention, store
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import context as contexts
+from ansible_collections.holdfast.persistence.plugins.module_utils.backup import backup_catalog, clock, retention, store
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup import manifest as manifests
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.context import Context, Result
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.jobs import Job
 from ansible_collections.holdfast.persistence.plugins.module_utils.files.content import give, make_folders
+from ansible_collections.holdfast.persistence.plugins.module_utils.progress.command import run_program
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 
 LIST_SECONDS = 300
@@ -71,7 +71,7 @@ class Target:
         options = ["--retries=3", "--low-level-retries=3", "--contimeout=10s", "--timeout=60s"]
         if self._declared.get("rate"):
             options.append(f"--bwlimit={self._declared['rate']}B")
-        return contexts.run(
+        return run_program(
             ["rclone", *arguments, *options],
             user=self._context.user,
             environment=self._environment,
@@ -277,7 +277,7 @@ def _url(endpoint: str | None, port: int | None) -> str:
 
 def _obscured(password: str) -> str:
     """rclone wants passwords in a form of its own; it is no protection."""
-    return contexts.run(["rclone", "obscure", "-"], given=password, what="rclone obscure").strip()
+    return run_program(["rclone", "obscure", "-"], given=password, what="rclone obscure").strip()
 
 
 def _judge(engine: str, label: str, location: str, sizes: Mapping[str, int], folder: str) -> store.Found:
@@ -352,10 +352,10 @@ def _worth_copying(
         return missing
     everything = [found for found in store.read(context.backup_dir, engine) if found.label in there or found in missing]
     entries = [
-        catalogue.from_manifest(found.manifest, target.name, found.path, sha256=found.sha256)
+        backup_catalog.from_manifest(found.manifest, target.name, found.path, sha256=found.sha256)
         for found in everything
         if found.manifest
     ]
-    plan = retention.plan(catalogue.items(entries), rule, clock.now().timestamp())
+    plan = retention.plan(backup_catalog.items(entries), rule, clock.now().timestamp())
     kept = {decision.label for decision in plan if decision.keep}
     return [found for found in missing if found.label in kept]

@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import catalogue, clock, collect
+from ansible_collections.holdfast.persistence.plugins.module_utils.backup import backup_catalog, clock, collect
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.context import Context
 from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest import recovery
 
@@ -17,7 +17,7 @@ def report(context: Context, deep: bool = False) -> dict[str, Any]:
     return {
         "cluster": context.cluster,
         "time": clock.stamp(),
-        "backups": [catalogue.to_dict(entry) for entry in collected.entries],
+        "backups": [backup_catalog.to_dict(entry) for entry in collected.entries],
         "repositories": dict(collected.repositories),
         "jobs": found_jobs,
         "findings": [finding.__dict__ for finding in collect.findings(context, collected, found_jobs)],
@@ -30,14 +30,14 @@ def summary(context: Context, collected: collect.Collected) -> list[dict[str, An
     engines = sorted({*collect.limits(context), *(entry.engine for entry in collected.entries)})
     result: list[dict[str, Any]] = []
     for engine in engines:
-        good = catalogue.last_good(collected.entries, engine)
-        proved = catalogue.last_proved(collected.entries, engine)
+        good = backup_catalog.last_good(collected.entries, engine)
+        proved = backup_catalog.last_proved(collected.entries, engine)
         result.append(
             {
                 "engine": engine,
-                "good": catalogue.to_dict(good) if good else None,
-                "proved": catalogue.to_dict(proved) if proved else None,
-                "window": _window(collected) if engine == catalogue.POSTGRESQL else None,
+                "good": backup_catalog.to_dict(good) if good else None,
+                "proved": backup_catalog.to_dict(proved) if proved else None,
+                "window": _window(collected) if engine == backup_catalog.POSTGRESQL else None,
                 "count": sum(entry.good for entry in collected.entries if entry.engine == engine),
             }
         )

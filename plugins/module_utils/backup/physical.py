@@ -16,6 +16,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.backup.jobs i
 from ansible_collections.holdfast.persistence.plugins.module_utils.files.rights import rights_of_user
 from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest import catalog, recovery
 from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest.repository import Backup, Stanza
+from ansible_collections.holdfast.persistence.plugins.module_utils.progress.command import run_program
 from ansible_collections.holdfast.persistence.plugins.module_utils.progress.work import TELLING
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 
@@ -118,7 +119,7 @@ def command(context: Context, arguments: Sequence[str], seconds: float | None = 
     """Run pgBackRest as its user; return what it printed. progress: as contexts.run has it. Raises Refusal."""
     stanza = context.section("pgbackrest")["stanza"]
     whole = ["pgbackrest", f"--stanza={stanza}", *arguments]
-    return contexts.run(whole, user="postgres", seconds=seconds, progress=progress)
+    return run_program(whole, user="postgres", seconds=seconds, progress=progress)
 
 
 def look(context: Context, number: int) -> Stanza:

@@ -14,13 +14,13 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.backup import
     physical,
     recoverability,
 )
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import context as contexts
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.context import Context
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.drill import Seen
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.jobs import Job
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.proofs import Check
 from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest import recovery
 from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest.repository import newest
+from ansible_collections.holdfast.persistence.plugins.module_utils.progress.command import run_program
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 
 ENGINE = "postgresql"
@@ -77,7 +77,7 @@ def _recovered(
 def _program(name: str, server: instance.Instance, options: Sequence[str]) -> Check:
     reach = [f"--host={server.folder}", f"--port={server.port}", f"--username={instance.USER}"]
     try:
-        contexts.run(
+        run_program(
             [f"{server.bin_dir}/{name}", "--progress", *reach, *options],
             user=instance.USER,
             seconds=CHECK_SECONDS,
@@ -92,9 +92,9 @@ def _checksums(server: instance.Instance) -> Check:
     """Stop the server and compare every page with its checksum."""
     try:
         stop = [f"{server.bin_dir}/pg_ctl", f"--pgdata={server.data_dir}", "--mode=fast", "--wait", "stop"]
-        contexts.run(stop, user=instance.USER, seconds=CHECK_SECONDS)
+        run_program(stop, user=instance.USER, seconds=CHECK_SECONDS)
         command = [f"{server.bin_dir}/pg_checksums", "--check", "--progress", f"--pgdata={server.data_dir}"]
-        told = contexts.run(
+        told = run_program(
             command, user=instance.USER, seconds=CHECK_SECONDS, progress="Comparing pages with their checksums"
         )
     except Refusal as error:

@@ -26,9 +26,10 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.backup.load i
     load,
     load_roles,
 )
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.wish import Wish
+from ansible_collections.holdfast.persistence.plugins.module_utils.backup.selection import Wish
 from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest import archiver, recovery
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.sql import conninfo, literal
+from ansible_collections.holdfast.persistence.plugins.module_utils.progress.command import run_program
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 
 SCRATCH = "scratch"
@@ -110,7 +111,7 @@ def _physical(context: Context, wish: Wish, server: Server, check: bool) -> dict
                 )
             unlogged = found.query(logical.UNLOGGED, wish.database).splitlines()
             properties = logical.read_properties(found.query, wish.database)
-            contexts.run(
+            run_program(
                 [
                     logical.program(context, "pg_dump"),
                     "--format=directory",

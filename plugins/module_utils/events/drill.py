@@ -14,12 +14,11 @@ from collections.abc import Iterator
 
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup import (
     account,
-    catalogue,
+    backup_catalog,
     clock,
     instance,
     store,
 )
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import context as contexts
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup import manifest as manifests
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.context import Context
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.drill import Seen
@@ -31,6 +30,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.events.archiv
 from ansible_collections.holdfast.persistence.plugins.module_utils.events.psql import Reach, Session
 from ansible_collections.holdfast.persistence.plugins.module_utils.files.rights import rights_of_user
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.sql import identifier
+from ansible_collections.holdfast.persistence.plugins.module_utils.progress.command import run_program
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 
 USER = "postgres"
@@ -53,7 +53,7 @@ def drill(context: Context, job: Job) -> list[Seen]:
     """Drill the newest archive of each series, good or not. Raises Refusal where there is none, and the job names events."""
     newest_of: dict[str, str] = {}
     for found in store.read(context.backup_dir, archives.ENGINE):
-        newest_of[catalogue.series_of(found.manifest) if found.manifest else found.label] = found.label
+        newest_of[backup_catalog.series_of(found.manifest) if found.manifest else found.label] = found.label
     if not newest_of and archives.ENGINE in job.options.get("engines", []):
         raise Refusal(f"{context.backup_dir} has no archive of events")
     return [_drilled(context, label) for label in sorted(newest_of.values())]
@@ -88,7 +88,7 @@ def server(context: Context, parent: str, user: str = "") -> Iterator[Reach]:
     account.make_server_folder(folder, user)
     try:
         options = ["--auth=trust", f"--username={USER}", "--encoding=UTF8", "--locale=C.UTF-8", "--no-sync"]
-        contexts.run([f"{bin_dir}/initdb", f"--pgdata={data_dir}", *options], user=user, what="initdb of a drill")
+        run_program([f"{bin_dir}/initdb", f"--pgdata={data_dir}", *options], user=user, what="initdb of a drill")
         with rights_of_user(user), open(f"{data_dir}/postgresql.auto.conf", "a", encoding="utf-8") as file:
             file.write(_SETTINGS.format(folder=folder, port=PORT))
         start = [
@@ -99,7 +99,7 @@ def server(context: Context, parent: str, user: str = "") -> Iterator[Reach]:
             f"--timeout={SECONDS}",
             "start",
         ]
-        contexts.run(start, user=user, seconds=SECONDS + 30, what="the server of a drill")
+        run_program(start, user=user, seconds=SECONDS + 30, what="the server of a drill")
         yield Reach(bin_dir, folder, PORT, USER, "postgres")
     finally:
         instance.remove(folder, bin_dir, user)

@@ -7,7 +7,7 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 
 from ansible_collections.holdfast.persistence.plugins.module_utils.findings import Finding
-from ansible_collections.holdfast.persistence.plugins.module_utils.monitoring.exposition import Sample
+from ansible_collections.holdfast.persistence.plugins.module_utils.metrics.exposition import Sample
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.replication import REMEDIES
 
 # By engine. Those of host and balancer are judged on each host, those of the others on the one that speaks for the engine.

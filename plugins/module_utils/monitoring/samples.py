@@ -7,7 +7,7 @@ import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.monitoring.exposition import Sample
+from ansible_collections.holdfast.persistence.plugins.module_utils.metrics.exposition import Sample
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.state import Server, parse_standby_names
 from ansible_collections.holdfast.persistence.plugins.module_utils.progress.work import Work
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey import ranges

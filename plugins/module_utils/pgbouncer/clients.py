@@ -11,7 +11,7 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from ansible_collections.holdfast.persistence.plugins.module_utils.findings import Finding
-from ansible_collections.holdfast.persistence.plugins.module_utils.pgbouncer import complaints, leftovers
+from ansible_collections.holdfast.persistence.plugins.module_utils.pgbouncer import client_errors, leftovers
 from ansible_collections.holdfast.persistence.plugins.module_utils.pgbouncer.local import connect
 from ansible_collections.holdfast.persistence.plugins.module_utils.pgbouncer.pools import parse_pools
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql import projections
@@ -53,7 +53,7 @@ def look(run: Run, options: Mapping[str, Any]) -> list[Finding]:
     Parameters: options, as ARGUMENTS have them. Raises Refusal.
     """
     host = socket.gethostname()
-    found = list(complaints.findings(host, entries(run, options), options["hours"])) if options["units"] else []
+    found = list(client_errors.findings(host, entries(run, options), options["hours"])) if options["units"] else []
     return found + (list(left(host, options["pools"])) if options["pools"] else [])
 
 
@@ -61,7 +61,7 @@ def entries(run: Run, options: Mapping[str, Any]) -> Iterator[dict[str, str]]:
     """Yield text and time of the lines of the journal that may be complaints, the oldest first. Raises Refusal."""
     code, out = run(
         "journalctl", "--quiet", "--output=json", "--output-fields=MESSAGE",
-        f"--since=-{options['hours']}h", f"--lines={options['lines']}", f"--grep={complaints.PATTERN}", "--case-sensitive=true",
+        f"--since=-{options['hours']}h", f"--lines={options['lines']}", f"--grep={client_errors.PATTERN}", "--case-sensitive=true",
         *(f"--unit={unit}" for unit in options["units"]), check=False,
     )  # fmt: skip
     # Nothing found is an exit status of its own in some versions.

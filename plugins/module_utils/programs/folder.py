@@ -8,7 +8,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.files.wish import FileWish, Found, compare, show
+from ansible_collections.holdfast.persistence.plugins.module_utils.files.state import FileWish, Found, compare, show
 from ansible_collections.holdfast.persistence.plugins.module_utils.programs.layout import (
     VERSION,
     version_text,

@@ -8,7 +8,12 @@ from typing import Any
 
 from ansible_collections.holdfast.persistence.plugins.module_utils.haproxy.stats import routes
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.state import normalize_mode
-from ansible_collections.holdfast.persistence.plugins.module_utils.status.whom import OWN, OWN_RULES, WHOLE, WHOLE_RULES
+from ansible_collections.holdfast.persistence.plugins.module_utils.status.targets import (
+    OWN,
+    OWN_RULES,
+    WHOLE,
+    WHOLE_RULES,
+)
 
 ENGINES = ("patroni", "etcd", "valkey")
 FRONTENDS = ("read_write", "read_only", "synchronous")

@@ -14,7 +14,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.status.host i
     parse_units,
     split_certificates,
 )
-from ansible_collections.holdfast.persistence.plugins.module_utils.tls.authority import digests
+from ansible_collections.holdfast.persistence.plugins.module_utils.tls.ca import digests
 
 POLICY = "/usr/sbin/policy-rc.d"
 # Answer of the policy that forbids what it was asked for (invoke-rc.d(8)).

@@ -7,13 +7,13 @@ from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey import databases, healing, pace, ranges
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.agreeing import Agreement
+from ansible_collections.holdfast.persistence.plugins.module_utils.valkey import databases, pace, ranges, slot_repair
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.connection import (
     Endpoint,
     Fleet,
     checked,
 )
+from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.consensus import Agreement
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.forming import Forming
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.migration import Member
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.shape import State, States
@@ -63,7 +63,7 @@ class Cluster:
         """Add how many keys each server has of the slots in doubt, in all its databases."""
         nodes = [state.view.myself for state in states.values()]
         owned = {slot for node in nodes for slot in ranges.expand(node.slots)}
-        doubt = sorted(healing.doubtful(nodes, owned))
+        doubt = sorted(slot_repair.doubtful(nodes, owned))
         if not doubt:
             return states
         replies = self.fleet.each({e: databases.counting(doubt, state.server.filled) for e, state in states.items()})

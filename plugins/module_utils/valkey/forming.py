@@ -8,18 +8,18 @@ from contextlib import contextmanager
 from typing import Any
 
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey import pace, ranges
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.agreeing import (
-    POLL,
-    Agreement,
-    Disagreement,
-    unsettled,
-)
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.connection import (
     Endpoint,
     Fleet,
     ReplyError,
     ValkeyError,
     checked,
+)
+from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.consensus import (
+    POLL,
+    Agreement,
+    Disagreement,
+    unsettled,
 )
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.shape import Plan, States
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.topology import parse_info

@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from fractions import Fraction
 
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey import healing, placement, ranges, slots
+from ansible_collections.holdfast.persistence.plugins.module_utils.valkey import placement, ranges, slot_repair, slots
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.connection import Endpoint
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.functions import Load
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.placement import Placement, Seat
@@ -400,11 +400,11 @@ def owners(states: Iterable[State]) -> dict[str, Ranges]:
     return owned
 
 
-def heal(by_id: Mapping[str, State], owned: Mapping[str, Ranges], names: Mapping[str, str]) -> healing.Healing:
+def heal(by_id: Mapping[str, State], owned: Mapping[str, Ranges], names: Mapping[str, str]) -> slot_repair.Healing:
     """Read migrating and importing marks, and who has keys of slots without an owner. Raises Refusal."""
     owner_of = {slot: node for node, claimed in owned.items() for slot in ranges.expand(claimed)}
-    members = {node: healing.Member(state.view.myself, state.held) for node, state in by_id.items()}
-    return healing.Healer(members, owner_of, names).heal()
+    members = {node: slot_repair.Member(state.view.myself, state.held) for node, state in by_id.items()}
+    return slot_repair.Healer(members, owner_of, names).heal()
 
 
 def joined(moves: Sequence[Move]) -> tuple[Move, ...]:

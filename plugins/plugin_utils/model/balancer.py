@@ -5,7 +5,7 @@ from __future__ import annotations
 
 import re
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.pgbouncer import databases
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.applications import pool_names
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.model import secrets
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.cluster import (
     Cluster,
@@ -51,7 +51,7 @@ def pgbouncer_plan(cluster: Cluster, host: Host) -> Plan:
         "reserve_pool": 0,
         "max_db_connections": host["pgbouncer_session_max_connections"],
     }
-    entries = databases.entries(
+    entries = pool_names.entries(
         host.declared.lists["pgbouncer_databases"],
         names(host.declared.lists["patroni_databases"]),
         host["pgbouncer_read_only_databases"],
@@ -76,7 +76,7 @@ def pgbouncer_plan(cluster: Cluster, host: Host) -> Plan:
         **isolation,
         "user": user,
         "version": host["cluster_platform"]["pgbouncer"]["version"],
-        "lines": databases.lines(entries, _ports(host), shared, host["pgbouncer_pool_mode"]),
+        "lines": pool_names.lines(entries, _ports(host), shared, host["pgbouncer_pool_mode"]),
         "admin_users": unique(["pgbouncer", "pgbouncer_console", *host["pgbouncer_admin_users"]]),
         # PgBouncer's HBA file does not accept host names.
         "console_networks": [f"{address}/{128 if ':' in address else 32}" for address in admins]

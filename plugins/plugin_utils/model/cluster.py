@@ -8,9 +8,9 @@ from dataclasses import dataclass
 from functools import cached_property
 from typing import Any, TypeVar
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.applications.declare import Declared, declare
-from ansible_collections.holdfast.persistence.plugins.module_utils.applications.model import LISTS, SOURCES
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal, Refusals
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.applications.declare import Declared, declare
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.applications.model import LISTS, SOURCES
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.urls import url
 
 Item = TypeVar("Item")

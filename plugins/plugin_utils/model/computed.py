@@ -7,8 +7,8 @@ import ipaddress
 from collections.abc import Callable
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.applications.declare import declare
-from ansible_collections.holdfast.persistence.plugins.module_utils.applications.model import LISTS, SOURCES, entries
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.applications.declare import declare
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.applications.model import LISTS, SOURCES, entries
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.cluster import Plan, Values, members, only
 
 

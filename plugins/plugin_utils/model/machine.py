@@ -7,16 +7,16 @@ import ipaddress
 import shlex
 from collections.abc import Iterable, Iterator
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.preflight.model import (
-    VALKEY_BUS_OFFSET,
-    VALKEY_EXPORTER_OFFSET,
-)
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.cluster import (
     Cluster,
     Host,
     Plan,
     only,
     unique,
+)
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.preflight.model import (
+    VALKEY_BUS_OFFSET,
+    VALKEY_EXPORTER_OFFSET,
 )
 
 FIREWALL_RULES = "/etc/holdfast/firewall.nft"

@@ -5,7 +5,6 @@ from __future__ import annotations
 
 import re
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.preflight.model import VALKEY_EXPORTER_OFFSET
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.model import (
     backup,
     balancer,
@@ -22,6 +21,7 @@ from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.cluster
     only,
     unique,
 )
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.preflight.model import VALKEY_EXPORTER_OFFSET
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.urls import uri_host, url
 
 UNITS = "/etc/systemd/system"

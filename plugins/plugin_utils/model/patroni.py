@@ -6,7 +6,7 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.pgbouncer.databases import (
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.applications.pool_names import (
     READ_ONLY_SUFFIX,
     SESSION_SUFFIX,
 )

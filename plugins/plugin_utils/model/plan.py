@@ -6,10 +6,8 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.applications.model import LISTS, SOURCES
-from ansible_collections.holdfast.persistence.plugins.module_utils.preflight import typed
-from ansible_collections.holdfast.persistence.plugins.module_utils.preflight.variables import holds_secrets
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal, Refusals
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.applications.model import LISTS, SOURCES
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.model import (
     backup,
     balancer,
@@ -30,6 +28,8 @@ from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.cluster
     Plan,
     VariableError,
 )
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.preflight import typed
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.preflight.variables import holds_secrets
 
 Options = Mapping[str, Mapping[str, Mapping[str, Any]]]
 

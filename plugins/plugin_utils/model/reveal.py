@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Any
 
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from ansible_collections.holdfast.persistence.plugins.module_utils.tls.authority import digests
+from ansible_collections.holdfast.persistence.plugins.module_utils.tls.ca import digests
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.secrets import KEY
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.variables import Variables
 

@@ -12,8 +12,6 @@ from typing import Any
 import jinja2
 from ansible_collections.holdfast.persistence.plugins.module_utils.figures import size
 from ansible_collections.holdfast.persistence.plugins.module_utils.findings import Finding
-from ansible_collections.holdfast.persistence.plugins.module_utils.status.render import job
-from ansible_collections.holdfast.persistence.plugins.module_utils.status.runbooks import page as runbook
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.report import (
     backups,
     certificates,
@@ -24,6 +22,8 @@ from ansible_collections.holdfast.persistence.plugins.plugin_utils.report import
     trends,
 )
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.report.drawing import Drawing, Shape
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.report.runbooks import page as runbook
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.report.terminal import job
 
 FOLDER = os.path.dirname(__file__)
 # Each picture is drawn for a desk and for a telephone; the style sheet shows one of them. Paper has the first.

@@ -30,13 +30,13 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.backup import
 )
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.context import Context, Result
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.jobs import Job
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.wish import parse_wish
+from ansible_collections.holdfast.persistence.plugins.module_utils.backup.selection import parse_wish
+from ansible_collections.holdfast.persistence.plugins.module_utils.backup.valkey import backup_job
+from ansible_collections.holdfast.persistence.plugins.module_utils.backup.valkey import drill as valkey_drill
 from ansible_collections.holdfast.persistence.plugins.module_utils.events import drill as events_drill
 from ansible_collections.holdfast.persistence.plugins.module_utils.events import job as events
 from ansible_collections.holdfast.persistence.plugins.module_utils.progress.note import Note
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.saving import backup_job
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.saving import drill as valkey_drill
 
 DRILLS = {"postgresql": physical_drill.drill, "valkey": valkey_drill.drill, "events": events_drill.drill}
 ENGINES = {

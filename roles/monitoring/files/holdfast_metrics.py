@@ -23,13 +23,13 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.etcd import c
 from ansible_collections.holdfast.persistence.plugins.module_utils.etcd.observe import read_cluster
 from ansible_collections.holdfast.persistence.plugins.module_utils.files.content import make_folders, replace_file
 from ansible_collections.holdfast.persistence.plugins.module_utils.findings import Finding, to_dict
-from ansible_collections.holdfast.persistence.plugins.module_utils.haproxy.asking import Asker
+from ansible_collections.holdfast.persistence.plugins.module_utils.haproxy.route_probe import Asker
 from ansible_collections.holdfast.persistence.plugins.module_utils.haproxy.runtime import ask
 from ansible_collections.holdfast.persistence.plugins.module_utils.haproxy.stats import parse_stats
+from ansible_collections.holdfast.persistence.plugins.module_utils.metrics.exposition import Sample, render
+from ansible_collections.holdfast.persistence.plugins.module_utils.metrics.families import HOST
 from ansible_collections.holdfast.persistence.plugins.module_utils.monitoring import disks, duty, rules, samples
-from ansible_collections.holdfast.persistence.plugins.module_utils.monitoring.exposition import Sample, render
-from ansible_collections.holdfast.persistence.plugins.module_utils.monitoring.families import HOST
-from ansible_collections.holdfast.persistence.plugins.module_utils.patroni import beside, fencing
+from ansible_collections.holdfast.persistence.plugins.module_utils.patroni import agent, fencing
 from ansible_collections.holdfast.persistence.plugins.module_utils.patroni import cluster as patroni
 from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.rest import Client, PatroniError
 from ansible_collections.holdfast.persistence.plugins.module_utils.pgbouncer import local as pgbouncer
@@ -193,8 +193,8 @@ class Readers:
     def fencing(self) -> bool:
         """Return whether this host votes to power the primary's host off."""
         if self._keys is None:
-            with open(beside.CONFIG, encoding="utf-8") as stream:
-                self._keys = beside.keys_of(yaml.safe_load(stream), ASK_SECONDS)
+            with open(agent.CONFIG, encoding="utf-8") as stream:
+                self._keys = agent.keys_of(yaml.safe_load(stream), ASK_SECONDS)
         try:
             return self._keys.get(fencing.VOTES + self._settings["host"]) is not None
         except etcd_client.EtcdError:

@@ -18,7 +18,7 @@ from typing import Any
 import yaml
 from ansible_collections.holdfast.persistence.plugins.module_utils.etcd.client import Client as EtcdClient
 from ansible_collections.holdfast.persistence.plugins.module_utils.etcd.client import Connection, EtcdError
-from ansible_collections.holdfast.persistence.plugins.module_utils.patroni import beside, waking
+from ansible_collections.holdfast.persistence.plugins.module_utils.patroni import agent, waking
 from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.cluster import parse_cluster
 from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.rest import (
     Client,
@@ -83,8 +83,8 @@ def move(config: Mapping[str, Any], password: str) -> str:
     Raises EtcdError, and Refusal where the leadership should move and cannot.
     """
     store = config["etcd3"]
-    own_address = beside.address_of(config["restapi"]["connect_address"])
-    own = next((host for host in store["hosts"] if beside.address_of(host) == own_address), None)
+    own_address = agent.address_of(config["restapi"]["connect_address"])
+    own = next((host for host in store["hosts"] if agent.address_of(host) == own_address), None)
     if own is None:
         return ""
     member = etcd_at(own, store, password)
@@ -114,7 +114,7 @@ def main() -> int:
     triggered = os.path.lexists(TRIGGER)
     if triggered:
         os.unlink(TRIGGER)
-    with open(beside.CONFIG, encoding="utf-8") as stream:
+    with open(agent.CONFIG, encoding="utf-8") as stream:
         config = yaml.safe_load(stream)
     try:
         if not is_leader(patroni_at(config), TRIGGER_SECONDS if triggered else 0):

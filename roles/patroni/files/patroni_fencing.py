@@ -24,7 +24,7 @@ from typing import Any
 import yaml
 from ansible_collections.holdfast.persistence.plugins.module_utils.etcd.client import EtcdError, patiently
 from ansible_collections.holdfast.persistence.plugins.module_utils.etcd.keys import Keys
-from ansible_collections.holdfast.persistence.plugins.module_utils.patroni import beside, fencing
+from ansible_collections.holdfast.persistence.plugins.module_utils.patroni import agent, fencing
 from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.rest import PatroniError
 from ansible_collections.holdfast.persistence.plugins.module_utils.programs.attempts import attempted
 
@@ -99,7 +99,7 @@ class Fencing:
 
     def __init__(self, settings: dict[str, Any]) -> None:
         self._settings = settings
-        with open(beside.CONFIG, encoding="utf-8") as stream:
+        with open(agent.CONFIG, encoding="utf-8") as stream:
             self._config = yaml.safe_load(stream)
         self._name = str(self._config["name"])
         self._memory = fencing.Memory()
@@ -113,7 +113,7 @@ class Fencing:
 
     def _store(self) -> Keys:
         if self._keys is None:
-            self._keys = beside.keys_of(self._config, REQUEST_SECONDS)
+            self._keys = agent.keys_of(self._config, REQUEST_SECONDS)
         return self._keys
 
     def _read(self) -> tuple[fencing.Leader | None, str]:
@@ -159,9 +159,9 @@ class Fencing:
     def _be_silent(self, leader: fencing.Leader) -> None:
         keys = self._store()
         votes = self._vote(keys, leader)
-        urls = {name: url for name, url in beside.api_urls(keys).items() if name != leader.name}
+        urls = {name: url for name, url in agent.api_urls(keys).items() if name != leader.name}
         own_first = sorted(urls, key=lambda name: name != self._name)
-        view = beside.ask_members(self._config, [urls[name] for name in own_first], REQUEST_SECONDS)
+        view = agent.ask_members(self._config, [urls[name] for name in own_first], REQUEST_SECONDS)
         if reason := fencing.obstacle(view.cluster, self._name, leader, view.synchronous, votes):
             self._say(f"{leader.name} is silent; it is not powered off, {reason}")
             return
@@ -176,7 +176,7 @@ class Fencing:
 
     @staticmethod
     def _leader(keys: Keys) -> fencing.Leader | None:
-        found = keys.get(beside.LEADER)
+        found = keys.get(agent.LEADER)
         return fencing.Leader(found.value, found.lease) if found else None
 
     def _fence(self, leader: fencing.Leader, keys: Keys) -> None:

@@ -21,7 +21,7 @@ import psycopg2
 import yaml
 from ansible_collections.holdfast.persistence.plugins.module_utils.etcd.client import EtcdError
 from ansible_collections.holdfast.persistence.plugins.module_utils.etcd.keys import Entry, Keys
-from ansible_collections.holdfast.persistence.plugins.module_utils.patroni import beside
+from ansible_collections.holdfast.persistence.plugins.module_utils.patroni import agent
 from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.follow import (
     opened_for,
     passfile_of,
@@ -119,11 +119,11 @@ class Follower:
         try:
             if self._keys is None:
                 # Certificates and passwords may be others than the last time.
-                with open(beside.CONFIG, encoding="utf-8") as stream:
+                with open(agent.CONFIG, encoding="utf-8") as stream:
                     self._config = yaml.safe_load(stream)
-                self._keys = beside.keys_of(self._config, REQUEST_SECONDS)
-            with self._keys.watching(beside.LEADER, IDLE_SECONDS) as changes:
-                self._see(self._keys, self._keys.get(beside.LEADER))
+                self._keys = agent.keys_of(self._config, REQUEST_SECONDS)
+            with self._keys.watching(agent.LEADER, IDLE_SECONDS) as changes:
+                self._see(self._keys, self._keys.get(agent.LEADER))
                 for found in changes:
                     self._see(self._keys, found)
         except EtcdError:
@@ -142,7 +142,7 @@ class Follower:
         own_way = [tag for tag in OWN_WAY if self._config.get("tags", {}).get(tag)]
         if not known or found.value == self._config["name"] or own_way:
             return
-        member = keys.get(beside.MEMBERS + found.value)
+        member = keys.get(agent.MEMBERS + found.value)
         if member is None:
             return
         where = urlsplit(json.loads(member.value)["conn_url"])

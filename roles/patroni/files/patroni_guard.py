@@ -28,7 +28,7 @@ from typing import Any
 import yaml
 from ansible_collections.holdfast.persistence.plugins.module_utils.etcd.client import EtcdError
 from ansible_collections.holdfast.persistence.plugins.module_utils.etcd.keys import Keys
-from ansible_collections.holdfast.persistence.plugins.module_utils.patroni import beside, guard, waking
+from ansible_collections.holdfast.persistence.plugins.module_utils.patroni import agent, guard, waking
 from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.rest import Client, PatroniError, login_of
 from ansible_collections.holdfast.persistence.plugins.module_utils.pgbouncer.console import startup_message
 from ansible_collections.holdfast.persistence.plugins.module_utils.programs.attempts import attempted
@@ -306,9 +306,9 @@ class Surroundings:
 
     def _read_config(self) -> dict[str, Any]:
         """Return Patroni's configuration. It is read only where it changed, as passwords do: a disk that hangs must not stop the guard."""
-        changed = os.stat(beside.CONFIG).st_mtime_ns
+        changed = os.stat(agent.CONFIG).st_mtime_ns
         if changed != self._config_time:
-            with open(beside.CONFIG, encoding="utf-8") as stream:
+            with open(agent.CONFIG, encoding="utf-8") as stream:
                 self._config = yaml.safe_load(stream)
             self._config_time = changed
             self._keys = None
@@ -332,7 +332,7 @@ class Surroundings:
     def _store(self) -> Keys:
         config = self._read_config()
         if self._keys is None:
-            self._keys = beside.keys_of(config, REQUEST_SECONDS)
+            self._keys = agent.keys_of(config, REQUEST_SECONDS)
         if not self._lease or not self._keys.renew(self._lease):
             self._lease = self._keys.grant(LEASE_SECONDS)
         return self._keys
@@ -386,7 +386,7 @@ class Guard(Surroundings):
     def _be_sick(self, verdict: guard.Verdict) -> None:
         keys = self._store()
         keys.put(SICK + self._name, verdict.sick, self._lease)
-        leader = keys.get(beside.LEADER)
+        leader = keys.get(agent.LEADER)
         if leader is None or leader.value != self._name:
             self._say(f"sick: {verdict.sick}", f"{verdict.sick}; this host does not lead, so nothing is done")
             return
@@ -404,8 +404,8 @@ class Guard(Surroundings):
 
     def _obstacle(self, keys: Keys, token: str) -> str:
         """Return why this host must not leave, as far as another member knows. Raises PatroniError where none answers."""
-        others = [url for name, url in beside.api_urls(keys).items() if name != self._name]
-        view = beside.ask_members(self._config, others, REQUEST_SECONDS)
+        others = [url for name, url in agent.api_urls(keys).items() if name != self._name]
+        view = agent.ask_members(self._config, others, REQUEST_SECONDS)
         return guard.obstacle(view.cluster, self._name, view.synchronous, set(keys.list(SICK)), token)
 
     def _leave(self, verdict: guard.Verdict, keys: Keys) -> None:
@@ -419,7 +419,7 @@ class Guard(Surroundings):
 
     def _free(self, keys: Keys) -> None:
         """End the lease of a leader that could not do so itself: Patroni has ended and PostgreSQL was killed."""
-        leader = keys.get(beside.LEADER)
+        leader = keys.get(agent.LEADER)
         if leader is not None and leader.value == self._name and leader.lease:
             keys.revoke(leader.lease)
 
@@ -432,7 +432,7 @@ class Guard(Surroundings):
             keys.delete(SICK + self._name)
         if self._host.state() == "active":
             # A guard that was killed while it stopped Patroni, or a person who started it.
-            leader = keys.get(beside.LEADER)
+            leader = keys.get(agent.LEADER)
             if leader is not None and leader.value == self._name and verdict.sick:
                 self._host.stop(verdict.stuck)
                 self._free(keys)

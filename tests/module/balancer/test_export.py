@@ -7,8 +7,9 @@ import pathlib
 from typing import Any
 
 import yaml
-from ansible_collections.holdfast.persistence.plugins.module_utils.inventory import balancer, configuration
+from ansible_collections.holdfast.persistence.plugins.module_utils.inventory import configuration
 from ansible_collections.holdfast.persistence.plugins.module_utils.inventory.model import Host, Part
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.export import balancer
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.model import definitions
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.templates import plain
 

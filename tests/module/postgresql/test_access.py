@@ -5,8 +5,8 @@ from __future__ import annotations
 
 import psycopg
 import pytest
-from ansible_collections.holdfast.persistence.plugins.module_utils.applications.declare import declare
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql import access, admission
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.applications.declare import declare
 
 TABLES = """
 CREATE TABLE mt_streams (id int PRIMARY KEY, name text DEFAULT 'it''s');

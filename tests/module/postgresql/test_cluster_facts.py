@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 import yaml
 from ansible_collections.holdfast.persistence.plugins.module_utils.inventory.model import Host, Plan
-from ansible_collections.holdfast.persistence.plugins.module_utils.inventory.plan import plan
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.export.plan import plan
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.model import definitions
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.templates import plain
 from plans import probe, render_into

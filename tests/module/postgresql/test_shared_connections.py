@@ -8,7 +8,7 @@ from types import ModuleType
 
 import psycopg
 import pytest
-from ansible_collections.holdfast.persistence.plugins.module_utils.haproxy.asking import Asker
+from ansible_collections.holdfast.persistence.plugins.module_utils.haproxy.route_probe import Asker
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.reader import Target, read_servers
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.sessions import check_pools
 from drivers.catalogue import PYTHON, SESSION, TRANSACTION, Driver, install_python

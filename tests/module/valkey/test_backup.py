@@ -19,7 +19,7 @@ from typing import Any
 import pytest
 import valkey_load
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup import store
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.saving.restore_source import left
+from ansible_collections.holdfast.persistence.plugins.module_utils.backup.valkey.restore_source import left
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.valkey import RULES
 from run_module import ModuleFailedError, fail_module, finish, run_module, start
 from valkey_servers import ValkeyServers

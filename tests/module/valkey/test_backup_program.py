@@ -13,7 +13,7 @@ from typing import Any
 
 import pytest
 import valkey_load
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.saving.restore_source import left
+from ansible_collections.holdfast.persistence.plugins.module_utils.backup.valkey.restore_source import left
 from run_module import ROOT, run_module
 from valkey_servers import PASSWORD, ValkeyServers
 

@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 import valkey_load
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.rolling import order
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.operations.valkey_restart import order
 from run_module import fail_module, run_module
 from valkey_servers import ValkeyServers, binaries, wait_for
 

@@ -8,7 +8,7 @@ import time
 from pathlib import Path
 
 import pytest
-from ansible_collections.holdfast.persistence.plugins.module_utils.status.whom import single_query
+from ansible_collections.holdfast.persistence.plugins.module_utils.status.targets import single_query
 from run_module import run_module, start_play
 from valkey_servers import ValkeyServers
 

@@ -10,13 +10,13 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from ansible_collections.holdfast.persistence.plugins.module_utils.applications.access import (
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.applications.access import (
     Actors,
     Application,
     Postgresql,
     Valkey,
 )
-from ansible_collections.holdfast.persistence.plugins.module_utils.applications.settings import FILES, files, npgsql
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.applications.settings import FILES, files, npgsql
 from hypothesis import given
 from hypothesis import strategies as st
 

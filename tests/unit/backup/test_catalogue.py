@@ -5,7 +5,7 @@ from __future__ import annotations
 
 import json
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import catalogue, manifest, proofs
+from ansible_collections.holdfast.persistence.plugins.module_utils.backup import backup_catalog, manifest, proofs
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.metrics import metrics
 from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest import repository
 
@@ -52,9 +52,11 @@ DUMP = manifest.Manifest(
 
 
 def entries(*found):
-    listed = catalogue.from_stanza(repository.parse(STANZA, "lab"), {1: "main"}, {1: "/var/lib/pgbackrest"}, {1: 30})
-    listed.append(catalogue.from_manifest(DUMP, "local", "/backup/logical/20270114T000000Z", sha256="f" * 64))
-    return catalogue.with_proofs(listed, found)
+    listed = backup_catalog.from_stanza(
+        repository.parse(STANZA, "lab"), {1: "main"}, {1: "/var/lib/pgbackrest"}, {1: 30}
+    )
+    listed.append(backup_catalog.from_manifest(DUMP, "local", "/backup/logical/20270114T000000Z", sha256="f" * 64))
+    return backup_catalog.with_proofs(listed, found)
 
 
 def proof(label, verdict="proved", engine="postgresql", moment="2027-01-14T12:00:00Z", repo=""):
@@ -62,7 +64,7 @@ def proof(label, verdict="proved", engine="postgresql", moment="2027-01-14T12:00
 
 
 def rules(limits, *found):
-    return {finding.rule for finding in catalogue.judge(entries(*found), limits, NOW)}
+    return {finding.rule for finding in backup_catalog.judge(entries(*found), limits, NOW)}
 
 
 def test_all_engines_are_in_one_list_the_newest_first():
@@ -81,7 +83,7 @@ def test_a_differential_backup_expires_with_its_full_one():
 
 
 def test_a_backup_that_no_drill_restored_is_unproved():
-    limits = {"postgresql": catalogue.Limits(good=3 * DAY, proved=7 * DAY)}
+    limits = {"postgresql": backup_catalog.Limits(good=3 * DAY, proved=7 * DAY)}
     assert rules(limits) == {"backup_unproved", "backup_broken"}
     assert rules(limits, proof("20270110-000000F")) == {"backup_broken"}
 
@@ -91,7 +93,7 @@ def test_a_proof_of_another_repository_proves_nothing_here():
 
 
 def test_a_failed_drill_is_told_until_a_newer_backup_is_proved():
-    limits = {"postgresql": catalogue.Limits(proved=7 * DAY)}
+    limits = {"postgresql": backup_catalog.Limits(proved=7 * DAY)}
     failed = proof("20270110-000000F", "failed")
     assert "backup_drill_failed" in rules(limits, failed)
     assert "backup_drill_failed" not in rules(limits, failed, proof("20270110-000000F_20270111-000000D"))
@@ -103,14 +105,14 @@ def test_the_last_verdict_counts():
 
 
 def test_a_backup_too_old_or_missing_is_told():
-    limits = {"postgresql": catalogue.Limits(good=DAY), "valkey": catalogue.Limits(good=DAY)}
-    found = catalogue.judge(entries(), limits, NOW)
+    limits = {"postgresql": backup_catalog.Limits(good=DAY), "valkey": backup_catalog.Limits(good=DAY)}
+    found = backup_catalog.judge(entries(), limits, NOW)
     assert [finding.where for finding in found if finding.rule == "backup_overdue"] == ["postgresql", "valkey"]
     assert {finding.found for finding in found if finding.where == "valkey"} == {"no good backup"}
 
 
 def test_metrics_are_moments_that_grow_old_by_themselves():
-    limits = {engine: catalogue.Limits(good=DAY) for engine in ("logical", "postgresql", "valkey")}
+    limits = {engine: backup_catalog.Limits(good=DAY) for engine in ("logical", "postgresql", "valkey")}
     text = metrics(entries(proof("20270110-000000F")), limits, NOW, {'ma"in': True}, [{"name": "a", "ok": 0, "end": 7}])
     assert f'holdfast_backup_last_good_timestamp_seconds{{engine="postgresql"}} {NOW - 2 * DAY:.0f}' in text
     # An engine without a backup is older than any limit.
@@ -123,4 +125,4 @@ def test_metrics_are_moments_that_grow_old_by_themselves():
 
 
 def test_an_entry_is_plain_data():
-    assert json.loads(json.dumps(catalogue.to_dict(entries()[1])))["end"] == "2027-01-14T00:01:00.000Z"
+    assert json.loads(json.dumps(backup_catalog.to_dict(entries()[1])))["end"] == "2027-01-14T00:01:00.000Z"

@@ -4,7 +4,7 @@
 from __future__ import annotations
 
 import pytest
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import catalogue, manifest, proofs
+from ansible_collections.holdfast.persistence.plugins.module_utils.backup import backup_catalog, manifest, proofs
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.proofs import Check, Proof
 
 NOW = manifest.seconds("2027-01-10T12:00:00Z")
@@ -35,6 +35,8 @@ def test_the_last_rehearsal_counts() -> None:
 
 
 def test_a_failed_rehearsal_is_in_the_catalogue_and_no_failed_drill() -> None:
-    backups = [catalogue.Entry(engine, "full", "full", "main", "", 1.0, 2.0, 3) for engine in ("postgresql", "valkey")]
-    entries = catalogue.with_proofs(backups, [rehearsal("10T11", problem="no room")])
+    backups = [
+        backup_catalog.Entry(engine, "full", "full", "main", "", 1.0, 2.0, 3) for engine in ("postgresql", "valkey")
+    ]
+    entries = backup_catalog.with_proofs(backups, [rehearsal("10T11", problem="no room")])
     assert [(entry.rehearsal, entry.failed) for entry in entries] == [("upgrade to 17: failed", None), ("", None)]

@@ -4,7 +4,7 @@
 from __future__ import annotations
 
 import pytest
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.wish import parse_wish
+from ansible_collections.holdfast.persistence.plugins.module_utils.backup.selection import parse_wish
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 
 

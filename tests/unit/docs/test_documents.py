@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 import rooms
 import yaml
-from ansible_collections.holdfast.persistence.plugins.module_utils.preflight.judge import RULE_NAMES
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.preflight.validation import RULE_NAMES
 
 ROOT = Path(__file__).resolve().parents[3]
 ROLES = sorted(path.name for path in (ROOT / "roles").iterdir())

@@ -4,7 +4,7 @@
 from __future__ import annotations
 
 import pytest
-from ansible_collections.holdfast.persistence.plugins.module_utils.files.wish import (
+from ansible_collections.holdfast.persistence.plugins.module_utils.files.state import (
     FileWish,
     Found,
     compare,

@@ -11,20 +11,14 @@ from typing import Any
 import pytest
 import yaml
 from ansible_collections.holdfast.persistence.plugins.action._export_inventory import dump, refuse_other_content
-from ansible_collections.holdfast.persistence.plugins.module_utils.inventory import (
-    balancer,
-    configuration,
-    document,
-    hba,
-    secrets,
-    settings,
-)
+from ansible_collections.holdfast.persistence.plugins.module_utils.inventory import configuration, secrets
 from ansible_collections.holdfast.persistence.plugins.module_utils.inventory.model import Host, Plan
-from ansible_collections.holdfast.persistence.plugins.module_utils.inventory.plan import plan
-from ansible_collections.holdfast.persistence.plugins.module_utils.preflight import judge
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.export import balancer, document, hba, settings
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.export.plan import plan
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.model import definitions
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.computed import COMPUTED
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.preflight import validation
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.templates import plain
 from hypothesis import given
 from hypothesis import strategies as st
@@ -323,9 +317,9 @@ def write(made: Plan, folder: Path) -> dict[str, str]:
 
 def test_preflight_takes_what_was_written(read, made: Plan, tmp_path: Path) -> None:
     write(made, tmp_path)
-    verdict = judge.judge(read(tmp_path))
+    verdict = validation.judge(read(tmp_path))
     # A backup is what the cluster lacked, and the pools of three hosts together were more than PostgreSQL takes.
-    assert judge.render([problem for problem in verdict.problems if problem.rule != "pool_size"]) == ""
+    assert validation.render([problem for problem in verdict.problems if problem.rule != "pool_size"]) == ""
     inventory = read(tmp_path)
     assert sorted(host.name for host in inventory.hosts) == ["pg1", "pg2", "pg3"]
     assert inventory.hosts[0].value("patroni_max_connections") == 500

@@ -10,8 +10,8 @@ from typing import Any
 import jmespath
 import kubernetes_validate
 import pytest
-from ansible_collections.holdfast.persistence.plugins.module_utils.kubernetes import parameters, render
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.kubernetes import parameters, render
 from hypothesis import given
 from hypothesis import strategies as st
 

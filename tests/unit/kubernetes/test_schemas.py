@@ -9,7 +9,7 @@ from typing import Any
 import jsonschema
 import pytest
 import yaml
-from ansible_collections.holdfast.persistence.plugins.module_utils.kubernetes import render
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.kubernetes import render
 
 from .tiers import CERTIFICATES, ROOT, variants
 

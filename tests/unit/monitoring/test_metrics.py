@@ -7,9 +7,9 @@ import re
 from pathlib import Path
 
 import pytest
+from ansible_collections.holdfast.persistence.plugins.module_utils.metrics.exposition import Family, Sample, render
+from ansible_collections.holdfast.persistence.plugins.module_utils.metrics.families import FAMILIES
 from ansible_collections.holdfast.persistence.plugins.module_utils.monitoring import duty, samples
-from ansible_collections.holdfast.persistence.plugins.module_utils.monitoring.exposition import Family, Sample, render
-from ansible_collections.holdfast.persistence.plugins.module_utils.monitoring.families import FAMILIES
 from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.cluster import Cluster, Member
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.topology import parse_nodes
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.monitoring.alerts import alerts, timing_of

@@ -3,7 +3,7 @@
 
 from __future__ import annotations
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.rolling import order
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.operations.patroni_restart import order
 
 MEMBERS = [
     {"name": "node1", "role": "leader", "pending_restart": False},

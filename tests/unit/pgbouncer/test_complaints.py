@@ -6,7 +6,7 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
-from ansible_collections.holdfast.persistence.plugins.module_utils.pgbouncer.complaints import (
+from ansible_collections.holdfast.persistence.plugins.module_utils.pgbouncer.client_errors import (
     DRIVERS,
     complaint_of,
     findings,

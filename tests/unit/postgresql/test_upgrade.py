@@ -12,12 +12,12 @@ import pytest
 import yaml
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade import (
     handover,
-    judge,
+    prerequisites,
     shared,
     steps,
 )
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.following import (
-    judge as following,
+from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.logical import (
+    prerequisites as following,
 )
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.shared import File
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
@@ -40,7 +40,7 @@ SLOT = {"name": "feed", "active": True, "lost": False}
 
 def found(**changes: Any) -> list[tuple[str, str]]:
     """Return what prevents the upgrade of a server that differs from a good one."""
-    return list(judge.problems({**OLD, **changes}, NEW, 18, "/usr/lib/postgresql/18/lib"))
+    return list(prerequisites.problems({**OLD, **changes}, NEW, 18, "/usr/lib/postgresql/18/lib"))
 
 
 def test_a_good_server_has_no_problems() -> None:
@@ -73,36 +73,36 @@ def test_all_problems_are_told_at_once() -> None:
 
 
 def test_words_that_accept_are_documented() -> None:
-    index = judge.Moved("d", "partitions", "public.t", 0)
-    told = [*found(**{"version": 16, "slots": [SLOT]}), *judge.partitioned([index])]
-    told += judge.rehearsed("ERROR:  type x does not exist", 18)
-    assert {word for word, _text in told} == set(judge.ACCEPTABLE)
+    index = prerequisites.Moved("d", "partitions", "public.t", 0)
+    told = [*found(**{"version": 16, "slots": [SLOT]}), *prerequisites.partitioned([index])]
+    told += prerequisites.rehearsed("ERROR:  type x does not exist", 18)
+    assert {word for word, _text in told} == set(prerequisites.ACCEPTABLE)
 
 
 def test_the_playbook_takes_every_word_that_accepts() -> None:
     spec = yaml.safe_load((ROOT / "playbooks/specs/upgrade_postgresql.yml").read_text())
     words = spec["argument_specs"]["main"]["options"]["upgrade_accept"]["choices"]
-    assert words == sorted({*judge.ACCEPTABLE, *following.ACCEPTABLE, steps.WRITES, "rehearsal"})
+    assert words == sorted({*prerequisites.ACCEPTABLE, *following.ACCEPTABLE, steps.WRITES, "rehearsal"})
 
 
 def test_another_release_round_is_told_in_words() -> None:
     said = (
         'psql:x:1: ERROR:  role "postgres" already exists\npsql:x:9: ERROR:  unrecognized parameter "pg_attver"\n' * 3
     )
-    ((word, told),) = judge.rehearsed(said, 18)
+    ((word, told),) = prerequisites.rehearsed(said, 18)
     assert word == ""
     assert "older release round" in told
     assert told.count("pg_attver") == 1
 
 
 def test_what_every_new_cluster_has_is_no_problem() -> None:
-    assert list(judge.rehearsed('psql:x:1: ERROR:  role "postgres" already exists\n', 18)) == []
+    assert list(prerequisites.rehearsed('psql:x:1: ERROR:  role "postgres" already exists\n', 18)) == []
 
 
 def test_an_index_moves_with_the_version_of_its_collation() -> None:
     old = [{"kind": "index", "name": name, "bytes": 1, "versions": "153.120"} for name in ("a", "b", "c")]
     new = [{**old[0], "versions": "153.128"}, old[1]]
-    assert [item.name for item in judge.moved("d", old, new)] == ["a", "c"]
+    assert [item.name for item in prerequisites.moved("d", old, new)] == ["a", "c"]
 
 
 def test_the_words_of_pg_upgrade_are_told_without_its_chatter() -> None:
@@ -110,7 +110,7 @@ def test_the_words_of_pg_upgrade_are_told_without_its_chatter() -> None:
         "Performing Consistency Checks\n-----\nChecking cluster versions            ok\nWARNING:  collation\n"
         "Your installation contains x.\nFailure, exiting\n"
     )
-    assert judge.refused(said) == "Your installation contains x."
+    assert prerequisites.refused(said) == "Your installation contains x."
 
 
 SHARED = {"base/5/16384": File("base/5/16384", 0, 8192)}

@@ -8,10 +8,10 @@ from typing import Any
 import pytest
 from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.config import COPY_SLOTS
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade import handover
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.following import (
+from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.logical import (
     contents,
-    judge,
-    questions,
+    prerequisites,
+    queries,
     settings,
 )
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.steps import COPY
@@ -39,8 +39,8 @@ CONTENTS: dict[str, Any] = {"objects": 0, "subscriptions": [], "tables": [TABLE]
 
 
 def test_a_good_server_has_no_problems() -> None:
-    assert list(judge.of_server(MEANS, [], 7)) == []
-    assert list(judge.of_database("shop", CONTENTS)) == []
+    assert list(prerequisites.of_server(MEANS, [], 7)) == []
+    assert list(prerequisites.of_database("shop", CONTENTS)) == []
 
 
 @pytest.mark.parametrize(
@@ -55,13 +55,13 @@ def test_a_good_server_has_no_problems() -> None:
 def test_each_problem_of_a_server_is_told_alone(
     means: dict[str, Any], slots: list[dict[str, Any]], databases: int, word: str, text: str
 ) -> None:
-    ((accepted_by, told),) = judge.of_server({**MEANS, **means}, slots, databases)
+    ((accepted_by, told),) = prerequisites.of_server({**MEANS, **means}, slots, databases)
     assert accepted_by == word
     assert text in told
 
 
 def test_slots_of_the_copy_itself_are_no_problem() -> None:
-    assert list(judge.of_server(MEANS, [{"name": f"{COPY}_5"}, {"name": "pg_16462_sync_16400_7"}], 1)) == []
+    assert list(prerequisites.of_server(MEANS, [{"name": f"{COPY}_5"}, {"name": "pg_16462_sync_16400_7"}], 1)) == []
 
 
 @pytest.mark.parametrize(
@@ -75,7 +75,7 @@ def test_slots_of_the_copy_itself_are_no_problem() -> None:
     ],
 )
 def test_each_problem_of_a_database_is_told_alone(changes: dict[str, Any], word: str, text: str) -> None:
-    ((accepted_by, told),) = judge.of_database("shop", {**CONTENTS, **changes})
+    ((accepted_by, told),) = prerequisites.of_database("shop", {**CONTENTS, **changes})
     assert accepted_by == word
     assert text in told
 
@@ -84,8 +84,8 @@ def test_rows_without_a_key_are_known_by_all_of_their_columns() -> None:
     found = {
         "tables": [TABLE, {**TABLE, "name": "a", "key": False}, {**TABLE, "name": "b", "key": False, "logged": False}]
     }
-    assert judge.sent(found) == ["public.t", "a"]
-    assert judge.keyless(found) == {"a": "d"}
+    assert prerequisites.sent(found) == ["public.t", "a"]
+    assert prerequisites.keyless(found) == {"a": "d"}
 
 
 # As pg_restore 18.6 lists a dump of 17.12.
@@ -230,6 +230,6 @@ def test_patroni_is_told_nothing_that_only_the_copy_needed() -> None:
 
 
 def test_a_horizon_is_a_number() -> None:
-    assert "'4711'::xid8" in questions.changed_since("4711", "-1")
+    assert "'4711'::xid8" in queries.changed_since("4711", "-1")
     with pytest.raises(ValueError, match="invalid literal"):
-        questions.changed_since("1; DROP", "-1")
+        queries.changed_since("1; DROP", "-1")

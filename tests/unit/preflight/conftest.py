@@ -8,8 +8,8 @@ from typing import Any
 
 import pytest
 from ansible_collections.holdfast.persistence.plugins.action import _preflight as action
-from ansible_collections.holdfast.persistence.plugins.module_utils.preflight import judge
-from ansible_collections.holdfast.persistence.plugins.module_utils.preflight.model import (
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.preflight import validation
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.preflight.model import (
     Collection,
     Filesystem,
     Host,
@@ -111,9 +111,9 @@ class Sample:
         (problem,) = (item for item in (*verdict.problems, *verdict.warnings) if item.rule == rule)
         return problem
 
-    def verdict(self, *skip: str) -> judge.Verdict:
+    def verdict(self, *skip: str) -> validation.Verdict:
         """Judge it."""
-        return judge.judge(self.inventory, skip)
+        return validation.judge(self.inventory, skip)
 
     def _map(self, change, names: tuple[str, ...]) -> Sample:
         hosts = tuple(change(host) if not names or host.name in names else host for host in self.inventory.hosts)

@@ -4,7 +4,7 @@
 from __future__ import annotations
 
 from ansible_collections.holdfast.persistence.plugins.action._preflight import collection, without_strangers
-from ansible_collections.holdfast.persistence.plugins.module_utils.preflight.variables import wrong_places
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.preflight.variables import wrong_places
 
 
 def test_an_application_without_users_is_named(sample) -> None:

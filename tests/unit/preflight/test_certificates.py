@@ -4,7 +4,7 @@
 from __future__ import annotations
 
 import pytest
-from ansible_collections.holdfast.persistence.plugins.module_utils.preflight.certificates import fault_of_client
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.preflight.certificates import fault_of_client
 from hypothesis import given
 from hypothesis import strategies as st
 

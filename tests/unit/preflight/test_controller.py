@@ -9,12 +9,12 @@ from pathlib import Path
 
 import pytest
 from ansible_collections.holdfast.persistence.plugins.action import _preflight as action
-from ansible_collections.holdfast.persistence.plugins.module_utils.preflight.controller import (
+from ansible_collections.holdfast.persistence.plugins.modules import _host_probe as host_probe
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.preflight.controller import (
     NEWEST_ANSIBLE_CORE,
     OLDEST_ANSIBLE_CORE,
     SECRETS,
 )
-from ansible_collections.holdfast.persistence.plugins.modules import _host_probe as host_probe
 
 OURS, OTHERS, NEXT = "11" * 32, "22" * 32, "33" * 32
 

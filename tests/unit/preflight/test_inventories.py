@@ -16,8 +16,8 @@ from ansible.vars.hostvars import HostVars
 from ansible.vars.manager import VariableManager
 from ansible_collections.holdfast.persistence.plugins.action import _preflight as action
 from ansible_collections.holdfast.persistence.plugins.action._preflight import not_probed, read_inventory
-from ansible_collections.holdfast.persistence.plugins.module_utils.preflight import judge
-from ansible_collections.holdfast.persistence.plugins.module_utils.preflight.model import KNOWN_GROUPS
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.preflight import validation
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.preflight.model import KNOWN_GROUPS
 
 ROOT = pathlib.Path(__file__).resolve().parents[3]
 
@@ -83,13 +83,13 @@ def read():
 
 @pytest.mark.parametrize("name", ["converged", "standard", "lab"])
 def test_nothing_can_be_said_against_a_shipped_inventory(read, name):
-    verdict = judge.judge(read(ROOT / "inventories" / name))
-    assert judge.render([*verdict.problems, *verdict.warnings]) == ""
+    verdict = validation.judge(read(ROOT / "inventories" / name))
+    assert validation.render([*verdict.problems, *verdict.warnings]) == ""
 
 
 def test_the_running_ansible_core_is_checked(read, monkeypatch):
     monkeypatch.setattr(action, "__version__", "3.1.0rc1")
-    (warning,) = judge.judge(read(ROOT / "inventories/converged")).warnings
+    (warning,) = validation.judge(read(ROOT / "inventories/converged")).warnings
     assert warning.rule == "ansible_core_untested"
     assert "3.1" in warning.found
 
@@ -99,8 +99,8 @@ EXAMPLES = sorted((ROOT / "examples").glob("*.yml"))
 
 @pytest.mark.parametrize("path", EXAMPLES, ids=lambda path: path.stem)
 def test_no_problem_stands_in_an_example(read, path):
-    verdict = judge.judge(read(path))
-    assert judge.render([*verdict.problems, *verdict.warnings]) == ""
+    verdict = validation.judge(read(path))
+    assert validation.render([*verdict.problems, *verdict.warnings]) == ""
 
 
 def test_every_example_is_told_of():
@@ -151,7 +151,7 @@ def test_a_variable_that_cannot_be_evaluated_is_named_and_the_others_are_still_j
         cluster_vip: "{{ vip_of_the_site }}"
         patroni_timing: "{{ 'slow' }}"
     """)
-    problems = {problem.rule: problem for problem in judge.judge(inventory).problems}
+    problems = {problem.rule: problem for problem in validation.judge(inventory).problems}
     assert problems["template_error"].where == "node1, node2, node3/cluster_vip"
     assert "vip_of_the_site" in problems["template_error"].found
     assert problems["timing_profile"].found == "'slow'"
@@ -173,7 +173,7 @@ def test_what_was_seen_counts_more_than_a_fact_cache(written):
 
 
 def test_a_generated_secret_is_not_made_by_looking(written, tmp_path):
-    judge.judge(written("{}"))
+    validation.judge(written("{}"))
     assert not (tmp_path / ".secrets").exists()
 
 
@@ -206,13 +206,15 @@ def test_every_rule_registers_the_names_of_its_problems():
     folder = ROOT / "plugins" / "module_utils" / "preflight"
     sources = [*folder.glob("*.py"), ROOT / "plugins" / "action" / "_preflight.py"]
     named = {name for path in sources for name in rules_named(ast.parse(path.read_text(encoding="utf-8")))}
-    assert sorted(named) == list(judge.RULE_NAMES)
+    assert sorted(named) == list(validation.RULE_NAMES)
 
 
 def test_a_role_default_that_a_rule_reads_is_registered():
     folder = ROOT / "plugins" / "module_utils" / "preflight"
     text = "\n".join(path.read_text(encoding="utf-8") for path in folder.glob("*.py"))
-    assert [name for name in judge.NEEDED if f'"{name}"' not in text and not name.startswith("cluster_port_")] == []
+    assert [
+        name for name in validation.NEEDED if f'"{name}"' not in text and not name.startswith("cluster_port_")
+    ] == []
 
 
 def test_an_unreached_host_is_a_problem():
@@ -224,4 +226,4 @@ def test_an_unreached_host_is_a_problem():
 def test_every_rule_is_documented():
     page = (ROOT / "docs" / "preflight.md").read_text(encoding="utf-8")
     rows = [line.split("`")[1] for line in page[page.index("## Rules") :].splitlines() if line.startswith("| `")]
-    assert sorted(rows) == list(judge.RULE_NAMES)
+    assert sorted(rows) == list(validation.RULE_NAMES)

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 import yaml
-from ansible_collections.holdfast.persistence.plugins.module_utils.preflight.postgresql import hba_fault
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.preflight.postgresql import hba_fault
 
 ROLES = Path(__file__).resolve().parents[3] / "roles"
 

@@ -6,15 +6,15 @@ from __future__ import annotations
 from itertools import combinations
 
 import pytest
-from ansible_collections.holdfast.persistence.plugins.module_utils.preflight import clock, groups, machine
-from ansible_collections.holdfast.persistence.plugins.module_utils.preflight.model import KNOWN_GROUPS
-from ansible_collections.holdfast.persistence.plugins.module_utils.preflight.timings import timing_faults
-from ansible_collections.holdfast.persistence.plugins.module_utils.preflight.variables import secret_fault
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.primaries import (
     majority_safe,
     separable,
     wished,
 )
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.preflight import clock, groups, machine
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.preflight.model import KNOWN_GROUPS
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.preflight.timings import timing_faults
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.preflight.variables import secret_fault
 from hypothesis import example, given
 from hypothesis import strategies as st
 

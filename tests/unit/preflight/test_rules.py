@@ -6,8 +6,8 @@ from __future__ import annotations
 import pytest
 from ansible_collections.holdfast.persistence.plugins.action._preflight import read_unwritable
 from ansible_collections.holdfast.persistence.plugins.module_utils.apt.availability import Unavailable
-from ansible_collections.holdfast.persistence.plugins.module_utils.preflight import judge
-from ansible_collections.holdfast.persistence.plugins.module_utils.preflight.model import (
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.preflight import validation
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.preflight.model import (
     Filesystem,
     Host,
     Interface,
@@ -18,7 +18,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.preflight.mod
     ServiceDir,
     Unreached,
 )
-from ansible_collections.holdfast.persistence.plugins.module_utils.preflight.monitoring import export_folder
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.preflight.monitoring import export_folder
 
 THREE = ("node1", "node2", "node3")
 
@@ -333,12 +333,12 @@ class TestVariables:
     def test_a_value_that_holds_secrets_is_not_shown(self, sample):
         problems = sample.variables(patroni_users=[{"superuser": "hunter2hunter2"}]).verdict().problems
         assert [problem.subject for problem in problems] == ["patroni_users[0].superuser", "patroni_users"]
-        assert "hunter2" not in judge.render(problems)
+        assert "hunter2" not in validation.render(problems)
 
     def test_what_is_wrong_beside_a_secret_is_said_and_the_secret_is_not(self, sample):
         problem = sample.variables(patroni_users=[{"name": "app", "superuser": "hunter2hunter2"}]).only("bad_value")
         assert (problem.subject, problem.allowed) == ("patroni_users[0].superuser", "bool")
-        assert "hunter2" not in judge.render([problem])
+        assert "hunter2" not in validation.render([problem])
 
     @pytest.mark.parametrize(
         "secret",
@@ -599,7 +599,7 @@ class TestVerdict:
     def test_hosts_with_the_same_problem_share_a_line(self):
         one = Problem("disk_space", ("a",), "/x", "f", "a", "r")
         other = Problem("disk_space", ("b",), "/x", "f", "a", "r")
-        (merged,) = judge.merge([one, other, one])
+        (merged,) = validation.merge([one, other, one])
         assert merged.hosts == ("a", "b")
 
     def test_a_long_list_of_hosts_is_cut(self):
@@ -615,7 +615,7 @@ class TestVerdict:
         assert problem.remedy == "write etcd_members"
 
     def test_a_line_says_where_what_and_what_to_do(self):
-        line = judge.render([Problem("rule", ("node1",), "variable", "this", "that", "so")])
+        line = validation.render([Problem("rule", ("node1",), "variable", "this", "that", "so")])
         assert line == "  1. node1/variable: found this; allowed that; do: so. [rule]"
 
 

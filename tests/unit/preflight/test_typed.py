@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 import yaml
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
-from ansible_collections.holdfast.persistence.plugins.module_utils.preflight import typed
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.preflight import typed
 
 ROOT = Path(__file__).resolve().parents[3]
 TEXTS: dict[str, tuple[str, Any]] = {

@@ -6,14 +6,9 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 import pytest
-from ansible_collections.holdfast.persistence.plugins.module_utils.files.wish import Found
+from ansible_collections.holdfast.persistence.plugins.module_utils.files.state import Found
 from ansible_collections.holdfast.persistence.plugins.module_utils.programs import folder, layout
-from ansible_collections.holdfast.persistence.plugins.module_utils.programs.remains import (
-    CODE,
-    PLACES,
-    Old,
-    remains_of,
-)
+from ansible_collections.holdfast.persistence.plugins.module_utils.programs.legacy import CODE, PLACES, Old, remains_of
 from hypothesis import given
 from hypothesis import strategies as st
 

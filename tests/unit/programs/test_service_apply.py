@@ -12,9 +12,9 @@ from types import SimpleNamespace
 from typing import Any
 
 import pytest
-from ansible_collections.holdfast.persistence.plugins.module_utils.files import disk, keep
+from ansible_collections.holdfast.persistence.plugins.module_utils.files import disk, reconcile
 from ansible_collections.holdfast.persistence.plugins.module_utils.programs import disk as folders
-from ansible_collections.holdfast.persistence.plugins.module_utils.programs import layout, remains
+from ansible_collections.holdfast.persistence.plugins.module_utils.programs import layout, legacy
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 from ansible_collections.holdfast.persistence.plugins.modules import _service_apply as service_apply
 
@@ -40,9 +40,9 @@ def _library(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     monkeypatch.setattr(layout, "FOLDER", f"{library}/programs")
     for module in (service_apply, folders):
         monkeypatch.setattr(module, "FOLDER", f"{library}/programs")
-    for module in (remains, service_apply):
+    for module in (legacy, service_apply):
         monkeypatch.setattr(module, "PLACES", (str(library), f"{library}/patroni"))
-    monkeypatch.setattr(remains, "LIBRARY", str(library))
+    monkeypatch.setattr(legacy, "LIBRARY", str(library))
     monkeypatch.setattr(service_apply, "UNITS", str(tmp_path / "units"))
     (tmp_path / "units").mkdir()
     # Whoever runs the tests stands for root.
@@ -194,8 +194,8 @@ def test_a_unit_is_run_once_code_and_settings_are_there(library: Path, monkeypat
         return {"changed": True, "state": "active", "actions": ["restart"], "reasons": [], "diff": {}}
 
     monkeypatch.setattr(service_apply, "keep_unit", keep_unit)
-    monkeypatch.setattr(keep, "ids", lambda _wish: (os.geteuid(), os.getegid()))
-    file = {**dict.fromkeys(keep.FILE), "path": str(settings), "content": "{}", "owner": "root"}
+    monkeypatch.setattr(reconcile, "ids", lambda _wish: (os.geteuid(), os.getegid()))
+    file = {**dict.fromkeys(reconcile.FILE), "path": str(settings), "content": "{}", "owner": "root"}
     programs = [{"name": "example", "files": program("one"), "commands": []}]
     units = [{"name": "a.timer", "starts": ["a.service"]}]
     module = SimpleNamespace(

@@ -18,8 +18,8 @@ from typing import Any
 
 import pytest
 from ansible_collections.holdfast.persistence.plugins.module_utils.findings import Finding
-from ansible_collections.holdfast.persistence.plugins.module_utils.status import model, runbooks
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.report import page
+from ansible_collections.holdfast.persistence.plugins.module_utils.status import model
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.report import page, runbooks
 
 ROOT = Path(__file__).resolve().parents[3]
 STATES = {

@@ -10,7 +10,8 @@ import textwrap
 
 import pytest
 from ansible_collections.holdfast.persistence.plugins.module_utils.findings import Finding
-from ansible_collections.holdfast.persistence.plugins.module_utils.status import host, model, render, verdict
+from ansible_collections.holdfast.persistence.plugins.module_utils.status import host, model, verdict
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.report import terminal
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -139,7 +140,7 @@ def golden(text):
 
 
 def test_a_healthy_cluster():
-    assert screen(render.render(build())) == golden("""
+    assert screen(terminal.render(build())) == golden("""
         lab: 2 hosts, timing fast, address 198.18.7.100 on node1  (2026-11-23 00:20:00 UTC)
 
         HOSTS
@@ -199,7 +200,7 @@ def trouble():
 
 
 def test_a_cluster_in_trouble():
-    assert screen(render.render(build(trouble()))) == golden("""
+    assert screen(terminal.render(build(trouble()))) == golden("""
         lab: 2 hosts, timing fast, address 198.18.7.100 on node1  (2026-11-23 00:20:00 UTC)
 
         HOSTS
@@ -241,7 +242,7 @@ def test_work_under_way_is_shown():
     told["host"][0]["result"]["work"] = [{"text": "Moving slots: 1,204 of 5,461 slots (22 %), 1 min left"}]
     told["patroni"][0]["result"]["members"][1].update(state="creating replica", lag=None)
     told["patroni"][0]["result"]["copies"] = [{"member": "node2", "bytes": 3 * 2**30, "total": 12 * 2**30}]
-    text = screen(render.render(build(told)))
+    text = screen(terminal.render(build(told)))
     assert "\nAT WORK\n  node1: Moving slots: 1,204 of 5,461 slots (22 %), 1 min left\n\nHOSTS\n" in text
     assert re.search(r"node2 .* creating replica .* copied 3 GiB of 12 GiB\n", text)
 
@@ -249,7 +250,7 @@ def test_work_under_way_is_shown():
 def test_everything_is_down():
     told = {kind: [{}, {}] for kind in answers()}
     told["host"] = [{"errors": ["no route"], "result": {}}] * 2
-    text = screen(render.render(build(told)))
+    text = screen(terminal.render(build(told)))
     assert text.count("UNREACHABLE\n") == 2
     assert "  ! node2: no route\n" in text
     assert "address 198.18.7.100 on NO HOST" in text
@@ -260,7 +261,7 @@ def test_everything_is_down():
 def test_engines_that_the_inventory_lacks_are_not_shown():
     told = {kind: [{}, {}] for kind in answers()}
     told["host"] = answers()["host"]
-    text = screen(render.render(build(told, engines=[], vip="")))
+    text = screen(terminal.render(build(told, engines=[], vip="")))
     assert "NO ANSWER" not in text
     assert "POOLS" not in text
     assert "address 198.18.7.100" not in text
@@ -402,7 +403,7 @@ def test_what_answers_behind_a_balancer_is_shown_and_judged():
     )
     seen = build({**answers(), "asked": good})
     assert broken(seen) == []
-    text = screen(render.render(seen))
+    text = screen(terminal.render(seen))
     assert "  max_connections 200, work_mem 4MB\n" in text
     assert "node1     node1       node2      node2        node1, node1 through the pool\n" in text
 
@@ -445,7 +446,7 @@ def test_the_last_changes_of_the_leader_are_shown():
         {"timeline": number, "lsn": 1, "timestamp": f"2026-11-23T00:0{number}:00.5+00:00", "new_leader": "node1"}
         for number in range(1, 6)
     ]
-    lines = screen(render.render(build(told)))
+    lines = screen(terminal.render(build(told)))
     assert "  timeline 5 ended 2026-11-23 00:05:00, then led node1\n" in lines
     assert "timeline 2 " not in lines
 
@@ -490,12 +491,12 @@ def test_findings_are_listed_with_their_remedies():
     ],
 )
 def test_sizes_are_for_people(count, text):
-    assert render.size(count) == text
+    assert terminal.size(count) == text
 
 
 @given(st.lists(st.tuples(st.text("ab 1", max_size=5), st.integers() | st.none()), max_size=4))
 def test_tables_have_one_line_a_row(rows):
-    assert len(render.table(("name", "value"), rows)) == len(rows) + 1
+    assert len(terminal.table(("name", "value"), rows)) == len(rows) + 1
 
 
 def test_units_are_read():

@@ -3,8 +3,8 @@
 
 from __future__ import annotations
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.status.questions import QUESTIONS
-from ansible_collections.holdfast.persistence.plugins.module_utils.status.whom import (
+from ansible_collections.holdfast.persistence.plugins.module_utils.status.queries import QUESTIONS
+from ansible_collections.holdfast.persistence.plugins.module_utils.status.targets import (
     OWN,
     OWN_RULES,
     WHOLE,

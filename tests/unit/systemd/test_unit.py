@@ -7,7 +7,7 @@ from types import SimpleNamespace
 
 import pytest
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from ansible_collections.holdfast.persistence.plugins.module_utils.systemd import disk, keep
+from ansible_collections.holdfast.persistence.plugins.module_utils.systemd import disk, reconcile
 from ansible_collections.holdfast.persistence.plugins.module_utils.systemd.unit import (
     FileState,
     Plan,
@@ -185,7 +185,7 @@ class Recorder:
 
 def test_a_new_process_takes_over_from_one_that_runs_in_place_of_a_restart():
     systemd, plan = Recorder(), Plan(("daemon_reload", "restart"), ())
-    keep.carry_out(systemd, plan, status(), no_block=False, restart_by=["take", "over"])
+    reconcile.carry_out(systemd, plan, status(), no_block=False, restart_by=["take", "over"])
     assert systemd.asked == ["daemon_reload", ["take", "over"]]
 
 
@@ -194,25 +194,25 @@ def test_once_a_new_process_has_taken_over_the_next_run_leaves_it_alone(monkeypa
     config.write_text("new")
     systemd = Recorder()
     monkeypatch.setattr(disk, "RECORDS", str(tmp_path / "records"))
-    monkeypatch.setattr(keep, "Systemd", lambda _module, _name: systemd)
-    monkeypatch.setattr(keep, "is_unloaded", lambda _status, _name: False)
+    monkeypatch.setattr(reconcile, "Systemd", lambda _module, _name: systemd)
+    monkeypatch.setattr(reconcile, "is_unloaded", lambda _status, _name: False)
     options = {"name": "x.service", "restart_on": [str(config)], "restart_by": ["take", "over"]}
     module = SimpleNamespace(check_mode=False)
-    assert keep.keep_unit(module, options)["changed"]
-    assert not keep.keep_unit(module, options)["changed"]
+    assert reconcile.keep_unit(module, options)["changed"]
+    assert not reconcile.keep_unit(module, options)["changed"]
     assert systemd.asked == [["take", "over"]]
 
 
 @pytest.mark.parametrize("verb", ["enable", "disable"])
 def test_systemd_reads_its_files_once(verb):
     systemd = Recorder()
-    keep.carry_out(systemd, Plan(("daemon_reload", verb, "restart"), ()), status(), no_block=False, restart_by=[])
+    reconcile.carry_out(systemd, Plan(("daemon_reload", verb, "restart"), ()), status(), no_block=False, restart_by=[])
     assert systemd.asked == [verb, "restart"]
 
 
 def test_one_that_does_not_run_is_restarted_as_any_other():
     systemd, plan = Recorder(), Plan(("restart",), ())
-    keep.carry_out(systemd, plan, status(active_state="activating"), no_block=False, restart_by=["take", "over"])
+    reconcile.carry_out(systemd, plan, status(active_state="activating"), no_block=False, restart_by=["take", "over"])
     assert systemd.asked == ["restart"]
 
 

@@ -6,7 +6,11 @@ from __future__ import annotations
 from dataclasses import replace
 
 import pytest
-from ansible_collections.holdfast.persistence.plugins.module_utils.upgrade.hosts import Host, order, problems
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.operations.release_upgrade import (
+    Host,
+    order,
+    problems,
+)
 from hypothesis import given
 from hypothesis import strategies as st
 

@@ -12,10 +12,10 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.valkey import
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.assignment import Assigner, Request
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.connection import Endpoint
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.migration import apart
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.moving import room
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.moving.keywise import groups
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.moving.room import Load
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.ranges import SLOT_COUNT
+from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.resharding import memory_check
+from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.resharding.keywise import groups
+from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.resharding.memory_check import Load
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.shape import Plan, State
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.slots import Move, Wish
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.topology import Server, parse_nodes
@@ -146,13 +146,13 @@ def servers(free: int) -> dict[str, Server]:
 
 def test_room_is_counted_by_average_keys() -> None:
     to_b, to_c = Move(0, 99, "a", "b"), Move(100, 199, "a", "c")
-    assert room.limited([to_b, to_c, Move(1, 1, "", "b")], servers(0)) == [to_b]
-    room.check([Load(to_b, 500)], servers(50 * MEGABYTE), {})
+    assert memory_check.limited([to_b, to_c, Move(1, 1, "", "b")], servers(0)) == [to_b]
+    memory_check.check([Load(to_b, 500)], servers(50 * MEGABYTE), {})
     with pytest.raises(
         Refusal, match=r"node2 would get about 50.0 MiB and has room for 49.0 MiB \(maxmemory 100.0 MiB\)"
     ):
-        room.check([Load(to_b, 250), Load(to_b, 250)], servers(49 * MEGABYTE), {"b": "node2"})
-    room.check([Load(to_b, 0)], servers(0), {})
+        memory_check.check([Load(to_b, 250), Load(to_b, 250)], servers(49 * MEGABYTE), {"b": "node2"})
+    memory_check.check([Load(to_b, 0)], servers(0), {})
 
 
 def test_no_server_gives_and_takes_at_once() -> None:

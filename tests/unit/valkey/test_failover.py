@@ -8,9 +8,10 @@ from itertools import pairwise
 
 import pytest
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey import failover, forget, rolling
+from ansible_collections.holdfast.persistence.plugins.module_utils.valkey import failover, forget
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.connection import Endpoint
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.topology import Server, View, parse_nodes
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.operations import valkey_restart
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -126,7 +127,7 @@ def test_restart_order(shards: int, replicas: int, data: st.DataObject) -> None:
         ]
     names = [node["name"] for node in nodes]
     waiting = {name: ["why"] for name in data.draw(st.lists(st.sampled_from(names), unique=True))}
-    steps = rolling.order(nodes, waiting)
+    steps = valkey_restart.order(nodes, waiting)
     assert sorted(step["name"] for step in steps) == sorted(waiting)
     shard_of = {node["name"]: node["primary"] or node["name"] for node in nodes}
     visited = [shard_of[step["name"]] for step in steps]

@@ -9,7 +9,7 @@ from types import MappingProxyType
 import pytest
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey import ranges
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.healing import (
+from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.slot_repair import (
     Healer,
     Healing,
     Member,

@@ -7,10 +7,10 @@ from collections.abc import Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.context import TooLong
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.sql import identifier
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade import questions
+from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade import queries
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.server import Server
+from ansible_collections.holdfast.persistence.plugins.module_utils.progress.command import TooLong
 
 # From this version on pg_upgrade carries the statistics of columns.
 CARRIES_STATISTICS = 18
@@ -21,8 +21,8 @@ def sort_anew(server: Server, moved: Sequence[Mapping[str, Any]], jobs: int) -> 
     with ThreadPoolExecutor(max_workers=max(1, jobs)) as workers:
         for _done in workers.map(lambda item: server.ask(f"REINDEX INDEX {item['name']}", item["database"]), moved):
             pass
-    for database in server.read(questions.DATABASES):
-        stale = server.read(questions.STALE, database)
+    for database in server.read(queries.DATABASES):
+        stale = server.read(queries.STALE, database)
         if stale["database"]:
             server.ask(f"ALTER DATABASE {identifier(database)} REFRESH COLLATION VERSION", database)
         for name in stale["collations"]:
@@ -46,14 +46,14 @@ def statistics(server: Server, jobs: int, *, carried: bool = True) -> None:
     """Make the statistics that pg_upgrade does not carry, or all where nothing was carried. Raises Refusal."""
     missing = ["--missing-stats-only"] if carried and server.version >= CARRIES_STATISTICS else []
     _vacuumdb(server, jobs, "--analyze-only", *missing)
-    for database in server.read(questions.DATABASES):
-        for name in server.read(questions.PARENTS, database):
+    for database in server.read(queries.DATABASES):
+        for name in server.read(queries.PARENTS, database):
             server.ask(f"ANALYZE {name}", database)
 
 
 def old_extensions(server: Server) -> dict[str, list[str]]:
     """Return the extensions that have a newer release here than in the database, by database. Raises Refusal."""
-    found = {database: server.read(questions.EXTENSIONS, database) for database in server.read(questions.DATABASES)}
+    found = {database: server.read(queries.EXTENSIONS, database) for database in server.read(queries.DATABASES)}
     return {database: names for database, names in found.items() if names}
 
 

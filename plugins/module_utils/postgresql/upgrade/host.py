@@ -13,7 +13,6 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import context
 from ansible_collections.holdfast.persistence.plugins.module_utils.files.content import (
     make_folders,
     read_text,
@@ -21,8 +20,9 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.files.content
 )
 from ansible_collections.holdfast.persistence.plugins.module_utils.files.rights import rights_of
 from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest import wal_place
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade import judge, steps
+from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade import prerequisites, steps
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.server import Server, empty_folder
+from ansible_collections.holdfast.persistence.plugins.module_utils.progress.command import run_program
 
 # The slot of a table that is on its way to a subscriber (ReplicationSlotNameForTablesync in replication/logical/tablesync.c).
 _OF_TABLE = re.compile(r"pg_\d+_sync_\d+_\d+$")
@@ -83,7 +83,7 @@ class Host:
     def systemctl(self, *words: str) -> None:
         """Tell systemd something about Patroni. Raises Refusal."""
         if self._unit:
-            context.run(["systemctl", *words, self._unit], what=f"systemctl {words[0]} {self._unit}")
+            run_program(["systemctl", *words, self._unit], what=f"systemctl {words[0]} {self._unit}")
 
     def run_apart(self, server: Server, settings: Mapping[str, str], log: str) -> None:
         """Start a server that outlives this process and the session of whoever runs it, and leaves others their time. Raises Refusal."""
@@ -102,7 +102,7 @@ class Host:
             "--property=CPUWeight=20",
             "--property=IOWeight=20",
         ]
-        context.run(["systemd-run", *unit, *limits, "--setenv=LC_ALL=C.UTF-8", "--", *server.starting(settings, log)])
+        run_program(["systemd-run", *unit, *limits, "--setenv=LC_ALL=C.UTF-8", "--", *server.starting(settings, log)])
 
     def save(self, **changes: Any) -> None:
         """Write down how far the upgrade is. Raises OSError."""
@@ -137,7 +137,7 @@ class Host:
         if not copy and (os.path.ismount(old) or os.stat(old).st_dev != os.stat(above).st_dev):
             found.append(f"{old} and {new} are on different file systems, which can't share files: mount one for both")
         free = shutil.disk_usage(above).free
-        needed = copy or judge.room_needed(len(os.listdir(os.path.join(old, "base"))))
+        needed = copy or prerequisites.room_needed(len(os.listdir(os.path.join(old, "base"))))
         # A copy that was begun has some of its room already.
         if free < needed and not (copy and noted):
             found.append(f"{above} has {free >> 20} MiB free, the upgrade needs {needed >> 20} MiB: free space there")

@@ -12,7 +12,7 @@ from dataclasses import asdict, dataclass, replace
 from typing import Any
 
 from ansible_collections.holdfast.persistence.plugins.module_utils.files.rights import rights_of
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade import judge, questions
+from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade import prerequisites, queries
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.server import (
     PORT,
     Server,
@@ -34,7 +34,7 @@ class Plan:
     cluster; seconds: how long clients will wait, estimated."""
 
     problems: tuple[str, ...]
-    moved: tuple[judge.Moved, ...]
+    moved: tuple[prerequisites.Moved, ...]
     carried: Mapping[str, str]
     base: Mapping[str, str]
     seconds: float
@@ -47,20 +47,20 @@ class Plan:
 def make(old: Server, new: Server, accepted: Collection[str], jobs: int) -> Plan:
     """Ask both versions, on the primary while it serves. Nothing of the trial stays. Raises Refusal, OSError."""
     with tried(old, new) as trial:
-        problems = list(judge.problems(trial.told, trial.offered, new.version, trial.libraries))
+        problems = list(prerequisites.problems(trial.told, trial.offered, new.version, trial.libraries))
         if not any(word == "" for word, _text in problems):
             problems += _checked(trial, jobs)
-        moved: list[judge.Moved] = []
+        moved: list[prerequisites.Moved] = []
         with trial.running():
             begun = time.monotonic()
-            problems += judge.rehearsed(_rehearse(trial), new.version)
+            problems += prerequisites.rehearsed(_rehearse(trial), new.version)
             seconds = time.monotonic() - begun
-            for database in old.read(questions.DATABASES):
-                moved += judge.moved(database, old.read(questions.SORTED, database), _sorted(trial, database))
-        problems += judge.partitioned(moved)
+            for database in old.read(queries.DATABASES):
+                moved += prerequisites.moved(database, old.read(queries.SORTED, database), _sorted(trial, database))
+        problems += prerequisites.partitioned(moved)
         indexes = tuple(item for item in moved if item.kind == "index")
         return Plan(
-            problems=judge.unaccepted(problems, accepted),
+            problems=prerequisites.unaccepted(problems, accepted),
             moved=indexes,
             carried=trial.carried,
             base=trial.base,
@@ -90,14 +90,14 @@ class Trial:
     def __init__(self, old: Server, new: Server, work: str) -> None:
         self.old, self.work = old, work
         self.server = replace(new, data_dir=os.path.join(work, "data"), socket_dir=work, port=PORT)
-        self.told = old.read(questions.SERVER)
+        self.told = old.read(queries.SERVER)
         self.libraries = os.path.join(os.path.dirname(new.bin_dir), "lib")
         found = {name.removesuffix(".so") for name in os.listdir(self.libraries)}
-        wanted = judge.libraries(self.told["carried"]["shared_preload_libraries"])
+        wanted = prerequisites.libraries(self.told["carried"]["shared_preload_libraries"])
         self.carried = {**self.told["carried"], "shared_preload_libraries": ",".join(sorted(wanted & found))}
         make_cluster(old.control(), self.server, {})
         with self.running():
-            self.offered = {"settings": frozenset(self.server.read(questions.SETTINGS)), "libraries": found}
+            self.offered = {"settings": frozenset(self.server.read(queries.SETTINGS)), "libraries": found}
         self.base = {name: value for name, value in self.told["base"].items() if name in self.offered["settings"]}
 
     @contextlib.contextmanager
@@ -129,8 +129,8 @@ def _rehearse(trial: Trial) -> str:
 
 def _sorted(trial: Trial, database: str) -> list[dict[str, Any]]:
     """Return what the new version sorts in a database, nothing where it could not make it."""
-    known = trial.server.read(questions.DATABASES)
-    return trial.server.read(questions.SORTED, database) if database in known else []
+    known = trial.server.read(queries.DATABASES)
+    return trial.server.read(queries.SORTED, database) if database in known else []
 
 
 def run_upgrade(old: Server, new: Server, carried: Mapping[str, str], work: str, jobs: int, *options: str) -> None:
@@ -144,7 +144,7 @@ def run_upgrade(old: Server, new: Server, carried: Mapping[str, str], work: str,
         new.run("/bin/sh", "-c", script, work, program, *arguments, *options)
     except Refusal as error:
         with rights_of(work), open(told, encoding="utf-8", errors="replace") as stream:
-            said = judge.refused(stream.read())
+            said = prerequisites.refused(stream.read())
         raise Refusal(" ".join([said, *_details(new.data_dir)])) from error
 
 

@@ -8,7 +8,11 @@ import time
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade import after, judge, questions
+from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade import (
+    after,
+    prerequisites,
+    queries,
+)
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.planning import run_upgrade
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.server import (
     PORT,
@@ -40,13 +44,13 @@ def rehearse(old: Server, new: Server, probes: Sequence[Mapping[str, str]], jobs
 
     new: its data directory does not exist yet. probes: queries that must each return true, with their database.
     """
-    told = old.read(questions.SERVER)
+    told = old.read(queries.SERVER)
     if told["version"] >= new.version:
         raise Refusal(
             f"the backup has PostgreSQL {told['version']}, and the target is {new.version}: name a newer one by upgrade_version"
         )
-    databases = old.read(questions.DATABASES)
-    sorted_before = {database: old.read(questions.SORTED, database) for database in databases}
+    databases = old.read(queries.DATABASES)
+    sorted_before = {database: old.read(queries.SORTED, database) for database in databases}
     old.stop()
     work = os.path.dirname(new.data_dir)
     make_cluster(old.control(), new, {})
@@ -60,7 +64,7 @@ def rehearse(old: Server, new: Server, probes: Sequence[Mapping[str, str]], jobs
         moved = [
             {"database": item.database, "name": item.name}
             for database in databases
-            for item in judge.moved(database, sorted_before[database], server.read(questions.SORTED, database))
+            for item in prerequisites.moved(database, sorted_before[database], server.read(queries.SORTED, database))
             if item.kind == "index"
         ]
         started = time.monotonic()

@@ -11,9 +11,9 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import context
 from ansible_collections.holdfast.persistence.plugins.module_utils.files.rights import rights_of
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.sql import PSQL_OPTIONS
+from ansible_collections.holdfast.persistence.plugins.module_utils.progress.command import run_program
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 
 STOP_SECONDS = 300
@@ -53,9 +53,9 @@ class Server:
         return os.path.exists(os.path.join(self.data_dir, "global", "pg_control"))
 
     def run(self, program: str, *arguments: str, **options: Any) -> str:
-        """Run one of the programs as the server's user, return what it printed. options: of context.run. Raises Refusal."""
+        """Run one of the programs as the server's user, return what it printed. options: of run_program. Raises Refusal."""
         command = [program if "/" in program else os.path.join(self.bin_dir, program), *arguments]
-        return context.run(command, user=self.user if os.geteuid() == 0 else "", **options)
+        return run_program(command, user=self.user if os.geteuid() == 0 else "", **options)
 
     def hear(self, program: str, *arguments: str, **options: Any) -> str:
         """Run psql or pg_restore, which continue after errors; return all that they say. Raises Refusal."""
@@ -81,7 +81,7 @@ class Server:
         return [f"--host={self.socket_dir}", f"--port={self.port}", f"--username={self.user}", *named]
 
     def ask(self, statement: str, database: str = "postgres", **how: Any) -> str:
-        """Return what a statement prints. how: options of context.run. Raises Refusal."""
+        """Return what a statement prints. how: options of run_program. Raises Refusal."""
         what = f"a query in {database}"
         return self.run("psql", *PSQL_OPTIONS, *self.reach(database), given=statement, what=what, **how).strip()
 

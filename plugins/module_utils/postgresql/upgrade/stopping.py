@@ -9,7 +9,11 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 from ansible_collections.holdfast.persistence.plugins.module_utils.files.rights import rights_of
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade import carry, planning, steps
+from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade import (
+    data_transfer,
+    planning,
+    steps,
+)
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.host import Host, standing
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.server import (
     SHUT_DOWN,
@@ -89,7 +93,9 @@ def upgrade(host: Host, jobs: int) -> None:
     host.place_new_wal()
     host.sync()
     control = host.new.control()
-    carry.pack(host.old.data_dir, host.new.data_dir, control["Latest checkpoint's REDO WAL file"], host.places.archive)
+    data_transfer.pack(
+        host.old.data_dir, host.new.data_dir, control["Latest checkpoint's REDO WAL file"], host.places.archive
+    )
     host.save(reached=steps.READY, system=control["Database system identifier"], shares=True)
 
 
@@ -104,7 +110,7 @@ def link(host: Host) -> None:
         host.save(reached=steps.READY, shares=False)
         return
     try:
-        carry.build(host.places.archive, host.old.data_dir, host.new.data_dir)
+        data_transfer.build(host.places.archive, host.old.data_dir, host.new.data_dir)
     except Refusal as error:
         host.save(reached=steps.READY, shares=False, late=True, reason=str(error))
         return

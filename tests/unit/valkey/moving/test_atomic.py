@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from collections import Counter
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.moving.atomic import (
+from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.resharding.atomic import (
     batches,
     cut,
     parse_jobs,

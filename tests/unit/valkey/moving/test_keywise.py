@@ -7,7 +7,7 @@ from types import SimpleNamespace
 
 import pytest
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.connection import Endpoint, ReplyError
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.moving import keywise
+from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.resharding import keywise
 
 SERVER = Endpoint("192.0.2.11", 7001)
 LATE = "NOREPLICAS Not enough good replicas to write"

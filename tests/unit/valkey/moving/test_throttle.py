@@ -3,7 +3,7 @@
 
 from __future__ import annotations
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.moving.throttle import (
+from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.resharding.throttle import (
     LEAST_ROUND,
     Bucket,
     Regulator,

@@ -4,7 +4,7 @@
 from __future__ import annotations
 
 import pytest
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.saving.backup_take import picked
+from ansible_collections.holdfast.persistence.plugins.module_utils.backup.valkey.backup_take import picked
 
 
 @pytest.mark.parametrize(

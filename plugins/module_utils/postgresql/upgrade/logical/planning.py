@@ -1,0 +1,90 @@
+# SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
+"""A copy planned while the cluster runs: what it can't carry, what it needs, and whether the new version takes the schemas."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Mapping
+from dataclasses import asdict, dataclass
+from typing import Any
+
+from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade import prerequisites
+from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade import queries as of_server
+from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.logical import (
+    prerequisites as needs,
+)
+from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.logical import queries, settings
+from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.logical.schema import (
+    Schema,
+    carry_roles,
+)
+from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.planning import Trial, tried
+from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.server import Server
+
+
+@dataclass(frozen=True)
+class Plan:
+    """What a copy needs, and how long it takes.
+
+    problems that prevent it; carried and base: settings for the new cluster; databases that have tables; tables copied at once; restarts:
+    whether the old server has to restart first; keyless: tables whose rows are known only by all of their columns; bytes to copy; copying
+    and stop: how long that takes, and how long clients wait, in seconds, estimated.
+    """
+
+    problems: tuple[str, ...]
+    carried: Mapping[str, str]
+    base: Mapping[str, str]
+    databases: int
+    tables: int
+    restarts: bool
+    keyless: tuple[str, ...]
+    bytes: int
+    copying: float
+    stop: float
+
+    def to_dict(self) -> dict[str, Any]:
+        """Return it as plain data."""
+        return asdict(self)
+
+
+def make(old: Server, new: Server, accepted: Collection[str], jobs: int) -> Plan:
+    """Ask both versions, on the primary while it serves. Nothing of the trial stays. Raises Refusal, OSError."""
+    with tried(old, new) as trial:
+        means = old.read(queries.MEANS)
+        contents = {name: old.read(queries.CONTENTS, name) for name in old.read(of_server.DATABASES)}
+        databases = sum(bool(needs.sent(found)) for found in contents.values())
+        tables = settings.tables_at_once(databases, jobs, needs.free_senders(means))
+        problems = list(prerequisites.of_any_way(trial.told, trial.offered, new.version, trial.libraries))
+        problems += needs.of_server(means, trial.told["slots"], databases)
+        for name, found in contents.items():
+            problems += needs.of_database(name, found)
+        with trial.running():
+            problems += _schemas(trial, contents)
+        size = trial.told["bytes"]
+        return Plan(
+            problems=prerequisites.unaccepted(problems, accepted),
+            carried=trial.carried,
+            base=trial.base,
+            databases=databases,
+            tables=tables,
+            restarts=means["wal_level"] != "logical",
+            keyless=tuple(f"{name}: {table}" for name, found in contents.items() for table in needs.keyless(found)),
+            bytes=size,
+            copying=size / needs.COPY_RATE / tables,
+            stop=needs.STOP_SECONDS,
+        )
+
+
+def _schemas(trial: Trial, databases: Collection[str]) -> Iterator[tuple[str, str]]:
+    """Give what the new version does not take, and partitions that rows may not fit into."""
+    carry_roles(trial.old, trial.server)
+    for database in databases:
+        errors = Schema(trial.old, trial.server, database, trial.work).refused()
+        if errors:
+            yield (
+                "",
+                f"PostgreSQL {trial.server.version} does not take the schema of {database}: {'; '.join(errors[:5])}. Change what it "
+                "names, or drop it",
+            )
+            continue
+        before, now = (server.read(of_server.SORTED, database) for server in (trial.old, trial.server))
+        yield from prerequisites.partitioned(prerequisites.moved(database, before, now))

@@ -1,0 +1,186 @@
+# SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
+"""Answers, on a host, what status.yml, check.yml and report.yml ask: all questions in one process, those that wait for others at once."""
+
+from __future__ import annotations
+
+import platform
+from collections.abc import Callable, Mapping
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass, field
+from typing import Any
+
+from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
+from ansible_collections.holdfast.persistence.plugins.module_utils.backup import context, overview
+from ansible_collections.holdfast.persistence.plugins.module_utils.etcd import observe as etcd
+from ansible_collections.holdfast.persistence.plugins.module_utils.findings import Finding, to_dict
+from ansible_collections.holdfast.persistence.plugins.module_utils.haproxy import route_probe, runtime
+from ansible_collections.holdfast.persistence.plugins.module_utils.haproxy.stats import parse_stats
+from ansible_collections.holdfast.persistence.plugins.module_utils.patroni import cluster, connection
+from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.rest import PatroniError
+from ansible_collections.holdfast.persistence.plugins.module_utils.pgbouncer import clients, local
+from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql import checking as replication
+from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql import observe
+from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.reader import find_driver
+from ansible_collections.holdfast.persistence.plugins.module_utils.programs import disk, folder
+from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ansible_collections.holdfast.persistence.plugins.module_utils.running import Run
+from ansible_collections.holdfast.persistence.plugins.module_utils.status import host_state, trends
+from ansible_collections.holdfast.persistence.plugins.module_utils.tls import tls_probe
+from ansible_collections.holdfast.persistence.plugins.module_utils.valkey import checking, members
+from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.connection import (
+    ValkeyError,
+    argument_spec,
+    need_library,
+    server_argument_spec,
+)
+
+Options = dict[str, Any]
+Answer = dict[str, Any]
+# Whose text alone tells what is wrong.
+TELLING = (Refusal, PatroniError, ValkeyError, OSError)
+
+
+@dataclass(frozen=True)
+class Question:
+    """How a question is answered.
+
+    answer: takes what runs programs, and options as `arguments` have them; may raise what it likes. is_alone: it acts as another user
+    for a moment, and so would whatever runs beside it.
+    """
+
+    answer: Callable[[Run, Options], Answer]
+    arguments: Mapping[str, Any] = field(default_factory=dict)
+    is_alone: bool = False
+
+
+def _told(findings: list[Finding]) -> Answer:
+    return {"findings": [to_dict(finding) for finding in findings]}
+
+
+def _served(_run: Run, options: Options) -> Answer:
+    return {"problems": tls_probe.problems(options["endpoints"], options["ca_cert"], {}, patience=0)}
+
+
+def _haproxy(_run: Run, options: Options) -> Answer:
+    try:
+        return parse_stats(runtime.ask(options["socket"], "show stat", options["timeout"]))
+    except OSError as error:
+        raise Refusal(f"{options['socket']}: {error.strerror or error}") from error
+
+
+def _pgbouncer(_run: Run, options: Options) -> Answer:
+    return dict(local.read(options["socket"], options["user"], options["timeout"]))
+
+
+def _backup(_run: Run, options: Options) -> Answer:
+    return overview.report(context.load(options["config"]), deep=False)
+
+
+def _etcd(_run: Run, options: Options) -> Answer:
+    return {**(found := etcd.examine(options)), **_told(found["findings"])}
+
+
+def _patroni(_run: Run, options: Options) -> Answer:
+    client = connection.client_of(options)
+    return observe.tell(client, cluster.parse_cluster(client.get("/cluster")), options)
+
+
+def _valkey(_run: Run, options: Options) -> Answer:
+    need_library()
+    return members.look(options)
+
+
+def _shards(_run: Run, options: Options) -> Answer:
+    need_library()
+    return _told(checking.look(options))
+
+
+def _replication(_run: Run, options: Options) -> Answer:
+    release = platform.freedesktop_os_release().get("VERSION_CODENAME", "")
+    lesser = options["synchronous_mode"] == "quorum" and release in options["without_quorum"]
+    wish = {**options, "synchronous_mode": "on"} if lesser else options
+    return replication.run(wish, find_driver())[1]
+
+
+def _programs(_run: Run, options: Options) -> Answer:
+    return {name: folder.told(disk.read_build(name)) for name in options["names"]}
+
+
+TIMEOUT = {"type": "float", "default": 5}
+# By name; the options are those of the modules that ask the same alone.
+QUESTIONS = {
+    "host": Question(host_state.look, host_state.ARGUMENTS),
+    "served": Question(
+        _served,
+        {
+            "endpoints": {"type": "list", "elements": "dict", "required": True, "options": tls_probe.ENDPOINT},
+            "ca_cert": {"type": "path", "required": True},
+        },
+    ),
+    "haproxy": Question(
+        _haproxy, {"socket": {"type": "path", "default": "/run/haproxy/admin.sock"}, "timeout": TIMEOUT}
+    ),
+    "pgbouncer": Question(
+        _pgbouncer,
+        {
+            "socket": {"type": "path", "required": True},
+            "user": {"type": "str", "default": ""},
+            "timeout": TIMEOUT,
+        },
+        is_alone=True,
+    ),
+    "backup": Question(_backup, {"config": {"type": "path", "default": context.CONFIG}}),
+    "programs": Question(_programs, {"names": {"type": "list", "elements": "str", "required": True}}),
+    "clients": Question(lambda run, options: _told(clients.look(run, options)), clients.ARGUMENTS, is_alone=True),
+    "etcd": Question(_etcd, etcd.ARGUMENTS),
+    "patroni": Question(_patroni, connection.argument_spec(**observe.MONITOR)),
+    "valkey": Question(_valkey, {**server_argument_spec(), **argument_spec()}),
+    "routes": Question(lambda _run, options: route_probe.go_through(options), route_probe.ARGUMENTS),
+    "replication": Question(
+        _replication,
+        # Releases of Debian whose Patroni knows no quorum.
+        {**replication.argument_spec(), "without_quorum": {"type": "list", "elements": "str", "default": []}},
+    ),
+    "shards": Question(_shards, checking.ARGUMENTS),
+    "trends": Question(lambda _run, options: trends.read(options), trends.ARGUMENTS),
+}
+
+
+def ask(run: Run, asked: Mapping[str, Mapping[str, Any]]) -> dict[str, Answer]:
+    """Return by question its `result`, empty without one, and the `errors` of those that did not answer.
+
+    Parameters: asked, by question its `options`, and `candidates`: of each server that may answer the options that only it has. The first
+    that answers is enough, and is named in `answered_by`. Raises ValueError for what can't be meant.
+    """
+    spec = {name: {"type": "list", "elements": "dict", "options": QUESTIONS[name].arguments} for name in asked}
+    whole = {
+        name: [{**each["options"], **host_state} for host_state in each["candidates"]] for name, each in asked.items()
+    }
+    checked = ArgumentSpecValidator(spec).validate(whole)
+    if checked.error_messages:
+        raise ValueError("; ".join(checked.error_messages))
+    tries = {
+        name: {
+            ":".join(map(str, host_state.values())): each
+            for host_state, each in zip(asked[name]["candidates"], options, strict=True)
+        }
+        for name, options in checked.validated_parameters.items()
+    }
+    alone = {name: _ask(run, name, each) for name, each in tries.items() if QUESTIONS[name].is_alone}
+    with ThreadPoolExecutor(max_workers=len(QUESTIONS)) as workers:
+        beside = {name: workers.submit(_ask, run, name, each) for name, each in tries.items() if name not in alone}
+    return {**alone, **{name: answer.result() for name, answer in beside.items()}}
+
+
+def _ask(run: Run, name: str, tries: Mapping[str, Options]) -> Answer:
+    """Return the first answer. Parameters: tries, options by server."""
+    errors: list[str] = []
+    for server, options in tries.items():
+        try:
+            return {"answered_by": server, "errors": errors, "result": QUESTIONS[name].answer(run, options)}
+        except Exception as error:
+            # It hides no other answer.
+            said = str(error) if isinstance(error, TELLING) else f"{type(error).__name__}: {error}"
+            text = " ".join(said.split())
+            errors.append(text if server in text else f"{server}: {text}")
+    return {"answered_by": "", "errors": errors, "result": {}}

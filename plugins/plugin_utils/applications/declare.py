@@ -1,0 +1,179 @@
+# SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
+"""What applications, event stores and journals add to the lists of users, databases, pools and certificates. No I/O.
+
+Each of them asks for entries. Entries of one name are joined; an entry of the operator's own wins, key by key. Two that ask for different
+things under one name clash, and so does an entry of the operator's own with which the application could not work.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass
+from typing import Any
+
+from ansible_collections.holdfast.persistence.plugins.module_utils import own_users
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.applications import stores
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.applications.model import (
+    APPLICATIONS,
+    LISTS,
+    RETIRED,
+    SOURCES,
+    Clash,
+    Entry,
+    Wish,
+    entries,
+)
+
+# A name becomes a role of PostgreSQL, a user of Valkey, a common name and a folder.
+_NAME = re.compile(r"[A-Za-z0-9_][A-Za-z0-9_.-]{0,40}\Z")
+# Where an entry of the operator's own cannot say something else: the application would reach another database, or lose its session.
+_FIXED = {"pgbouncer_databases": ("database", "pool_mode", "target")}
+# Drivers of these languages read the private key in another form (docs/drivers.md).
+_FORMS = {"java": ["der", "pkcs12"]}
+
+
+@dataclass(frozen=True)
+class Declared:
+    """What an inventory comes to.
+
+    lists: the five variables with everything in them; added: of RETIRED, as `VARIABLE NAME`, what nobody listed himself; names: all that
+    these variables have, in the same words; clashes: why it can't be done.
+    """
+
+    lists: Mapping[str, list[Any]]
+    added: tuple[str, ...]
+    names: tuple[str, ...]
+    clashes: tuple[Clash, ...]
+
+
+def declare(given: Mapping[str, Any]) -> Declared:
+    """Return the lists that roles work with.
+
+    Parameter: given, the variables of SOURCES and LISTS as an inventory has them. What is malformed is left as it is: the argument
+    specifications say what is wrong with it.
+    """
+    clashes = [*_names(given), *_strangers(given), *stores.clashes(given)]
+    lists: dict[str, list[Any]] = {}
+    added: list[str] = []
+    for name in LISTS:
+        wishes = _joined([wish for wish in _wishes(given) if wish.variable == name], clashes)
+        own = given.get(name) or []
+        lists[name] = _with_own(own, wishes, clashes) if isinstance(own, list) else own
+        listed = {str(entry.get("name")) for entry in entries(own)}
+        added += [f"{name} {wish.name}" for wish in wishes if name in RETIRED and wish.name not in listed]
+    names = [f"{name} {entry.get('name')}" for name in RETIRED for entry in entries(lists[name])]
+    return Declared(lists, tuple(added), tuple(names), tuple(clashes))
+
+
+def _wishes(given: Mapping[str, Any]) -> Iterator[Wish]:
+    for entry in entries(given.get(APPLICATIONS)):
+        yield from _of_application(entry)
+    yield from stores.wishes(given)
+
+
+def _of_application(application: Entry) -> Iterator[Wish]:
+    """Yield what an application asks for: a user where it has databases, each database as its owner, a user of Valkey, a certificate."""
+    name = str(application.get("name"))
+    who = f"the application {name}"
+    databases = [str(database) for database in application.get("databases") or ()]
+    if databases:
+        yield Wish("patroni_users", {"name": name}, who)
+    for database in databases:
+        yield Wish("patroni_databases", {"name": database, "owner": name}, who)
+        if application.get("connections"):
+            pool = {"name": database, "pool_size": int(application["connections"])}
+            yield Wish("pgbouncer_databases", pool, who)
+    if application.get("valkey"):
+        rules = {"rules": application["valkey_rules"]} if application.get("valkey_rules") else {}
+        yield Wish("valkey_users", {"name": name, **rules}, who)
+    forms = _FORMS.get(str(application.get("language") or ""), [])
+    yield Wish("tls_clients", {"name": name, **({"forms": forms} if forms else {})}, who)
+
+
+def _names(given: Mapping[str, Any]) -> Iterator[Clash]:
+    """Yield names that are not possible, and names that stand there twice."""
+    for variable in SOURCES:
+        seen = set()
+        for entry in entries(given.get(variable)):
+            name = str(entry.get("name"))
+            if name in own_users.ALL:
+                yield Clash(f"{name} in {variable}, which is a user of the tier itself", "choose another name")
+            elif not _NAME.match(name):
+                allowed = "letters, digits, underscores, dots and dashes, at most 41, not beginning with a dot or dash"
+                yield Clash(f"the name {name!r} in {variable}", f"take {allowed}")
+            elif name in seen:
+                yield Clash(f"{name} twice in {variable}", "give each a name of its own")
+            seen.add(name)
+
+
+def _strangers(given: Mapping[str, Any]) -> Iterator[Clash]:
+    """Yield applications that would get no user: they have nothing to connect to."""
+    for entry in entries(given.get(APPLICATIONS)):
+        if not entry.get("databases") and not entry.get("valkey"):
+            name = entry.get("name")
+            yield Clash(
+                f"the application {name} without users: it names no databases, and not valkey",
+                "name what it uses, or remove it",
+            )
+
+
+def _joined(wishes: Iterable[Wish], clashes: list[Clash]) -> list[Wish]:
+    """Return one wish for each name, and note wishes that exclude each other."""
+    found: dict[str, Wish] = {}
+    for wish in wishes:
+        other = found.get(wish.name)
+        found[wish.name] = _join(other, wish, clashes) if other else wish
+    return list(found.values())
+
+
+def _join(first: Wish, second: Wish, clashes: list[Clash]) -> Wish:
+    for key in first.entry.keys() & second.entry.keys() - {"access", "database_settings"}:
+        if first.entry[key] != second.entry[key]:
+            found = f"{first.variable}: {first.name} with {key} {first.entry[key]} for {first.who}, {second.entry[key]} for {second.who}"
+            clashes.append(Clash(found, f"list {first.name} in {first.variable} yourself, or rename one of them"))
+    both = [
+        str(access["schema"]) for access in second.entry.get("access", ()) if access["schema"] in _schemas(first.entry)
+    ]
+    if both:
+        found = f"the schema {', '.join(both)} of {first.name} for {first.who} and for {second.who}"
+        clashes.append(Clash(found, "give each a schema of its own"))
+    return Wish(first.variable, _over(first.entry, second.entry), first.who)
+
+
+def _schemas(entry: Entry) -> set[Any]:
+    return {access.get("schema") for access in entries(entry.get("access"))}
+
+
+def _over(derived: Entry, own: Entry) -> dict[str, Any]:
+    """Return an entry in which the second one wins, key by key, and schema by schema."""
+    joined = {**derived, **own}
+    if derived.get("access") and own.get("access"):
+        taken = _schemas(own)
+        joined["access"] = [each for each in derived["access"] if each["schema"] not in taken] + list(own["access"])
+    if derived.get("database_settings") and own.get("database_settings"):
+        joined["database_settings"] = {**derived["database_settings"], **own["database_settings"]}
+    return joined
+
+
+def _with_own(own: list[Any], wishes: list[Wish], clashes: list[Clash]) -> list[Any]:
+    """Return the operator's own entries, completed, and then the others."""
+    by_name = {wish.name: wish for wish in wishes}
+    found = []
+    for entry in own:
+        wish = by_name.pop(str(entry.get("name")), None) if isinstance(entry, Mapping) else None
+        if wish:
+            clashes.extend(_against_own(wish, entry))
+        found.append(_over(wish.entry, entry) if wish else entry)
+    return found + [wish.entry for wish in by_name.values()]
+
+
+def _against_own(wish: Wish, own: Entry) -> Iterator[Clash]:
+    for key in _FIXED.get(wish.variable, ()):
+        if key in wish.entry and own.get(key, wish.entry[key]) != wish.entry[key]:
+            found = f"{wish.variable}: {wish.name} with {key} {own[key]}, and {wish.who} needs {wish.entry[key]}"
+            yield Clash(found, "correct the entry, or rename it")
+    if "NOLOGIN" in [str(flag).upper() for flag in own.get("flags") or ()]:
+        yield Clash(
+            f"{wish.variable}: {wish.name} may not log in, and {wish.who} does", "take NOLOGIN out of its flags"
+        )
