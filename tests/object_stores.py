@@ -63,18 +63,18 @@ class LockedStore:
     ca_file: Path
     keys: dict[str, list[str]]
 
-    def ask(self, verb: str, who: str, told: str = "") -> str:
+    def ask(self, verb: str, who: str, reported: str = "") -> str:
         """Do to its bucket what `locked_store.py` can, with the key of hosts or owner; return the answer."""
         endpoint = f"https://{self.address}:{self.port}"
         program: list[str | Path] = [FOLDER / "venv/bin/python", LOCKED_STORE, verb]
         command = [*program, endpoint, self.ca_file, *self.keys[who]]
-        return subprocess.run(command, input=told, capture_output=True, text=True, check=True).stdout
+        return subprocess.run(command, input=reported, capture_output=True, text=True, check=True).stdout
 
 
 def own_address(towards: str) -> str:
     """Return the address by which a host reaches this machine."""
-    told = subprocess.run(["ip", "-json", "route", "get", towards], capture_output=True, text=True, check=True)
-    return str(json.loads(told.stdout)[0]["prefsrc"])
+    reported = subprocess.run(["ip", "-json", "route", "get", towards], capture_output=True, text=True, check=True)
+    return str(json.loads(reported.stdout)[0]["prefsrc"])
 
 
 def install() -> None:

@@ -105,8 +105,9 @@ class Source:
         """Return the names of the collection's files that it imports."""
         found = set()
         for node in ast.walk(self.tree):
-            if isinstance(node, ast.ImportFrom) and (node.module or "").startswith(PACKAGE):
-                module = str(node.module).removeprefix(PACKAGE).replace(".", "/")
+            if isinstance(node, ast.ImportFrom) and (node.level or (node.module or "").startswith(PACKAGE)):
+                package = self.name.split("/")[: -node.level] if node.level else []
+                module = "/".join([*package, *filter(None, (node.module or "").removeprefix(PACKAGE).split("."))])
                 found |= {module if module in names else f"{module}/{alias.name}" for alias in node.names}
         return found
 

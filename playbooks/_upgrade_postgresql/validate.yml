@@ -32,7 +32,7 @@
   tasks:
     - name: See how far an upgrade is
       holdfast.persistence._postgresql_upgrade:
-        step: look
+        step: inspect
       register: __upgrade_before
 
     - name: Resolve the inventory for the old and the new version
@@ -92,7 +92,7 @@
 
     - name: Ask what the last rehearsal found
       holdfast.persistence._postgresql_upgrade_rehearsal:
-        step: look
+        step: inspect
         version: "{{ __upgrade.new.version }}"
         bin_dir: "{{ __upgrade.new.bin_dir }}"
       register: __upgrade_rehearsed

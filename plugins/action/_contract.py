@@ -15,12 +15,13 @@ from ansible.module_utils.parsing.convert_bool import boolean
 from ansible.plugins.action import ActionBase
 from ansible.utils.display import Display
 from ansible.utils.vars import load_extra_vars
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from ansible_collections.holdfast.persistence.plugins.modules._contract import DOCUMENTATION
-from ansible_collections.holdfast.persistence.plugins.plugin_utils import templates
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.arguments import documented
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.contract import model, names, usage, values
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.preflight import typed, variables
+
+from ..module_utils.refusal import Refusal
+from ..modules._contract import DOCUMENTATION
+from ..plugin_utils import templates
+from ..plugin_utils.arguments import documented
+from ..plugin_utils.contract import model, names, usage, values
+from ..plugin_utils.preflight import typed, variables
 
 DISPLAY = Display()
 COLLECTION = Path(os.path.realpath(__file__)).parents[2]

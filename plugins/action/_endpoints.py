@@ -12,25 +12,15 @@ import re
 
 from ansible.errors import AnsibleActionFail, AnsibleError
 from ansible.plugins.action import ActionBase
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from ansible_collections.holdfast.persistence.plugins.modules._endpoints import ARGUMENTS
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.applications import settings
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.applications.access import (
-    Actors,
-    Application,
-    Postgresql,
-    Valkey,
-    pools,
-)
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.applications.model import (
-    EVENT_STORES,
-    GROUP,
-    JOURNALS,
-    entries,
-)
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.applications.stores import daemon_pool
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.model import reveal, variables
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls.store import read_if_there, write_whole
+
+from ..module_utils.refusal import Refusal
+from ..modules._endpoints import ARGUMENTS
+from ..plugin_utils.applications import settings
+from ..plugin_utils.applications.access import Actors, Application, Postgresql, Valkey, pools
+from ..plugin_utils.applications.model import EVENT_STORES, GROUP, JOURNALS, entries
+from ..plugin_utils.applications.stores import daemon_pool
+from ..plugin_utils.model import reveal, variables
+from ..plugin_utils.tls.store import read_if_there, write_whole
 
 # What an application gets of its certificate: the file in the folder, and its ending among the clients' files.
 CERTIFICATE_FILES = {"client.crt": ".crt", "client.key": ".key"}
@@ -83,8 +73,8 @@ class ActionModule(ActionBase):
         silent = [
             f"Nobody listens at {place}; applications go elsewhere until it is back." for place in result["silent"]
         ]
-        told = {"warnings": silent} if silent else {}
-        return {"changed": bool(changed), "changed_paths": changed, "folders": folders, **told}
+        reported = {"warnings": silent} if silent else {}
+        return {"changed": bool(changed), "changed_paths": changed, "folders": folders, **reported}
 
 
 class Tier:
@@ -109,8 +99,8 @@ class Tier:
                 raise Refusal(
                     f"{name} is no application: allowed is {', '.join(found)}", f"Write {near[0]}" if near else ""
                 )
-        wished = arguments["names"] or list(found)
-        return [self._application(found[name], arguments) for name in wished]
+        requested = arguments["names"] or list(found)
+        return [self._application(found[name], arguments) for name in requested]
 
     def _application(self, entry, arguments):
         name = entry["name"]

@@ -14,14 +14,15 @@ import yaml
 from ansible import template
 from ansible.errors import AnsibleActionFail, AnsibleError
 from ansible.plugins.action import ActionBase
-from ansible_collections.holdfast.persistence.plugins.module_utils.inventory.model import Host
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from ansible_collections.holdfast.persistence.plugins.modules._export_inventory import DOCUMENTATION
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.arguments import documented
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.export import document
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.export.plan import plan
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.model import definitions
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.templates import plain
+
+from ..module_utils.inventory.model import Host
+from ..module_utils.refusal import Refusal
+from ..modules._export_inventory import DOCUMENTATION
+from ..plugin_utils.arguments import documented
+from ..plugin_utils.export import document
+from ..plugin_utils.export.plan import plan
+from ..plugin_utils.model import definitions
+from ..plugin_utils.templates import plain
 
 # How Ansible reaches a host, but for passwords.
 CONNECTION = (
@@ -59,7 +60,7 @@ class ActionModule(ActionBase):
             raise AnsibleActionFail(f"Nothing was written. {error}") from None
         result = self._execute_module(
             module_name="holdfast.persistence._service_apply",
-            module_args={"files": wishes(folder, files)},
+            module_args={"files": desired_items(folder, files)},
             task_vars=task_vars,
         )
         if result.get("failed"):
@@ -129,7 +130,7 @@ def dump(value):
     return yaml.safe_dump(plain(value), sort_keys=False, width=140, allow_unicode=True)
 
 
-def wishes(folder, files):
+def desired_items(folder, files):
     """Return the argument of the module `files`: everything is the caller's own."""
     user = pwd.getpwuid(os.getuid()).pw_name
     own = {"owner": user, "group": grp.getgrgid(os.getgid()).gr_name}

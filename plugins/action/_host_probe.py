@@ -10,9 +10,10 @@ import contextlib
 import time
 
 from ansible.plugins.action import ActionBase
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.model import monitoring, variables
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.preflight import clock
+
+from ..module_utils.refusal import Refusal
+from ..plugin_utils.model import monitoring, variables
+from ..plugin_utils.preflight import clock
 
 
 class ActionModule(ActionBase):

@@ -13,16 +13,17 @@ import pwd
 import yaml
 from ansible.errors import AnsibleActionFail, AnsibleError
 from ansible.plugins.action import ActionBase
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal, Refusals
-from ansible_collections.holdfast.persistence.plugins.modules._kubernetes_manifests import DOCUMENTATION
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.arguments import documented
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.kubernetes import render
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.kubernetes.model import Postgresql, Tier, Valkey
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.model import patroni, reveal, secrets, variables
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.cluster import Facts
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.templates import plain
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls.certificates import IMPORT_ERROR, Wish
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls.store import Store, Terms, read_if_there
+
+from ..module_utils.refusal import Refusal, Refusals
+from ..modules._kubernetes_manifests import DOCUMENTATION
+from ..plugin_utils.arguments import documented
+from ..plugin_utils.kubernetes import render
+from ..plugin_utils.kubernetes.model import Postgresql, Tier, Valkey
+from ..plugin_utils.model import patroni, reveal, secrets, variables
+from ..plugin_utils.model.cluster import Facts
+from ..plugin_utils.templates import plain
+from ..plugin_utils.tls.certificates import IMPORT_ERROR, DesiredState
+from ..plugin_utils.tls.store import Store, Terms, read_if_there
 
 HOST = "kubernetes"
 CLIENT = "kubernetes"
@@ -67,7 +68,7 @@ class ActionModule(ActionBase):
         folder = arguments["options"]["kubernetes_dir"] or os.path.join(inventory.secrets, HOST)
         result = self._execute_module(
             module_name="holdfast.persistence._service_apply",
-            module_args={"files": wishes(os.path.abspath(folder), files)},
+            module_args={"files": desired_items(os.path.abspath(folder), files)},
             task_vars=task_vars,
         )
         if result.get("failed"):
@@ -171,9 +172,9 @@ def provide(inventory, tier, check_mode):
         datetime.datetime.now(datetime.UTC),
         *(int(host[variable]) for variable in ("tls_days", "tls_renew_days", "tls_ca_days", "tls_client_days")),
     )
-    leaves = {"valkey": Wish(name, f"{name}-valkey", tuple(tier.valkey_names()))} if tier.valkey else {}
+    leaves = {"valkey": DesiredState(name, f"{name}-valkey", tuple(tier.valkey_names()))} if tier.valkey else {}
     over = tier.postgresql is not None and tier.options["kubernetes_bootstrap"] != "new"
-    clients = {CLIENT: Wish(name, CLIENT, (), ("client",))} if over else {}
+    clients = {CLIENT: DesiredState(name, CLIENT, (), ("client",))} if over else {}
     if not leaves and not clients:
         return {}, {}
     outcome = Store(folder, terms, check_mode).provide(HOST, leaves, clients)
@@ -191,7 +192,7 @@ def parts(authority, pem):
     return {"ca.crt": authority or "", "tls.crt": mark + certificate, "tls.key": key}
 
 
-def wishes(folder, files):
+def desired_items(folder, files):
     """Return the argument of the module `files`: everything is the caller's own, secrets are nobody else's."""
     owner = pwd.getpwuid(os.getuid()).pw_name
     found = [{"path": folder, "owner": owner, "mode": "0700"}]

@@ -7,8 +7,9 @@
 from __future__ import annotations
 
 from ansible.plugins.action import ActionBase
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.model import machine, variables
+
+from ..module_utils.refusal import Refusal
+from ..plugin_utils.model import machine, variables
 
 
 class ActionModule(ActionBase):

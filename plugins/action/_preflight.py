@@ -14,23 +14,17 @@ from collections.abc import Mapping
 
 from ansible.plugins.action import ActionBase
 from ansible.release import __version__
-from ansible_collections.holdfast.persistence.plugins.module_utils.apt.availability import Unavailable
-from ansible_collections.holdfast.persistence.plugins.module_utils.tls.ca import digests
-from ansible_collections.holdfast.persistence.plugins.modules._preflight import DOCUMENTATION
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.applications.declare import declare
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.applications.model import GROUP
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.arguments import documented
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.model import definitions, variables
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.cluster import VariableError
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.preflight import validation
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.preflight.model import (
-    KNOWN_GROUPS,
-    Collection,
-    Host,
-    Inventory,
-    Probe,
-    Problem,
-)
+
+from ..module_utils.apt.availability import Unavailable
+from ..module_utils.tls.ca import digests
+from ..modules._preflight import DOCUMENTATION
+from ..plugin_utils.applications.declare import declare
+from ..plugin_utils.applications.model import GROUP
+from ..plugin_utils.arguments import documented
+from ..plugin_utils.model import definitions, variables
+from ..plugin_utils.model.cluster import VariableError
+from ..plugin_utils.preflight import validation
+from ..plugin_utils.preflight.model import KNOWN_GROUPS, Collection, Host, Inventory, Probe, Problem
 
 
 class ActionModule(ActionBase):
@@ -49,10 +43,10 @@ class ActionModule(ActionBase):
         inventory = read_inventory(self._loader, task_vars, arguments)
         leaving, tiers = arguments["leaving_host"], arguments["leaving_groups"]
         if leaving:
-            verdict = validation.judge_left(inventory, leaving, tiers, arguments["skip_rules"])
+            verdict = validation.evaluate_without(inventory, leaving, tiers, arguments["skip_rules"])
             message = _message_left(leaving, tiers, verdict)
         else:
-            verdict = validation.judge(inventory, arguments["skip_rules"], not_probed(inventory, task_vars))
+            verdict = validation.evaluate(inventory, arguments["skip_rules"], not_probed(inventory, task_vars))
             message = _message(inventory, verdict)
         result.update(changed=False, msg=message)
         if arguments["details"]:

@@ -15,17 +15,18 @@ from threading import Event, Thread
 from ansible.errors import AnsibleError
 from ansible.plugins.action.normal import ActionModule as Normal
 from ansible.utils.display import Display
-from ansible_collections.holdfast.persistence.plugins.module_utils.figures import span
-from ansible_collections.holdfast.persistence.plugins.module_utils.status.targets import single_query
-from ansible_collections.holdfast.persistence.plugins.modules._progress import DOCUMENTATION
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.arguments import documented
+
+from ..module_utils.figures import span
+from ..module_utils.status.targets import single_query
+from ..modules._progress import DOCUMENTATION
+from ..plugin_utils.arguments import documented
 
 DISPLAY = Display()
 # From one question to the next. A line comes at least every 10 s: an answer takes a moment.
 SECONDS = 8.0
 OWN = "holdfast.persistence._progress"
 # Reads what is under way, and nothing else of a host.
-LOOK = {"module_name": "holdfast.persistence._status", "module_args": single_query("host", certificates="")}
+WORK_QUERY = {"module_name": "holdfast.persistence._status", "module_args": single_query("host", certificates="")}
 
 
 class ActionModule(Normal):
@@ -42,7 +43,7 @@ class ActionModule(Normal):
             self._task.action, self._task.args = options["module"], dict(options["options"])
         if self._task.check_mode or self._task.async_val:
             return super().run(tmp, task_vars)
-        with self._telling(task_vars or {}):
+        with self._publishing(task_vars or {}):
             result = super().run(tmp, task_vars)
         # A program has said why it refuses; the module `command` only that it did.
         if result.get("rc") and result.get("cmd") and result.get("stderr"):
@@ -50,26 +51,26 @@ class ActionModule(Normal):
         return result
 
     @contextlib.contextmanager
-    def _telling(self, task_vars):
+    def _publishing(self, task_vars):
         """Tell how far work is while the block runs."""
         host = self._task.delegate_to or task_vars.get("inventory_hostname", "")
         over, begun = Event(), time.monotonic()
 
-        def tell():
+        def publish():
             turn = begun + SECONDS
             while not over.wait(max(0.0, turn - time.monotonic())):
                 turn = time.monotonic() + SECONDS
-                for line in self._aside()._look(task_vars) or [f"at work for {span(time.monotonic() - begun)}"]:
+                for line in self._aside()._inspect(task_vars) or [f"at work for {span(time.monotonic() - begun)}"]:
                     if not over.is_set():
                         DISPLAY.display(f"  {host}: {line}")
 
-        teller = Thread(target=contextvars.copy_context().run, args=(tell,), daemon=True)
-        teller.start()
+        publisher = Thread(target=contextvars.copy_context().run, args=(publish,), daemon=True)
+        publisher.start()
         try:
             yield
         finally:
             over.set()
-            teller.join()
+            publisher.join()
 
     def _aside(self):
         """Return a twin that may run another module at the same time: what connections keep of a command is its own."""
@@ -80,10 +81,10 @@ class ActionModule(Normal):
         twin._connection.become = copy.copy(self._connection.become)
         return twin
 
-    def _look(self, task_vars):
+    def _inspect(self, task_vars):
         """Return a line for each work under way on the host, or why nobody knows."""
         try:
-            answer = self._execute_module(**copy.deepcopy(LOOK), task_vars=task_vars)
+            answer = self._execute_module(**copy.deepcopy(WORK_QUERY), task_vars=task_vars)
             self.cleanup(force=True)
         except AnsibleError as error:
             answer = {"failed": True, "msg": str(error)}

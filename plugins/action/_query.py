@@ -8,8 +8,9 @@ from __future__ import annotations
 
 from ansible.errors import AnsibleActionFail, AnsibleConnectionFailure
 from ansible.plugins.action import ActionBase
-from ansible_collections.holdfast.persistence.plugins.modules._query import DOCUMENTATION
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.arguments import documented
+
+from ..modules._query import DOCUMENTATION
+from ..plugin_utils.arguments import documented
 
 
 class ActionModule(ActionBase):

@@ -14,22 +14,18 @@ from dataclasses import asdict
 from ansible.errors import AnsibleActionFail
 from ansible.plugins.action import ActionBase
 from ansible.utils.display import Display
-from ansible_collections.holdfast.persistence.plugins.module_utils.files.content import replace_file
-from ansible_collections.holdfast.persistence.plugins.module_utils.findings import (
-    at_least,
-    by_severity,
-    to_dict,
-    worst,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.sessions import Session, check_pools
-from ansible_collections.holdfast.persistence.plugins.module_utils.programs import folder
-from ansible_collections.holdfast.persistence.plugins.module_utils.programs.layout import path_of
-from ansible_collections.holdfast.persistence.plugins.module_utils.status import model, verdict
-from ansible_collections.holdfast.persistence.plugins.module_utils.tls.ca import digests
-from ansible_collections.holdfast.persistence.plugins.modules._report import DOCUMENTATION
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.arguments import documented
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.programs import collection
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.report import page, terminal
+
+from ..module_utils.files.content import replace_file
+from ..module_utils.findings import at_least, by_severity, to_dict, worst
+from ..module_utils.postgresql.sessions import Session, check_pools
+from ..module_utils.programs import folder
+from ..module_utils.programs.layout import path_of
+from ..module_utils.status import model, verdict
+from ..module_utils.tls.ca import digests
+from ..modules._report import DOCUMENTATION
+from ..plugin_utils.arguments import documented
+from ..plugin_utils.programs import collection
+from ..plugin_utils.report import page, terminal
 
 DISPLAY = Display()
 # The question with an engine's own rules, and what the inventory has where they apply.
@@ -52,7 +48,7 @@ class ActionModule(ActionBase):
             vip=options["vip"],
             addresses=options["addresses"],
             engines=options["engines"],
-            answers={**answers, "programs": [judged(answer) for answer in answers["programs"]]},
+            answers={**answers, "programs": [evaluated(answer) for answer in answers["programs"]]},
             declared=options["declared"],
             authorities=read_authorities(options["authority"]),
             zones=options["zones"],
@@ -60,7 +56,7 @@ class ActionModule(ActionBase):
         if options["view"] == "status":
             show(options["format"], seen, terminal.render(seen))
             return {**result, "changed": False}
-        findings = judge(seen, answers, options)
+        findings = evaluate(seen, answers, options)
         if options["view"] == "report":
             return {**result, **self._write(options["file"], seen, findings)}
         summary = {"findings": [to_dict(finding) for finding in findings], "worst": worst(findings) or ""}
@@ -74,15 +70,15 @@ class ActionModule(ActionBase):
     def _write(self, file, seen, findings):
         """Write the page; in check mode only say so. Its time makes every page a new one."""
         path = os.path.abspath(file)
-        told = f"{seen['cluster']}: {verdict.headline(findings)}"
+        reported = f"{seen['cluster']}: {verdict.headline(findings)}"
         if self._task.check_mode:
-            return {"changed": True, "path": path, "msg": f"Would write {path}. {told}"}
+            return {"changed": True, "path": path, "msg": f"Would write {path}. {reported}"}
         try:
             # It names addresses and databases: whoever made it decides who reads it.
             replace_file(path, page.render(seen, findings), mode=0o600)
         except OSError as error:
             raise AnsibleActionFail(f"{path}: {error.strerror}; name another file in report_file") from error
-        return {"changed": True, "path": path, "msg": f"Wrote {path}. {told}"}
+        return {"changed": True, "path": path, "msg": f"Wrote {path}. {reported}"}
 
 
 def read_authorities(path):
@@ -93,7 +89,7 @@ def read_authorities(path):
         return digests(stream.read())
 
 
-def judged(answer):
+def evaluated(answer):
     """Return how the collection's programs on a host compare with those that this controller would install."""
     found = [
         asdict(folder.state_of(name, path_of(name), collection.folder_of(name), seen))
@@ -102,7 +98,7 @@ def judged(answer):
     return {"programs": found, "errors": answer.get("errors", [])}
 
 
-def judge(seen, answers, options):
+def evaluate(seen, answers, options):
     """Return the findings of the model, of the engines' own rules, and of what pools and their primary tell only together."""
     checks = {
         name: next(filter(None, answers[question]), {}) if engine in options["engines"] else None
@@ -116,7 +112,7 @@ def judge(seen, answers, options):
         for balancer, answer in zip(options["addresses"], answers["pgbouncer"], strict=True)
         if answer
     }
-    return by_severity([*verdict.judge(seen, checks, days), *check_pools(sessions, pools)])
+    return by_severity([*verdict.evaluate(seen, checks, days), *check_pools(sessions, pools)])
 
 
 def show(form, data, lines):

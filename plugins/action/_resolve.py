@@ -8,11 +8,12 @@ from __future__ import annotations
 
 from ansible.errors import AnsibleActionFail
 from ansible.plugins.action import ActionBase
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from ansible_collections.holdfast.persistence.plugins.modules._resolve import DOCUMENTATION
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.arguments import documented
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.model import definitions, plan, reveal, variables
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.templates import plain
+
+from ..module_utils.refusal import Refusal
+from ..modules._resolve import DOCUMENTATION
+from ..plugin_utils.arguments import documented
+from ..plugin_utils.model import definitions, plan, reveal, variables
+from ..plugin_utils.templates import plain
 
 # Ansible imports an action in its main process, so every later task inherits this instead of loading it again.
 PRELOADED = (reveal, definitions.defaults(), definitions.constants())

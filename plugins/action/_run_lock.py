@@ -15,7 +15,8 @@ import time
 
 from ansible import context
 from ansible.plugins.action import ActionBase
-from ansible_collections.holdfast.persistence.plugins.modules._run_lock import ARGUMENTS
+
+from ..modules._run_lock import ARGUMENTS
 
 RENEWED_AFTER = 10
 

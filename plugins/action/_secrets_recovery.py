@@ -11,11 +11,12 @@ import os
 
 from ansible.errors import AnsibleActionFail
 from ansible.plugins.action import ActionBase
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from ansible_collections.holdfast.persistence.plugins.modules._secrets_recovery import ARGUMENTS
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.secrets.found import is_same, secrets
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls.recovery import recover
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls.store import Terms, read_if_there, write_whole
+
+from ..module_utils.refusal import Refusal
+from ..modules._secrets_recovery import ARGUMENTS
+from ..plugin_utils.secrets.found import is_same, secrets
+from ..plugin_utils.tls.recovery import recover
+from ..plugin_utils.tls.store import Terms, read_if_there, write_whole
 
 
 def keep(folder: str, found: dict[str, str], check_mode: bool) -> list[str]:

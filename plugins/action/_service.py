@@ -12,12 +12,13 @@ from pathlib import Path
 from ansible.errors import AnsibleActionFail
 from ansible.plugins.action import ActionBase
 from ansible.template import trust_as_template
-from ansible_collections.holdfast.persistence.plugins.module_utils.programs.layout import VERSION, command_text, path_of
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from ansible_collections.holdfast.persistence.plugins.modules._service import DOCUMENTATION
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.arguments import documented
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.reveal import Secrets
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.programs import collection
+
+from ..module_utils.programs.layout import VERSION, command_text, path_of
+from ..module_utils.refusal import Refusal
+from ..modules._service import DOCUMENTATION
+from ..plugin_utils.arguments import documented
+from ..plugin_utils.model.reveal import Secrets
+from ..plugin_utils.programs import collection
 
 UNITS = "/etc/systemd/system"
 ARGUMENTS = documented(DOCUMENTATION)

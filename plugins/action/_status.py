@@ -11,10 +11,11 @@ import json
 
 from ansible.errors import AnsibleActionFail, AnsibleConnectionFailure
 from ansible.plugins.action import ActionBase
-from ansible_collections.holdfast.persistence.plugins.action._query import reason, rows
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from ansible_collections.holdfast.persistence.plugins.module_utils.status.targets import questions, single_query
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.reveal import Secrets
+
+from ..module_utils.refusal import Refusal
+from ..module_utils.status.targets import questions, single_query
+from ..plugin_utils.model.reveal import Secrets
+from ._query import reason, rows
 
 
 class ActionModule(ActionBase):

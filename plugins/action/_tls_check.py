@@ -10,11 +10,10 @@ import datetime
 
 from ansible.errors import AnsibleActionFail
 from ansible.plugins.action import ActionBase
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal, Refusals
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls.certificates import (
-    IMPORT_ERROR,
-)
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls.rotation import strangers
+
+from ..module_utils.refusal import Refusal, Refusals
+from ..plugin_utils.tls.certificates import IMPORT_ERROR
+from ..plugin_utils.tls.rotation import strangers
 
 
 class ActionModule(ActionBase):

@@ -11,21 +11,17 @@ import os
 
 from ansible.errors import AnsibleActionFail
 from ansible.plugins.action import ActionBase
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusals
-from ansible_collections.holdfast.persistence.plugins.modules._tls_files import ARGUMENTS
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls import revocation
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls.certificates import IMPORT_ERROR, Wish
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls.store import (
-    Outcome,
-    Store,
-    Terms,
-    foreign,
-)
+
+from ..module_utils.refusal import Refusals
+from ..modules._tls_files import ARGUMENTS
+from ..plugin_utils.tls import revocation
+from ..plugin_utils.tls.certificates import IMPORT_ERROR, DesiredState
+from ..plugin_utils.tls.store import Outcome, Store, Terms, foreign
 
 
-def to_wish(organization: str, element: dict) -> Wish:
+def to_desired(organization: str, element: dict) -> DesiredState:
     """Return the wish of one element of the option certificates."""
-    return Wish(organization, element["common_name"], tuple(element["names"]), tuple(element["usages"]))
+    return DesiredState(organization, element["common_name"], tuple(element["names"]), tuple(element["usages"]))
 
 
 def collect(params: dict, check_mode: bool, now: datetime.datetime, new_authority: bool = False) -> Outcome:
@@ -35,12 +31,12 @@ def collect(params: dict, check_mode: bool, now: datetime.datetime, new_authorit
     Raises Refusals and OSError.
     """
     organization = params["organization"]
-    wishes = {element["service"]: to_wish(organization, element) for element in params["certificates"]}
+    desired_items = {element["service"]: to_desired(organization, element) for element in params["certificates"]}
     if params["provider"] == "own":
         if params["revoked"]:
             remedy = "empty it, and give PostgreSQL your authorities' lists by ssl_crl_file in patroni_host_parameters"
             raise Refusals([f"tls_revoked needs the authorities' keys, and tls_provider is own: {remedy}"])
-        return foreign(params["folder"], params["host"], wishes, now)
+        return foreign(params["folder"], params["host"], desired_items, now)
     if not check_mode and not new_authority and not os.path.exists(os.path.join(params["folder"], "ca.crt")):
         raise Refusals(
             [
@@ -52,8 +48,8 @@ def collect(params: dict, check_mode: bool, now: datetime.datetime, new_authorit
     terms = Terms(
         organization, now, **days, revoked=revocation.serial_numbers(params["revoked"]), keys=params["keys_folder"]
     )
-    clients = {name: Wish(organization, name, (), ("client",)) for name in params["clients"]}
-    return Store(params["folder"], terms, check_mode).provide(params["host"], wishes, clients, params["forms"])
+    clients = {name: DesiredState(organization, name, (), ("client",)) for name in params["clients"]}
+    return Store(params["folder"], terms, check_mode).provide(params["host"], desired_items, clients, params["forms"])
 
 
 def to_files(params: dict, outcome: Outcome) -> tuple[list[dict], list[str]]:
@@ -91,8 +87,8 @@ class ActionModule(ActionBase):
         now = datetime.datetime.now(datetime.UTC)
         try:
             # As secrets are: only in a run in which preflight has looked at the hosts.
-            judged = "__preflight_verdict" in (task_vars or {})
-            outcome = collect(params, self._task.check_mode, now, judged)
+            evaluated = "__preflight_verdict" in (task_vars or {})
+            outcome = collect(params, self._task.check_mode, now, evaluated)
         except Refusals as error:
             # Without its cause, whose text Ansible would append and so tell everything twice.
             raise AnsibleActionFail("certificates: " + "\n".join(error.problems)) from None

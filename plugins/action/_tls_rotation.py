@@ -10,12 +10,11 @@ import datetime
 
 from ansible.errors import AnsibleActionFail
 from ansible.plugins.action import ActionBase
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal, Refusals
-from ansible_collections.holdfast.persistence.plugins.modules._tls_rotation import ARGUMENTS
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls.certificates import (
-    IMPORT_ERROR,
-)
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls.rotation import Rotation
+
+from ..module_utils.refusal import Refusal, Refusals
+from ..modules._tls_rotation import ARGUMENTS
+from ..plugin_utils.tls.certificates import IMPORT_ERROR
+from ..plugin_utils.tls.rotation import Rotation
 
 
 class ActionModule(ActionBase):

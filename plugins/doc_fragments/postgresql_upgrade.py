@@ -13,7 +13,7 @@ class ModuleDocFragment:
     DOCUMENTATION = r"""
 options:
   old:
-    description: The version that the cluster has. Only V(look) does without it.
+    description: The version that the cluster has. Only V(inspect) does without it.
     type: dict
     suboptions: &version
       version:
@@ -29,7 +29,7 @@ options:
         type: path
         required: true
   new:
-    description: The version that the cluster gets. Only V(look) does without it.
+    description: The version that the cluster gets. Only V(inspect) does without it.
     type: dict
     suboptions: *version
   wal_dir:

@@ -52,7 +52,7 @@ _value:
 from collections.abc import Callable, Mapping
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.monitoring.alerts import rule_file, timing_of
+from ..plugin_utils.monitoring.alerts import rule_file, timing_of
 
 RUNBOOKS = "docs/runbooks"
 

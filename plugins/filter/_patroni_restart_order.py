@@ -42,7 +42,7 @@ _value:
   elements: dict
 """
 
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.operations.patroni_restart import order
+from ..plugin_utils.operations.patroni_restart import order
 
 
 def patroni_restart_order(members, status):

@@ -54,7 +54,7 @@ _value:
   type: dict
 """
 
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.operations import release_upgrade
+from ..plugin_utils.operations import release_upgrade
 
 
 def release_order(found, target, releases, leader=""):

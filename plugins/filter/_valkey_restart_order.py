@@ -42,7 +42,7 @@ _value:
   elements: dict
 """
 
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.operations.valkey_restart import order
+from ..plugin_utils.operations.valkey_restart import order
 
 
 def valkey_restart_order(nodes, waiting):

@@ -35,7 +35,7 @@ _value:
   sample: [vault_admin is empty]
 """
 
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.preflight.variables import secret_fault
+from ..plugin_utils.preflight.variables import secret_fault
 
 
 def weak_passwords(passwords):

@@ -37,7 +37,7 @@ _value:
 
 from collections.abc import Callable
 
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.urls import uri_host
+from ..plugin_utils.urls import uri_host
 
 
 class FilterModule:

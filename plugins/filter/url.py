@@ -51,7 +51,7 @@ _value:
 
 from collections.abc import Callable
 
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.urls import url
+from ..plugin_utils.urls import url
 
 
 class FilterModule:

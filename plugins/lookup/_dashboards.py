@@ -48,8 +48,9 @@ _raw:
 
 from ansible.errors import AnsibleError
 from ansible.plugins.lookup import LookupBase
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.dashboards import console, grafana
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.dashboards.content import DASHBOARDS
+
+from ..plugin_utils.dashboards import console, grafana
+from ..plugin_utils.dashboards.content import DASHBOARDS
 
 KINDS = {
     "grafana": lambda: {f"{dashboard.name}.json": grafana.render(dashboard) for dashboard in DASHBOARDS},

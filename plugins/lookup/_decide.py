@@ -13,8 +13,10 @@ version_added: 0.3.0
 author: The holdfast.persistence authors (@holdfast)
 description:
   - This lookup is private to the collection. It can change or be removed in any release.
-  - Passes the results that the playbook has registered on all hosts to the operation's planner, and returns its decision for the current host.
-  - A play variable with this lookup is evaluated for each task, so the decision always includes the latest results.
+  - Passes the results that the playbook has registered on all hosts to the operation's planner,
+    and returns its decision for the current host.
+  - A play variable with this lookup is evaluated for each task,
+    so the decision always includes the latest results.
 options:
   _terms:
     description: The operation.
@@ -36,8 +38,9 @@ _raw:
 """
 
 from ansible.plugins.lookup import LookupBase
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.operations import postgresql_upgrade, switchover
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.operations.run import Run
+
+from ..plugin_utils.operations import postgresql_upgrade, switchover
+from ..plugin_utils.operations.run import Run
 
 OPERATIONS = {"postgresql_upgrade": postgresql_upgrade, "switchover": switchover}
 

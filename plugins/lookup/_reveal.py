@@ -37,8 +37,9 @@ _raw:
 
 from ansible.errors import AnsibleError
 from ansible.plugins.lookup import LookupBase
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.reveal import Secrets
+
+from ..module_utils.refusal import Refusal
+from ..plugin_utils.model.reveal import Secrets
 
 
 class LookupModule(LookupBase):

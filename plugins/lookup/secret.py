@@ -47,7 +47,8 @@ _raw:
 
 from ansible.errors import AnsibleError
 from ansible.plugins.lookup import LookupBase
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.reveal import permissions, read_or_create
+
+from ..plugin_utils.model.reveal import permissions, read_or_create
 
 
 class LookupModule(LookupBase):

@@ -7,7 +7,7 @@ import posixpath
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusals
+from .refusal import Refusals
 
 # Folders that belong to the system or to many: never deleted as a whole, only what is deeper in them.
 SHARED = frozenset({
@@ -59,12 +59,12 @@ def check_paths(paths: Iterable[str], mounts: Collection[str]) -> list[str]:
     Parameters: mounts, the mount points of the host. Raises Refusals with all problems: a path that is not absolute,
     belongs to the system, or has a file system mounted inside it.
     """
-    wished = sorted({posixpath.normpath(path) if path.startswith("/") else path for path in paths})
-    wished = [path.replace("//", "/") for path in wished]
-    problems = [problem for path in wished for problem in _problems(path, mounts)]
+    requested = sorted({posixpath.normpath(path) if path.startswith("/") else path for path in paths})
+    requested = [path.replace("//", "/") for path in requested]
+    problems = [problem for path in requested for problem in _problems(path, mounts)]
     if problems:
         raise Refusals(problems)
-    return [path for path in wished if not any(_inside(path, other) for other in wished)]
+    return [path for path in requested if not any(_inside(path, other) for other in requested)]
 
 
 def _problems(path: str, mounts: Collection[str]) -> list[str]:

@@ -150,11 +150,12 @@ left_behind:
 """
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible_collections.holdfast.persistence.plugins.module_utils.events import akka, azure_read, export
-from ansible_collections.holdfast.persistence.plugins.module_utils.events.archive import check_name
-from ansible_collections.holdfast.persistence.plugins.module_utils.events.azure_account import Account, Way
-from ansible_collections.holdfast.persistence.plugins.module_utils.events.azure_read import Known, Order
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+
+from ..module_utils.events import akka, azure_read, export
+from ..module_utils.events.archive import check_name
+from ..module_utils.events.azure_account import Account, Way
+from ..module_utils.events.azure_read import Known, Order
+from ..module_utils.refusal import Refusal
 
 
 def run(module: AnsibleModule) -> dict[str, object]:
@@ -176,7 +177,7 @@ def run(module: AnsibleModule) -> dict[str, object]:
         max(1, options["part"]),
     )
     known = Known(options["known"].get("events") or {}, options["known"].get("snapshots") or {})
-    act = azure_read.look if module.check_mode else azure_read.read
+    act = azure_read.inspect if module.check_mode else azure_read.read
     with export.in_words(f"archive {order.name}"), Account(way) as account:
         found = act(account, options["folder"], order, known)
     return {"changed": True, **found}

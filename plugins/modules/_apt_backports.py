@@ -75,15 +75,16 @@ path:
 import os
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible_collections.holdfast.persistence.plugins.module_utils.apt import host
-from ansible_collections.holdfast.persistence.plugins.module_utils.files.content import replace_file
+
+from ..module_utils.apt import host
+from ..module_utils.files.content import replace_file
 
 
-def wishes(module: AnsibleModule) -> dict[str, str]:
+def desired_items(module: AnsibleModule) -> dict[str, str]:
     """Return the files that have to be there, by path, in the order to write them. Raises LookupError."""
     params = module.params
     suite = params["suite"] or f"{params['release']}-backports"
-    return host.wishes(
+    return host.desired_items(
         params["release"], suite, params["packages"], source=params["path"], preferences=params["preferences"]
     )
 
@@ -91,8 +92,8 @@ def wishes(module: AnsibleModule) -> dict[str, str]:
 def run(module: AnsibleModule) -> dict[str, object]:
     """Compare and write; return the result of the module."""
     diffs = []
-    wished = wishes(module)
-    for path, content in wished.items():
+    requested = desired_items(module)
+    for path, content in requested.items():
         found = ""
         if os.path.exists(path):
             with open(path, encoding="utf-8") as stream:
@@ -102,7 +103,7 @@ def run(module: AnsibleModule) -> dict[str, object]:
             if not module.check_mode:
                 replace_file(path, content, mode=0o644)
     source = module.params["path"]
-    return {"changed": bool(diffs), "path": source if source in wished else "", "diff": diffs}
+    return {"changed": bool(diffs), "path": source if source in requested else "", "diff": diffs}
 
 
 def main() -> None:

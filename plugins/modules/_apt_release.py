@@ -62,28 +62,29 @@ foreign:
 """
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible_collections.holdfast.persistence.plugins.module_utils.apt.host import source_files
-from ansible_collections.holdfast.persistence.plugins.module_utils.apt.release import move
-from ansible_collections.holdfast.persistence.plugins.module_utils.files.content import replace_file
+
+from ..module_utils.apt.host import source_files
+from ..module_utils.apt.release import move
+from ..module_utils.files.content import replace_file
 
 
 def run(module: AnsibleModule) -> dict[str, object]:
     """Compare and write; return the result of the module. Raises OSError."""
-    diffs, wished, foreign = [], {}, []
+    diffs, requested, foreign = [], {}, []
     for path in source_files():
         with open(path, encoding="utf-8") as stream:
             found = stream.read()
         moved = move(found, path, module.params["former"], module.params["release"])
         foreign += [f"{path}: {suite}" for suite in moved.foreign]
         if moved.text != found:
-            wished[path] = moved.text
+            requested[path] = moved.text
             diffs.append({"before": found, "after": moved.text, "before_header": path, "after_header": path})
     if foreign:
         return {"changed": False, "foreign": foreign}
     if not module.check_mode:
-        for path, text in wished.items():
+        for path, text in requested.items():
             replace_file(path, text, mode=0o644)
-    return {"changed": bool(wished), "foreign": [], "diff": diffs}
+    return {"changed": bool(requested), "foreign": [], "diff": diffs}
 
 
 def main() -> None:

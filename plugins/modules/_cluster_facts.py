@@ -182,13 +182,14 @@ from collections.abc import Iterator, Mapping
 from typing import Any, NamedTuple
 
 from ansible.module_utils.basic import AnsibleModule, missing_required_lib
-from ansible_collections.holdfast.persistence.plugins.module_utils.files.content import read_text
-from ansible_collections.holdfast.persistence.plugins.module_utils.inventory import configuration, secrets
-from ansible_collections.holdfast.persistence.plugins.module_utils.inventory.content import settings_without_secrets
-from ansible_collections.holdfast.persistence.plugins.module_utils.inventory.valkey import ASKED
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.sql import PSQL_OPTIONS
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.host.config import parse_config
+
+from ..module_utils.files.content import read_text
+from ..module_utils.inventory import configuration, secrets
+from ..module_utils.inventory.content import settings_without_secrets
+from ..module_utils.inventory.valkey import ASKED
+from ..module_utils.postgresql.sql import PSQL_OPTIONS
+from ..module_utils.refusal import Refusal
+from ..module_utils.valkey.host.config import parse_config
 
 try:
     import yaml
@@ -728,7 +729,7 @@ def valkey_facts(server: ValkeyServer, username: str, password: str | None) -> d
     }
 
 
-def look(module: AnsibleModule) -> dict[str, Any]:
+def inspect(module: AnsibleModule) -> dict[str, Any]:
     """Return everything. Raises Refusal."""
     host = Host(module)
     wanted = module.params["services"]
@@ -772,7 +773,7 @@ def main() -> None:
         supports_check_mode=True,
     )
     try:
-        module.exit_json(changed=False, **look(module))
+        module.exit_json(changed=False, **inspect(module))
     except Refusal as error:
         module.fail_json(msg=f"The cluster on this host can't be read: {error}.")
 

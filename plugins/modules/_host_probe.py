@@ -270,12 +270,13 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible_collections.holdfast.persistence.plugins.module_utils import host_facts
-from ansible_collections.holdfast.persistence.plugins.module_utils.tls.ca import digests
+
+from ..module_utils import host_facts
+from ..module_utils.tls.ca import digests
 
 _MIB = 1024 * 1024
-KNOCK_SECONDS = 3
-KNOCKS_AT_ONCE = 64
+HANDSHAKE_SECONDS = 3
+PARALLEL_HANDSHAKES = 64
 
 # Where Debian keeps each major version of the server.
 SERVERS = "/usr/lib/postgresql"
@@ -394,10 +395,10 @@ def listeners():
     return found
 
 
-def knock(target):
+def handshake(target):
     """Return why a port can't be reached, empty if it can. Before an installation nobody listens there."""
     try:
-        socket.create_connection((target["address"], target["port"]), KNOCK_SECONDS).close()
+        socket.create_connection((target["address"], target["port"]), HANDSHAKE_SECONDS).close()
     except ConnectionRefusedError:
         return ""
     except OSError as error:
@@ -407,8 +408,8 @@ def knock(target):
 
 def unreached(targets):
     """Return the targets that can't be reached, each with its reason."""
-    with ThreadPoolExecutor(KNOCKS_AT_ONCE) as workers:
-        reasons = workers.map(knock, targets)
+    with ThreadPoolExecutor(PARALLEL_HANDSHAKES) as workers:
+        reasons = workers.map(handshake, targets)
     return [{**target, "reason": reason} for target, reason in zip(targets, reasons, strict=True) if reason]
 
 

@@ -59,13 +59,8 @@ skipped_settings:
 import os
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible_collections.holdfast.persistence.plugins.module_utils.kernel.settings import (
-    REFUSALS,
-    Setting,
-    current,
-    explain,
-    to_setting,
-)
+
+from ..module_utils.kernel.settings import REFUSALS, Setting, current, explain, to_setting
 
 
 def read(setting: Setting) -> str:

@@ -89,7 +89,8 @@ import shutil
 import tempfile
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible_collections.holdfast.persistence.plugins.module_utils.apt import availability, host
+
+from ..module_utils.apt import availability, host
 
 LISTS = "/var/lib/apt/lists"
 STATUS = r"${Package} ${db:Status-Status}\n"
@@ -179,11 +180,11 @@ def run(module: AnsibleModule) -> dict[str, object]:
     with tempfile.TemporaryDirectory(prefix="package_probe-") as folder:
         apt = Apt(module, folder)
         apt.prepare(
-            host.wishes(params["release"], params["suite"], params["suite_packages"]) if params["suite"] else {}
+            host.desired_items(params["release"], params["suite"], params["suite_packages"]) if params["suite"] else {}
         )
         updated = apt.update()
         lacking = apt.without_candidate(missing)
-        found = availability.judge(lacking, updated, "" if lacking else apt.refusal(missing))
+        found = availability.evaluate(lacking, updated, "" if lacking else apt.refusal(missing))
     return {
         "changed": False,
         "packages": wanted,

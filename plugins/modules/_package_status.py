@@ -94,15 +94,8 @@ import os
 from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible_collections.holdfast.persistence.plugins.module_utils.apt.policy import (
-    Process,
-    Program,
-    newer,
-    outdated,
-    parse_boot_time,
-    parse_policy,
-    parse_process,
-)
+
+from ..module_utils.apt.policy import Process, Program, newer, outdated, parse_boot_time, parse_policy, parse_process
 
 DELETED = " (deleted)"
 

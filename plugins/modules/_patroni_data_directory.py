@@ -100,13 +100,11 @@ import hashlib
 import os
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.connection import argument_spec, client_of
-from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.datadir import (
-    DataDirectory,
-    judge,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.rest import PatroniError, UntrustedError
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+
+from ..module_utils.patroni.connection import argument_spec, client_of
+from ..module_utils.patroni.datadir import DataDirectory, evaluate
+from ..module_utils.patroni.rest import PatroniError, UntrustedError
+from ..module_utils.refusal import Refusal
 
 CONTROL_BYTES = 8
 
@@ -197,7 +195,7 @@ def run(params: dict) -> dict[str, object]:
     if is_running(params):
         return {**result, "state": "running"}
     system = running_system(params, params["peers"])
-    return {**result, "state": judge(directory, params["cluster_name"], str(params["version"]), system)}
+    return {**result, "state": evaluate(directory, params["cluster_name"], str(params["version"]), system)}
 
 
 def main() -> None:

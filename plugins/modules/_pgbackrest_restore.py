@@ -235,18 +235,13 @@ from dataclasses import asdict, replace
 from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible_collections.holdfast.persistence.plugins.module_utils.files.lock import locked
-from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest import (
-    archiver,
-    catalog,
-    locations,
-    recovery,
-    steps,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest.host import LocalHost, Settings
-from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest.repository import Backup
-from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest.steps import Host, State
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+
+from ..module_utils.files.lock import locked
+from ..module_utils.pgbackrest import archiver, catalog, locations, recovery, steps
+from ..module_utils.pgbackrest.host import LocalHost, Settings
+from ..module_utils.pgbackrest.repository import Backup
+from ..module_utils.pgbackrest.steps import Host, State
+from ..module_utils.refusal import Refusal
 
 READING = ("inspect", "plan", "guard", "validate")
 CHANGING = ("begin", "restore", "verify", "reset_dcs", "roll_back", "set_aside", "serve", "finish", "cleanup")

@@ -70,8 +70,9 @@ kept:
 """
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.lock_delay import delay
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+
+from ..module_utils.postgresql.lock_delay import delay
+from ..module_utils.refusal import Refusal
 
 
 def main() -> None:

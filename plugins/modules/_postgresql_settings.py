@@ -88,12 +88,9 @@ problems:
 import os
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.reader import read_settings
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.settings import (
-    host_problems,
-    parse_pages,
-    problems,
-)
+
+from ..module_utils.postgresql.reader import read_settings
+from ..module_utils.postgresql.settings import host_problems, parse_pages, problems
 
 
 def has_library(folder: str, library: str) -> bool:

@@ -137,11 +137,12 @@ import secrets
 from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible_collections.holdfast.persistence.plugins.module_utils.files.content import read_text, replace_file
-from ansible_collections.holdfast.persistence.plugins.module_utils.files.rights import rights_of
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.scram import SALT_BYTES, verifier
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.sql import PSQL_OPTIONS
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.standalone import (
+
+from ..module_utils.files.content import read_text, replace_file
+from ..module_utils.files.rights import rights_of
+from ..module_utils.postgresql.scram import SALT_BYTES, verifier
+from ..module_utils.postgresql.sql import PSQL_OPTIONS
+from ..module_utils.postgresql.standalone import (
     ACCEPTABLE,
     OWN_MARK,
     SETTINGS,
@@ -154,7 +155,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.st
     problems,
     with_block,
 )
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ..module_utils.refusal import Refusal
 
 USER = "postgres"
 SOCKET_DIR = "/var/run/postgresql"
@@ -253,7 +254,7 @@ def write(path: str, text: str, mode: int) -> bool:
     return True
 
 
-def look(standalone: Standalone) -> tuple[Server, dict[str, Any]]:
+def inspect(standalone: Standalone) -> tuple[Server, dict[str, Any]]:
     """Return the server, and what it says beside that."""
     data = json.loads(standalone.sql(QUERY))
     counts = {name: int(standalone.sql(UNLOGGED, name)) for name in data["databases"]}
@@ -271,9 +272,11 @@ def checked(module: AnsibleModule, standalone: Standalone) -> dict[str, Any]:
         return {"changed": False, "position": position}
     if not standalone.listed.is_online:
         raise Refusal(f"it is in state '{standalone.listed.status}', allowed is 'online': start it")
-    server, data = look(standalone)
-    wish = module.params["target"]
-    target = Target(wish["version"], {name: str(value) for name, value in wish["settings"].items()}, wish["glibc"])
+    server, data = inspect(standalone)
+    desired = module.params["target"]
+    target = Target(
+        desired["version"], {name: str(value) for name, value in desired["settings"].items()}, desired["glibc"]
+    )
     found = problems(server, target, module.params["accept"], module.params["certificate"])
     if found:
         raise Refusal("; ".join(found))
@@ -284,7 +287,7 @@ def followable(module: AnsibleModule, standalone: Standalone) -> dict[str, Any]:
     """Let the followers in."""
     if standalone.adopted and not standalone.listed.is_online:
         return {"changed": False}
-    server, data = look(standalone)
+    server, data = inspect(standalone)
     lines = [f"hostssl replication replicator {network} scram-sha-256" for network in module.params["followers"]]
     certificate = module.params["certificate"]
     drop_in = (
@@ -292,9 +295,9 @@ def followable(module: AnsibleModule, standalone: Standalone) -> dict[str, Any]:
         f"ssl_cert_file = '{certificate}'\nssl_key_file = '{certificate}'\nwal_keep_size = 1GB\n"
     )
     hba_file = server.settings["hba_file"]
-    wished = with_block(read_text(hba_file), lines)
+    requested = with_block(read_text(hba_file), lines)
     drop_in_file = os.path.join(standalone.folder, "conf.d", "holdfast-adopt.conf")
-    changed = server.replicator is None or read_text(hba_file) != wished or read_text(drop_in_file) != drop_in
+    changed = server.replicator is None or read_text(hba_file) != requested or read_text(drop_in_file) != drop_in
     if changed and not module.check_mode:
         # A password in a statement would be in the server's log where it logs statements.
         password = verifier(module.params["password"], secrets.token_bytes(SALT_BYTES))
@@ -304,7 +307,7 @@ def followable(module: AnsibleModule, standalone: Standalone) -> dict[str, Any]:
             f" COMMENT ON ROLE replicator IS '{OWN_MARK}'; COMMIT;"
         )
         write(drop_in_file, drop_in, 0o644)
-        write(hba_file, wished, 0o640)
+        write(hba_file, requested, 0o640)
         bad = standalone.sql("SELECT count(*) FROM pg_hba_file_rules WHERE error IS NOT NULL")
         if bad != "0":
             raise Refusal(f"{hba_file} has lines that PostgreSQL refuses (pg_hba_file_rules)")

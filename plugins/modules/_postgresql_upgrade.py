@@ -22,7 +22,7 @@ description:
 options:
   step:
     description:
-      - V(look) tells how far an upgrade is here.
+      - V(inspect) tells how far an upgrade is here.
       - V(plan) tells what prevents one. With O(lead) it also asks both versions, while the cluster serves, and tries the schema in an empty
         cluster of the new version.
       - V(prepare) makes the new cluster on the primary, and a checkpoint everywhere.
@@ -37,7 +37,7 @@ options:
       - V(back) gives the old data its place again. V(forget) ends an upgrade that went back.
       - V(cleanup) deletes the old data.
     type: str
-    choices: [look, plan, prepare, stop, upgrade, link, start, sort, open, statistics, done, back, forget, cleanup]
+    choices: [inspect, plan, prepare, stop, upgrade, link, start, sort, open, statistics, done, back, forget, cleanup]
     required: true
   plan:
     description: What O(step=plan) returned, for O(step=prepare) on the primary.
@@ -92,7 +92,7 @@ EXAMPLES = r"""
 
 - name: See how far an upgrade is
   holdfast.persistence._postgresql_upgrade:
-    step: look
+    step: inspect
 """
 
 RETURN = r"""
@@ -146,25 +146,13 @@ from collections.abc import Mapping
 from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible_collections.holdfast.persistence.plugins.module_utils.etcd.client import EtcdError
-from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.rest import PatroniError
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade import (
-    after,
-    cutover,
-    data_transfer,
-    planning,
-    steps,
-    stopping,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.host import Host
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.options import (
-    argument_spec,
-    host_of,
-    jobs_of,
-    places_of,
-    told_of,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+
+from ..module_utils.etcd.client import EtcdError
+from ..module_utils.patroni.rest import PatroniError
+from ..module_utils.postgresql.upgrade import after, cutover, data_transfer, planning, steps, stopping
+from ..module_utils.postgresql.upgrade.host import Host
+from ..module_utils.postgresql.upgrade.options import argument_spec, host_of, jobs_of, places_of, reported_of
+from ..module_utils.refusal import Refusal
 
 # From the start of Patroni until its server takes writes.
 LEAD_SECONDS = 60.0
@@ -225,10 +213,10 @@ class Step:
 
     def open(self) -> None:
         """Let clients in. Raises Refusal, OSError, PatroniError."""
-        wish, config_file = self._params["replica"], self._params["config_file"]
-        if wish != "none":
+        desired, config_file = self._params["replica"], self._params["config_file"]
+        if desired != "none":
             patience = self._params["patience"]
-            cutover.wait_for_replica(self._host, config_file, synchronous=wish == "synchronous", seconds=patience)
+            cutover.wait_for_replica(self._host, config_file, synchronous=desired == "synchronous", seconds=patience)
         cutover.let_in(self._host, config_file)
         self._host.systemctl("reload")
 
@@ -270,19 +258,19 @@ def plan(host: Host, params: Mapping[str, Any]) -> dict[str, Any]:
 def run(module: AnsibleModule) -> dict[str, Any]:
     """Do what is left of a step, in check mode nothing of it. Raises Refusal, OSError, EtcdError."""
     params, name = module.params, module.params["step"]
-    if name == "look":
-        return {"changed": False, **told_of(places_of(params).read())}
+    if name == "inspect":
+        return {"changed": False, **reported_of(places_of(params).read())}
     with host_of(params) as host:
         if name == "plan":
-            return {"changed": False, **told_of(host.state), **plan(host, params)}
+            return {"changed": False, **reported_of(host.state), **plan(host, params)}
         left = steps.is_left(name, host.state)
-        told = getattr(Step(params, host), name)() or {} if left and not module.check_mode else {}
-        return {"changed": left, **told_of(host.state), **told}
+        reported = getattr(Step(params, host), name)() or {} if left and not module.check_mode else {}
+        return {"changed": left, **reported_of(host.state), **reported}
 
 
 def main() -> None:
     """Run the module."""
-    names = ["look", "plan", "prepare", "stop", "upgrade", "link", "start", "sort", "open", "statistics", "done"]
+    names = ["inspect", "plan", "prepare", "stop", "upgrade", "link", "start", "sort", "open", "statistics", "done"]
     module = AnsibleModule(
         argument_spec=argument_spec(
             step={"type": "str", "required": True, "choices": [*names, "back", "forget", "cleanup"]},

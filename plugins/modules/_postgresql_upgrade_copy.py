@@ -197,35 +197,21 @@ from collections.abc import Mapping
 from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible_collections.holdfast.persistence.plugins.module_utils.etcd.client import EtcdError
-from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.rest import PatroniError
-from ansible_collections.holdfast.persistence.plugins.module_utils.pgbouncer.remote import OPTION, open_pools
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.reader import find_driver
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade import steps
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.host import Host
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.logical import (
-    planning,
-    prerequisites,
-    queries,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.logical.copy_servers import (
-    Beside,
-    Source,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.logical.copying import Copying
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.logical.switching import (
-    Switch,
-    step_aside,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.logical.traces import Traces
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.logical.verification import prove
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.options import (
-    argument_spec,
-    host_of,
-    jobs_of,
-    told_of,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+
+from ..module_utils.etcd.client import EtcdError
+from ..module_utils.patroni.rest import PatroniError
+from ..module_utils.pgbouncer.remote import OPTION, open_pools
+from ..module_utils.postgresql.reader import find_driver
+from ..module_utils.postgresql.upgrade import steps
+from ..module_utils.postgresql.upgrade.host import Host
+from ..module_utils.postgresql.upgrade.logical import planning, prerequisites, queries
+from ..module_utils.postgresql.upgrade.logical.copy_servers import Beside, Source
+from ..module_utils.postgresql.upgrade.logical.copying import Copying
+from ..module_utils.postgresql.upgrade.logical.switching import Switch, step_aside
+from ..module_utils.postgresql.upgrade.logical.traces import Traces
+from ..module_utils.postgresql.upgrade.logical.verification import prove
+from ..module_utils.postgresql.upgrade.options import argument_spec, host_of, jobs_of, reported_of
+from ..module_utils.refusal import Refusal
 
 ANSWER_SECONDS = 5.0
 
@@ -284,12 +270,12 @@ def run(module: AnsibleModule) -> dict[str, Any]:
     params, name = module.params, module.params["step"]
     with host_of(params) as host:
         if name == "plan":
-            return {"changed": False, **told_of(host.state), **plan(host, params)}
+            return {"changed": False, **reported_of(host.state), **plan(host, params)}
         left = steps.is_left(name, host.state)
-        told = {"changed": left}
+        reported = {"changed": left}
         if left and not module.check_mode:
-            told.update(getattr(Step(params, host), name)() or {})
-        return {**told, **told_of(host.state)}
+            reported.update(getattr(Step(params, host), name)() or {})
+        return {**reported, **reported_of(host.state)}
 
 
 def main() -> None:

@@ -20,9 +20,9 @@ description:
   - The verdict is kept beside the proofs of drills. A rehearsal that is killed counts as failed.
 options:
   step:
-    description: V(rehearse) tries the upgrade. V(look) only tells whether the last rehearsal worked, and is younger than a day.
+    description: V(rehearse) tries the upgrade. V(inspect) only tells whether the last rehearsal worked, and is younger than a day.
     type: str
-    choices: [rehearse, look]
+    choices: [rehearse, inspect]
     default: rehearse
     version_added: 0.3.0
   version:
@@ -79,7 +79,7 @@ RETURN = r"""
 problem:
   description: Why rehearsals do not speak for the upgrade; empty if the last one does.
   type: str
-  returned: with O(step=look), and in check mode
+  returned: with O(step=inspect), and in check mode
   sample: the upgrade to PostgreSQL 17 was not rehearsed
   version_added: 0.3.0
 backup:
@@ -104,29 +104,20 @@ from functools import partial
 from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import (
-    account,
-    clock,
-    instance,
-    physical,
-    proofs,
-    store,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import context as contexts
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.context import Context
-from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest.repository import newest
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.rehearsal import (
-    Rehearsal,
-    rehearse,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.server import Server
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+
+from ..module_utils.backup import account, clock, instance, physical, proofs, store
+from ..module_utils.backup import context as contexts
+from ..module_utils.backup.context import Context
+from ..module_utils.pgbackrest.repository import newest
+from ..module_utils.postgresql.upgrade.rehearsal import Rehearsal, rehearse
+from ..module_utils.postgresql.upgrade.server import Server
+from ..module_utils.refusal import Refusal
 
 # Beside that of drills.
 PORT = 5435
 
 
-def look(version: int) -> dict[str, Any]:
+def inspect(version: int) -> dict[str, Any]:
     """Tell what earlier rehearsals say of an upgrade; a host without backup jobs has had none. Raises Refusal."""
     found, _unreadable = store.read_proofs(contexts.load().backup_dir) if os.path.exists(contexts.CONFIG) else ([], [])
     return {"problem": proofs.unrehearsed(found, version, clock.now().timestamp())}
@@ -158,7 +149,7 @@ def run(context: Context, params: dict[str, Any]) -> dict[str, Any]:
     if not own:
         raise Refusal("this host restores from no repository", "Run the rehearsal on the backup host")
     number = own[0]["number"]
-    backup = newest([item for item in physical.look(context, number).backups if item.repository == number])
+    backup = newest([item for item in physical.inspect(context, number).backups if item.repository == number])
     if backup is None:
         raise Refusal(f"repository {own[0]['name']} has no backup", "Make one by backup.yml")
     keep = partial(note, context, backup.label, params["version"])
@@ -179,7 +170,7 @@ def main() -> None:
     probe = {"database": {"type": "str", "default": "postgres"}, "query": {"type": "str", "required": True}}
     module = AnsibleModule(
         argument_spec={
-            "step": {"type": "str", "choices": ["rehearse", "look"], "default": "rehearse"},
+            "step": {"type": "str", "choices": ["rehearse", "inspect"], "default": "rehearse"},
             "version": {"type": "int", "required": True},
             "bin_dir": {"type": "path", "required": True},
             "probes": {"type": "list", "elements": "dict", "default": [], "options": probe},
@@ -188,8 +179,8 @@ def main() -> None:
         supports_check_mode=True,
     )
     try:
-        if module.check_mode or module.params["step"] == "look":
-            module.exit_json(changed=False, **look(module.params["version"]))
+        if module.check_mode or module.params["step"] == "inspect":
+            module.exit_json(changed=False, **inspect(module.params["version"]))
         module.exit_json(changed=True, **run(contexts.load(), module.params))
     except (Refusal, OSError) as error:
         module.fail_json(msg=f"The cluster was not touched. The upgrade would fail, or could not be tried: {error}")

@@ -77,12 +77,9 @@ import os
 import time
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible_collections.holdfast.persistence.plugins.module_utils.files.content import (
-    make_folders,
-    read_text,
-    replace_file,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.files.lock import locked
+
+from ..module_utils.files.content import make_folders, read_text, replace_file
+from ..module_utils.files.lock import locked
 
 # What a task may give; the action plugin adds whose lock this is.
 ARGUMENTS = {

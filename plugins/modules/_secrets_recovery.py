@@ -95,8 +95,9 @@ import os
 from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.reader import connect, find_driver
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+
+from ..module_utils.postgresql.reader import connect, find_driver
+from ..module_utils.refusal import Refusal
 
 SETTINGS = (
     "/etc/patroni/config.yml",

@@ -16,8 +16,9 @@ author:
 description:
   - This module is private to the collection. It can change or be removed in any release.
   - Removes units and paths, installs helper programs, writes files and manages units, in this order and in one module execution.
-  - It replaces handlers. C(/run/holdfast/units) records which content of its files each unit has loaded, so the next run completes one
-    that was interrupted between writing a file and restarting the unit. Without a record, a file counts as loaded if it is older than the unit.
+  - It replaces handlers. C(/run/holdfast/units) records which content of its files each unit has loaded,
+    so the next run completes one that was interrupted between writing a file and restarting the unit.
+    Without a record, a file counts as loaded if it is older than the unit.
   - An entry of O(files), O(units) or O(programs) can itself be a list of entries. An entry whose key C(only_if) is false is left out.
   - A helper program is a file C(roles/ROLE/files/NAME.py) with a function C(main). It is installed in
     C(/usr/local/lib/holdfast/programs/NAME) with the code that it imports. Of its units C(NAME.path), C(NAME.timer) and C(NAME.service),

@@ -107,27 +107,17 @@ from dataclasses import replace
 from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible_collections.holdfast.persistence.plugins.module_utils.files.content import make_folders, read_text, sync
-from ansible_collections.holdfast.persistence.plugins.module_utils.files.reconcile import FILE, keep_files
-from ansible_collections.holdfast.persistence.plugins.module_utils.programs.disk import read_build
-from ansible_collections.holdfast.persistence.plugins.module_utils.programs.folder import (
-    FILE_MODE,
-    Build,
-    diff_of,
-    differences,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.programs.layout import FOLDER, VERSION, path_of
-from ansible_collections.holdfast.persistence.plugins.module_utils.programs.legacy import (
-    CODE,
-    PLACES,
-    Old,
-    old_paths,
-    remains_of,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from ansible_collections.holdfast.persistence.plugins.module_utils.systemd.reconcile import keep_unit
-from ansible_collections.holdfast.persistence.plugins.module_utils.systemd.remove import remove_all
-from ansible_collections.holdfast.persistence.plugins.module_utils.systemd.unit import CLOCK_GRAIN
+
+from ..module_utils.files.content import make_folders, read_text, sync
+from ..module_utils.files.reconcile import FILE, keep_files
+from ..module_utils.programs.disk import read_build
+from ..module_utils.programs.folder import FILE_MODE, Build, diff_of, differences
+from ..module_utils.programs.layout import FOLDER, VERSION, path_of
+from ..module_utils.programs.legacy import CODE, PLACES, Old, old_paths, remains_of
+from ..module_utils.refusal import Refusal
+from ..module_utils.systemd.reconcile import keep_unit
+from ..module_utils.systemd.remove import remove_all
+from ..module_utils.systemd.unit import CLOCK_GRAIN
 
 FOLDER_MODE = 0o755
 UNITS = "/etc/systemd/system"
@@ -206,20 +196,20 @@ def needs_change(name: str, files: Mapping[str, str], build: Build) -> bool:
 
 def keep_folders(module: AnsibleModule) -> dict[str, Any]:
     """Read, replace where not in check mode, return the folders' part of the result. Raises Refusal and OSError."""
-    wishes = {element["name"]: element["files"] for element in module.params["programs"]}
-    builds = {name: read_build(name) for name in wishes}
+    desired_items = {element["name"]: element["files"] for element in module.params["programs"]}
+    builds = {name: read_build(name) for name in desired_items}
     if blockers := [build.blocker for build in builds.values() if build.blocker]:
         raise Refusal(f"{'; '.join(blockers)}. Nothing was changed.")
-    changing = [name for name, files in wishes.items() if needs_change(name, files, builds[name])]
+    changing = [name for name, files in desired_items.items() if needs_change(name, files, builds[name])]
     commands = [path for element in module.params["programs"] for path in element["commands"]]
-    old = read_old(wishes) if wishes else Old({}, [], set())
-    remains = remains_of(wishes, commands, old)
-    later = [path for path in remains_of(wishes, commands, replace(old, called=())) if path not in remains]
+    old = read_old(desired_items) if desired_items else Old({}, [], set())
+    remains = remains_of(desired_items, commands, old)
+    later = [path for path in remains_of(desired_items, commands, replace(old, called=())) if path not in remains]
     if not module.check_mode:
         for name in changing:
-            if wishes[name]:
-                if differences(path_of(name), wishes[name], builds[name]) or not builds[name].exists:
-                    install(name, wishes[name])
+            if desired_items[name]:
+                if differences(path_of(name), desired_items[name], builds[name]) or not builds[name].exists:
+                    install(name, desired_items[name])
             elif os.path.islink(path_of(name)):
                 os.unlink(path_of(name))
             clean(name)
@@ -228,7 +218,7 @@ def keep_folders(module: AnsibleModule) -> dict[str, Any]:
         "replaced": changing,
         "remains": remains,
         "called": later,
-        "diff": [{"prepared": diff_of(path_of(name), wishes[name], builds[name])} for name in changing],
+        "diff": [{"prepared": diff_of(path_of(name), desired_items[name], builds[name])} for name in changing],
     }
 
 

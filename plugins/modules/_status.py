@@ -80,8 +80,9 @@ errors:
 import json
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible_collections.holdfast.persistence.plugins.module_utils.running import run
-from ansible_collections.holdfast.persistence.plugins.module_utils.status.queries import ask
+
+from ..module_utils.running import run
+from ..module_utils.status.queries import ask
 
 
 def main() -> None:

@@ -138,7 +138,8 @@ import tempfile
 from collections.abc import Iterator
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible_collections.holdfast.persistence.plugins.module_utils.tls.tls_probe import ENDPOINT, problems
+
+from ..module_utils.tls.tls_probe import ENDPOINT, problems
 
 PROOFS = ("trusted", "distrusted", "clients_trusted", "clients_distrusted")
 

@@ -210,11 +210,12 @@ from collections.abc import Mapping
 from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible_collections.holdfast.persistence.plugins.module_utils.files.content import read_text, replace_file
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.host import steps
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.host.running import Server, digest
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.host.steps import Found, Running, Step
+
+from ..module_utils.files.content import read_text, replace_file
+from ..module_utils.refusal import Refusal
+from ..module_utils.valkey.host import steps
+from ..module_utils.valkey.host.running import Server, digest
+from ..module_utils.valkey.host.steps import Found, Running, Step
 
 
 def total_memory() -> int:
@@ -245,16 +246,16 @@ class Instance:
     """
 
     def __init__(self, params: Mapping[str, Any], template: steps.Template, installed: str) -> None:
-        self.wish = template.wish(installed)
+        self.desired = template.desired(installed)
         try:
             self._server: Server | None = Server(
                 template.port,
-                self.wish.settings["unixsocket"],
+                self.desired.settings["unixsocket"],
                 params["run_dir"],
                 params["username"],
                 [params["password"], *params["previous_passwords"]],
             )
-            self.wish = template.wish(self._server.version)
+            self.desired = template.desired(self._server.version)
         except ConnectionRefusedError:
             self._server = None
         self.version = self._server.version if self._server else ""
@@ -269,10 +270,10 @@ class Instance:
         """Files that the server was made to load again, in check mode those that it would."""
         return [*self._loaded, *self.change.stale]
 
-    def look(self, acl: str) -> Found:
+    def inspect(self, acl: str) -> Found:
         """Return what stands here, and plan what becomes of it. acl: the wished users. Raises Refusal."""
-        found = Found(read_text(self.wish.path), os.path.isdir(self.wish.settings["dir"]), self._running(acl))
-        self.change = steps.change(self.wish, found)
+        found = Found(read_text(self.desired.path), os.path.isdir(self.desired.settings["dir"]), self._running(acl))
+        self.change = steps.change(self.desired, found)
         self.live, self.restart = dict(self.change.live), list(self.change.restart)
         return found
 
@@ -280,7 +281,7 @@ class Instance:
         if self._server is None:
             return None
         server, stale = self._server, []
-        for path in self.wish.tls_files:
+        for path in self.desired.tls_files:
             if os.path.exists(path):
                 with open(path, "rb") as stream:
                     content = stream.read()
@@ -288,11 +289,11 @@ class Instance:
                 stale += [] if server.has_loaded(path, content) else [path]
         return Running(
             version=server.version,
-            live=server.settings(dict(self.wish.settings)),
+            live=server.settings(dict(self.desired.settings)),
             removed=tuple(server.memory.removed),
             outdated=server.outdated,
             stale=tuple(stale),
-            acl_loaded=server.has_loaded(self.wish.settings["aclfile"], acl)
+            acl_loaded=server.has_loaded(self.desired.settings["aclfile"], acl)
             and server.memory.acl in ("", server.acl_digest()),
             filled=server.filled(),
         )
@@ -327,14 +328,14 @@ class Instance:
             self.live.pop(name, None)
         self.restart = sorted({*self.restart, *refused})
         if self.live:
-            steps.check_set(self.wish, list(self.live), server.settings(dict(self.wish.settings)))
+            steps.check_set(self.desired, list(self.live), server.settings(dict(self.desired.settings)))
 
     def result(self) -> dict[str, Any]:
         """Return the entry of the module's result."""
         return {
-            "port": self.wish.port,
+            "port": self.desired.port,
             "running": self._server is not None,
-            "maxmemory": self.wish.maxmemory,
+            "maxmemory": self.desired.maxmemory,
             "live": sorted(self.live),
             "restart": self.restart,
             "loaded": self.loaded,
@@ -342,7 +343,7 @@ class Instance:
 
     def diff(self) -> dict[str, str]:
         """Return what a diff shows of the running server."""
-        return steps.live_diff(self.wish, self.live, self.change.before, self.loaded)
+        return steps.live_diff(self.desired, self.live, self.change.before, self.loaded)
 
     def close(self) -> None:
         """Close the connection."""
@@ -399,7 +400,7 @@ def run(module: AnsibleModule) -> dict[str, Any]:
     """Read, plan, (check mode stops) act; return the module's result. Raises Refusal, OSError."""
     params, host = module.params, Host(module)
     installed = installed_version(module) or params["version"]
-    wished = steps.templates(
+    requested = steps.templates(
         params["instances"],
         params["config"],
         params["settings"],
@@ -411,7 +412,7 @@ def run(module: AnsibleModule) -> dict[str, Any]:
     )
     if not module.check_mode:
         host.ids()
-    instances = {template.port: Instance(params, template, installed) for template in wished}
+    instances = {template.port: Instance(params, template, installed) for template in requested}
     try:
         return converge(module, host, instances, installed)
     finally:
@@ -423,25 +424,25 @@ def converge(module: AnsibleModule, host: Host, instances: dict[int, Instance], 
     """Do what is left of the plan; return the module's result. Raises Refusal, OSError."""
     each = list(instances.values())
     acl = steps.acl_for(module.params["acl"], [one.version for one in each if one.version], installed)
-    before = read_text(each[0].wish.settings["aclfile"])
-    found = {port: instance.look(acl) for port, instance in instances.items()}
+    before = read_text(each[0].desired.settings["aclfile"])
+    found = {port: instance.inspect(acl) for port, instance in instances.items()}
     changes = {port: instance.change for port, instance in instances.items()}
-    left = steps.steps([instance.wish for instance in each], found, changes, (before, acl))
-    owned = [host.own(instance.wish.settings["dir"]) for instance in each]
+    left = steps.steps([instance.desired for instance in each], found, changes, (before, acl))
+    owned = [host.own(instance.desired.settings["dir"]) for instance in each]
     for step in left:
         if module.check_mode:
             instances[step.port].expect(step)
         else:
             host.do(step, instances[step.port])
             owned += [host.own(step.path)] if step.verb == steps.FOLDER else []
-    told = [step for step in left if step.verb in (steps.FOLDER, steps.WRITE)]
+    reported = [step for step in left if step.verb in (steps.FOLDER, steps.WRITE)]
     acted = [instance for instance in each if instance.live or instance.loaded]
     return {
-        "changed": bool(any(owned) or told or acted),
+        "changed": bool(any(owned) or reported or acted),
         "instances": [instance.result() for instance in each],
-        "restart_needed": [instance.wish.port for instance in each if instance.restart],
+        "restart_needed": [instance.desired.port for instance in each if instance.restart],
         "running": all(instance.version for instance in each),
-        "diff": [steps.file_diff(step) for step in told] + [instance.diff() for instance in acted],
+        "diff": [steps.file_diff(step) for step in reported] + [instance.diff() for instance in acted],
     }
 
 

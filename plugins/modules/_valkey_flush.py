@@ -58,11 +58,12 @@ deleted:
 from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule, missing_required_lib
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.valkey.restore_run import Target
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey import connection
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.connection import Fleet, ValkeyError
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.nodes import endpoints
+
+from ..module_utils.backup.valkey.restore_run import Target
+from ..module_utils.refusal import Refusal
+from ..module_utils.valkey import connection
+from ..module_utils.valkey.connection import Fleet, ValkeyError
+from ..module_utils.valkey.nodes import endpoints
 
 ARGUMENTS: dict[str, Any] = {
     "nodes": {"type": "list", "elements": "str", "required": True},
@@ -74,7 +75,7 @@ def run(module: AnsibleModule) -> dict[str, Any]:
     """Delete, or say what would be. Returns the result. Raises Refusal, ValkeyError."""
     with Fleet(connection.options_from(module.params)) as fleet:
         cluster = Target(endpoints(module.params["nodes"]), fleet)
-        view = cluster.look()
+        view = cluster.inspect()
         keys = sum(server.keys for server in cluster.servers(view).values())
         if keys and not module.check_mode:
             cluster.flush(view)

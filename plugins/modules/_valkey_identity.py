@@ -122,22 +122,15 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule, missing_required_lib
-from ansible_collections.holdfast.persistence.plugins.module_utils.files.content import replace_file
-from ansible_collections.holdfast.persistence.plugins.module_utils.files.rights import rights_of
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey import connection
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.connection import (
-    Endpoint,
-    Fleet,
-    ValkeyError,
-    checked,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.host import identity
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.nodes import NODE_OPTIONS, resolved
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.topology import (
-    parse_info,
-    parse_nodes,
-)
+
+from ..module_utils.files.content import replace_file
+from ..module_utils.files.rights import rights_of
+from ..module_utils.refusal import Refusal
+from ..module_utils.valkey import connection
+from ..module_utils.valkey.connection import Endpoint, Fleet, ValkeyError, checked
+from ..module_utils.valkey.host import identity
+from ..module_utils.valkey.nodes import NODE_OPTIONS, resolved
+from ..module_utils.valkey.topology import parse_info, parse_nodes
 
 FILE = "nodes.conf"
 DATA = ("dump.rdb", "appendonlydir")
@@ -165,25 +158,27 @@ def has_data(folder: str) -> bool:
     return any(os.path.exists(os.path.join(folder, name)) for name in DATA)
 
 
-def ask(fleet: Fleet, endpoints: list[Endpoint]) -> dict[Endpoint, identity.Told]:
+def ask(fleet: Fleet, endpoints: list[Endpoint]) -> dict[Endpoint, identity.Reported]:
     """Return what the members that answer say. Raises ValkeyError."""
     silent = fleet.connect(endpoints)
     commands = [("CLUSTER", "NODES"), ("CLUSTER", "INFO")]
     found = {}
     for endpoint, replies in fleet.each({e: commands for e in endpoints if e not in silent}).items():
         nodes, info = (checked(reply) for reply in replies)
-        found[endpoint] = identity.Told(endpoint, parse_nodes(nodes), int(parse_info(info)["cluster_current_epoch"]))
+        found[endpoint] = identity.Reported(
+            endpoint, parse_nodes(nodes), int(parse_info(info)["cluster_current_epoch"])
+        )
     return found
 
 
 def content(
-    folder: str, where: Endpoint, reason: str, told: Mapping[Endpoint, identity.Told]
+    folder: str, where: Endpoint, reason: str, reported: Mapping[Endpoint, identity.Reported]
 ) -> tuple[str, str] | None:
     """Return the node id and the content of the file of an instance; None where the instance is new. Raises Refusal."""
     path = os.path.join(folder, FILE)
-    best = identity.known(told, where)
+    best = identity.known(reported, where)
     if best is None:
-        if told and not os.path.exists(path):
+        if reported and not os.path.exists(path):
             # The members don't know it: it is to join them, and valkey_cluster says whether it can.
             return None
         raise Refusal(
@@ -225,12 +220,12 @@ def make(module: AnsibleModule, reasons: Mapping[int, str]) -> dict[str, Any]:
     made, plans = {}, {}
     with Fleet(connection.options_from(module.params)) as fleet:
         silent = fleet.connect(mine.values())
-        told = ask(fleet, [endpoint for endpoint in nodes if endpoint not in mine.values()])
+        reported = ask(fleet, [endpoint for endpoint in nodes if endpoint not in mine.values()])
         for port, reason in reasons.items():
             if mine[port] not in silent:
                 made[str(port)] = fleet.client(mine[port]).call("CLUSTER", "MYID")
                 continue
-            found = content(os.path.join(module.params["data_dir"], str(port)), mine[port], reason, told)
+            found = content(os.path.join(module.params["data_dir"], str(port)), mine[port], reason, reported)
             if found is not None:
                 made[str(port)], plans[port] = found
         if not module.check_mode:

@@ -119,12 +119,13 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule, missing_required_lib
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey import connection, meeting
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.connection import Endpoint, Fleet, ValkeyError
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.consensus import Agreement, unsettled
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.nodes import NODE_OPTIONS, resolved
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.topology import View, parse_nodes
+
+from ..module_utils.refusal import Refusal
+from ..module_utils.valkey import connection, meeting
+from ..module_utils.valkey.connection import Endpoint, Fleet, ValkeyError
+from ..module_utils.valkey.consensus import Agreement, unsettled
+from ..module_utils.valkey.nodes import NODE_OPTIONS, resolved
+from ..module_utils.valkey.topology import View, parse_nodes
 
 POLL = 0.2
 # A meeting that found nobody is given up by the server after its node timeout, so it is asked for again.

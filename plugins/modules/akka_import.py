@@ -144,10 +144,11 @@ label:
 """
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible_collections.holdfast.persistence.plugins.module_utils.events import akka, akka_load, arguments, export
-from ansible_collections.holdfast.persistence.plugins.module_utils.events.akka_load import Wish
-from ansible_collections.holdfast.persistence.plugins.module_utils.events.target import BATCH
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+
+from ..module_utils.events import akka, akka_load, arguments, export
+from ..module_utils.events.akka_load import DesiredState
+from ..module_utils.events.target import BATCH
+from ..module_utils.refusal import Refusal
 
 
 def run(module: AnsibleModule) -> dict[str, object]:
@@ -157,8 +158,8 @@ def run(module: AnsibleModule) -> dict[str, object]:
         label = export.require(options["folder"], options["archive"])
         archive, path = export.load(options["folder"], label)
     names = ("mapping", "schema", "snapshot_schema", "ordering", "on_conflict", "identity", "batch", "offsets")
-    wish = Wish(**{name: options[name] for name in names})
-    outcome = akka_load.load(arguments.reach(options), archive, path, wish, check=module.check_mode)
+    desired = DesiredState(**{name: options[name] for name in names})
+    outcome = akka_load.load(arguments.reach(options), archive, path, desired, check=module.check_mode)
     return {
         "changed": outcome.changed,
         **outcome.__dict__,

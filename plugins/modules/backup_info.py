@@ -108,8 +108,9 @@ metrics:
 """
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import collect, context, overview
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+
+from ..module_utils.backup import collect, context, overview
+from ..module_utils.refusal import Refusal
 
 
 def main() -> None:

@@ -166,16 +166,13 @@ import os
 import time
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import collect, jobs
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import context as contexts
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.jobs import Job
-from ansible_collections.holdfast.persistence.plugins.module_utils.files.content import (
-    make_folders,
-    read_text,
-    replace_file,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.programs.layout import path_of
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+
+from ..module_utils.backup import collect, jobs
+from ..module_utils.backup import context as contexts
+from ..module_utils.backup.jobs import Job
+from ..module_utils.files.content import make_folders, read_text, replace_file
+from ..module_utils.programs.layout import path_of
+from ..module_utils.refusal import Refusal
 
 FIRST_BACKUP_SECONDS = 60
 SOLVED_BY_A_BACKUP = ("backup_missing", "backup_history_missing", "backup_archive_gap")
@@ -183,7 +180,7 @@ SOLVED_BY_A_BACKUP = ("backup_missing", "backup_history_missing", "backup_archiv
 TIMED_OUT = 124
 
 
-def judge(module: AnsibleModule) -> list[Job]:
+def evaluate(module: AnsibleModule) -> list[Job]:
     """Return the declared jobs; one that can't be used ends the module before anything is written."""
     try:
         wanted = jobs.parse(module.params["jobs"])
@@ -242,7 +239,7 @@ def since(path: str, wanted: list[Job]) -> dict[str, float]:
     return {job.name: known.get(job.name, float(int(time.time()))) for job in wanted}
 
 
-def act(module: AnsibleModule, wishes: dict[str, str], removed: list[str], started: list[str]) -> None:
+def act(module: AnsibleModule, desired_items: dict[str, str], removed: list[str], started: list[str]) -> None:
     """Write what differs, remove what is not wanted, have the timers running."""
     for name in removed:
         timer = f"{jobs.PREFIX}{name}.timer"
@@ -253,7 +250,7 @@ def act(module: AnsibleModule, wishes: dict[str, str], removed: list[str], start
                 os.unlink(os.path.join(module.params["unit_dir"], f"{jobs.PREFIX}{name}.{kind}"))
         with contextlib.suppress(FileNotFoundError):
             os.unlink(f"/var/lib/systemd/timers/stamp-{timer}")
-    for path, text in wishes.items():
+    for path, text in desired_items.items():
         make_folders(os.path.dirname(path))
         if read_text(path) != text:
             replace_file(path, text, mode=0o644)
@@ -277,7 +274,7 @@ def first_backups(wanted: list[Job]) -> list[str]:
         job, member = covering[0], context.section("patroni")["member"]
         running = any((collect.last_result(context, one.name) or {}).get("state") == "running" for one in covering)
         if not running and (
-            job.where == "here" or not contexts.reason_to_skip(contexts.look(context), member, job.where)
+            job.where == "here" or not contexts.reason_to_skip(contexts.inspect(context), member, job.where)
         ):
             names.append(job.name)
     return list(dict.fromkeys(names))
@@ -297,15 +294,15 @@ def start(module: AnsibleModule, name: str) -> None:
 def run(module: AnsibleModule) -> dict[str, object]:
     """Compare, act where not in check mode, return the result of the module."""
     params = module.params
-    wanted = judge(module)
+    wanted = evaluate(module)
     found = present(params["unit_dir"])
-    wishes = {
+    desired_items = {
         os.path.join(params["unit_dir"], os.path.basename(path)): text
         for path, text in jobs.units(wanted, params["program"], params["writable"]).items()
     }
-    wishes[params["jobs_file"]] = jobs.dump(wanted, since(params["jobs_file"], wanted))
-    before = {path: read_text(path) for path in {*wishes, *found}}
-    differing = [path for path, text in wishes.items() if before[path] != text]
+    desired_items[params["jobs_file"]] = jobs.dump(wanted, since(params["jobs_file"], wanted))
+    before = {path: read_text(path) for path in {*desired_items, *found}}
+    differing = [path for path, text in desired_items.items() if before[path] != text]
     names = [job.name for job in wanted]
     removed = sorted({job_of(path) for path in found} - set(names))
     units = {job_of(path) for path in differing if path != params["jobs_file"]}
@@ -313,12 +310,12 @@ def run(module: AnsibleModule) -> dict[str, object]:
     started = sorted({*units, *resting(module, [name for name in names if name in known])})
     changed = bool(differing or removed or started)
     if changed and not module.check_mode:
-        act(module, wishes, removed, started)
+        act(module, desired_items, removed, started)
     # In check mode, the program and the stanza may not exist yet.
     first = first_backups(wanted) if params["first_backup"] and not (module.check_mode and changed) else []
     for name in [] if module.check_mode else first:
         start(module, name)
-    gone = [path for path in found if path not in wishes]
+    gone = [path for path in found if path not in desired_items]
     return {
         "changed": changed or bool(first),
         "first_backups": first,
@@ -326,7 +323,7 @@ def run(module: AnsibleModule) -> dict[str, object]:
         "changed_jobs": [name for name in started if name in known],
         "removed": removed,
         "diff": [
-            {"before_header": path, "after_header": path, "before": before[path], "after": wishes.get(path, "")}
+            {"before_header": path, "after_header": path, "before": before[path], "after": desired_items.get(path, "")}
             for path in [*differing, *gone]
         ],
     }

@@ -119,14 +119,10 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.reader import find_driver
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.connection import (
-    Client,
-    Endpoint,
-    Options,
-    ValkeyError,
-)
+
+from ..module_utils.postgresql.reader import find_driver
+from ..module_utils.refusal import Refusal
+from ..module_utils.valkey.connection import Client, Endpoint, Options, ValkeyError
 
 SECONDS = 10
 PLACE = {
@@ -185,7 +181,7 @@ def is_silent(place: Mapping[str, Any]) -> bool:
     return False
 
 
-def judge(places: Sequence[Mapping[str, Any]], problems: Sequence[str], silent: Sequence[bool]) -> list[str]:
+def evaluate(places: Sequence[Mapping[str, Any]], problems: Sequence[str], silent: Sequence[bool]) -> list[str]:
     """Return the problems that count. One place that answers is enough for a login, whatever hosts are down.
 
     Parameters: places; for each of them its problem, empty where there is none, and whether nobody listens there.
@@ -232,7 +228,7 @@ def main() -> None:
         ]
         silent = list(workers.map(lambda place, problem: bool(problem) and is_silent(place), places, found))
     down = {f"{place['host']}:{place['port']}" for place, is_down in zip(places, silent, strict=True) if is_down}
-    module.exit_json(changed=False, problems=judge(places, found, silent), silent=sorted(down))
+    module.exit_json(changed=False, problems=evaluate(places, found, silent), silent=sorted(down))
 
 
 if __name__ == "__main__":

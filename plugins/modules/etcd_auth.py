@@ -115,8 +115,9 @@ steps:
 import dataclasses
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible_collections.holdfast.persistence.plugins.module_utils.etcd.access import ROOT, State, plan, wished_users
-from ansible_collections.holdfast.persistence.plugins.module_utils.etcd.client import (
+
+from ..module_utils.etcd.access import ROOT, State, plan, requested_users
+from ..module_utils.etcd.client import (
     WRONG_PASSWORD,
     Client,
     Connection,
@@ -126,7 +127,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.etcd.client i
     from_params,
     patiently,
 )
-from ansible_collections.holdfast.persistence.plugins.module_utils.etcd.observe import read_access
+from ..module_utils.etcd.observe import read_access
 
 
 def find_client(connection: Connection, passwords: list[str]) -> Client:
@@ -146,7 +147,7 @@ def find_client(connection: Connection, passwords: list[str]) -> Client:
 def run(module: AnsibleModule) -> dict[str, object]:
     """Read, plan, act, read again; return the result of the module."""
     params = module.params
-    users = wished_users(params["users"])
+    users = requested_users(params["users"])
     connection = from_params(params | {"username": ROOT, "password": params["root_password"]})
     root_password, absent = params["root_password"], params["absent_users"]
     passwords = [root_password, *params["previous_root_passwords"]]

@@ -118,8 +118,9 @@ findings:
 """
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible_collections.holdfast.persistence.plugins.module_utils.etcd.observe import ARGUMENTS, examine
-from ansible_collections.holdfast.persistence.plugins.module_utils.findings import at_least, to_dict
+
+from ..module_utils.etcd.observe import ARGUMENTS, examine
+from ..module_utils.findings import at_least, to_dict
 
 
 def main() -> None:

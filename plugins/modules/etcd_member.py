@@ -131,7 +131,8 @@ import time
 from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible_collections.holdfast.persistence.plugins.module_utils.etcd.client import (
+
+from ..module_utils.etcd.client import (
     PAUSE_SECONDS,
     Client,
     EtcdError,
@@ -140,17 +141,10 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.etcd.client i
     from_params,
     patiently,
 )
-from ansible_collections.holdfast.persistence.plugins.module_utils.etcd.cluster import Cluster
-from ansible_collections.holdfast.persistence.plugins.module_utils.etcd.membership import (
-    Step,
-    Wish,
-    find,
-    has_started,
-    initial_cluster,
-    plan,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.etcd.observe import read_cluster
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ..module_utils.etcd.cluster import Cluster
+from ..module_utils.etcd.membership import DesiredState, Step, find, has_started, initial_cluster, plan
+from ..module_utils.etcd.observe import read_cluster
+from ..module_utils.refusal import Refusal
 
 # api/v3rpc/rpctypes/error.go: ErrGRPCMemberNotLearner comes where an earlier request did its work and its answer was lost.
 NOT_CAUGHT_UP = "can only promote a learner member which is in sync with leader"
@@ -171,9 +165,9 @@ def request(step: Step, peer_url: str) -> tuple[str, dict[str, Any]]:
     return f"/v3/cluster/member/{step.action}", {"ID": step.member_id}
 
 
-def carry_out(client: Client, step: Step, wish: Wish, patience: float) -> None:
+def carry_out(client: Client, step: Step, desired: DesiredState, patience: float) -> None:
     """Do one step, a promotion as soon as the learner has caught up. Raises EtcdError."""
-    path, body = request(step, wish.peer_url)
+    path, body = request(step, desired.peer_url)
     deadline = time.monotonic() + patience
     while True:
         try:
@@ -195,7 +189,7 @@ def shown(cluster: Cluster) -> str:
     return "".join(sorted(shown_each(cluster)))
 
 
-def expected(cluster: Cluster, wish: Wish, steps: tuple[Step, ...]) -> str:
+def expected(cluster: Cluster, desired: DesiredState, steps: tuple[Step, ...]) -> str:
     """Return what a diff shows after the steps."""
     lines = dict(zip((member.member_id for member in cluster.members), shown_each(cluster), strict=True))
     learners = {member.member_id for member in cluster.members if member.is_learner}
@@ -204,7 +198,7 @@ def expected(cluster: Cluster, wish: Wish, steps: tuple[Step, ...]) -> str:
             lines.pop(step.member_id)
         else:
             learns = step.action == "add" or (step.action == "update" and step.member_id in learners)
-            lines[step.member_id] = f"{wish.name} ({'learner' if learns else 'voter'}) at {wish.peer_url}\n"
+            lines[step.member_id] = f"{desired.name} ({'learner' if learns else 'voter'}) at {desired.peer_url}\n"
     return "".join(sorted(lines.values()))
 
 
@@ -216,46 +210,47 @@ def shown_each(cluster: Cluster) -> list[str]:
     ]
 
 
-def result(cluster: Cluster, wish: Wish, steps: tuple[Step, ...]) -> dict[str, Any]:
+def result(cluster: Cluster, desired: DesiredState, steps: tuple[Step, ...]) -> dict[str, Any]:
     """Return what the module returns of the cluster as it is now."""
-    member = find(cluster, wish)
+    member = find(cluster, desired)
     # A voter without data that never ran founds the cluster with the others, as its own settings say.
-    new = wish.has_data is False or (wish.has_data is None and member is not None and not has_started(member))
-    joins = wish.state == "joined" and member is not None and member.is_learner and new
+    new = desired.has_data is False or (desired.has_data is None and member is not None and not has_started(member))
+    joins = desired.state == "joined" and member is not None and member.is_learner and new
     return {
         "changed": bool(steps),
         "cluster_found": True,
         "steps": [step.text for step in steps],
         "voting": member is not None and not member.is_learner,
-        "starts_as": initial_cluster(cluster, wish) if joins else "",
+        "starts_as": initial_cluster(cluster, desired) if joins else "",
     }
 
 
 def run(module: AnsibleModule) -> dict[str, Any]:
     """Read, plan, act, read again; return the result of the module. Raises EtcdError and Refusal."""
     params = module.params
-    wish = Wish(
+    desired = DesiredState(
         params["name"], params["peer_url"].rstrip("/"), params["state"], has_data(params["data_dir"]), params["spare"]
     )
     try:
         client = Client(from_params(params))
         before = patiently(
-            lambda: read_cluster(client, bool(params["username"])), 0 if wish.state == "joined" else params["patience"]
+            lambda: read_cluster(client, bool(params["username"])),
+            0 if desired.state == "joined" else params["patience"],
         )
     except UnreachableError:
-        if wish.state != "joined":
+        if desired.state != "joined":
             raise
         return {"changed": False, "cluster_found": False, "steps": [], "voting": False, "starts_as": ""}
-    steps = plan(before, wish)
+    steps = plan(before, desired)
     if not steps or module.check_mode:
-        diff = {"before": shown(before), "after": expected(before, wish, steps)}
-        return {**result(before, wish, steps), "diff": diff}
+        diff = {"before": shown(before), "after": expected(before, desired, steps)}
+        return {**result(before, desired, steps), "diff": diff}
     for step in steps:
-        carry_out(client, step, wish, params["patience"])
+        carry_out(client, step, desired, params["patience"])
     after = patiently(lambda: read_cluster(client, bool(params["username"])), params["patience"])
-    if left := plan(after, wish):
+    if left := plan(after, desired):
         raise EtcdError(params["endpoints"][0], f"still to do after all was done: {left[0].text}. Run again")
-    return {**result(after, wish, steps), "diff": {"before": shown(before), "after": shown(after)}}
+    return {**result(after, desired, steps), "diff": {"before": shown(before), "after": shown(after)}}
 
 
 def main() -> None:

@@ -77,22 +77,12 @@ import dataclasses
 from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible_collections.holdfast.persistence.plugins.module_utils.etcd.client import (
-    Client,
-    EtcdError,
-    argument_spec,
-    from_params,
-    patiently,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.etcd.cluster import Cluster, Member
-from ansible_collections.holdfast.persistence.plugins.module_utils.etcd.observe import read_cluster
-from ansible_collections.holdfast.persistence.plugins.module_utils.etcd.space import (
-    NOSPACE,
-    Step,
-    plan,
-    unfit,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+
+from ..module_utils.etcd.client import Client, EtcdError, argument_spec, from_params, patiently
+from ..module_utils.etcd.cluster import Cluster, Member
+from ..module_utils.etcd.observe import read_cluster
+from ..module_utils.etcd.space import NOSPACE, Step, plan, unfit
+from ..module_utils.refusal import Refusal
 
 # api/v3rpc/rpctypes/error.go, ErrGRPCCompacted: an earlier run compacted up to here.
 COMPACTED = "required revision has been compacted"

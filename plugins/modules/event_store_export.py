@@ -116,10 +116,11 @@ shape:
 """
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import account
-from ansible_collections.holdfast.persistence.plugins.module_utils.events import arguments, encryption, export, ranges
-from ansible_collections.holdfast.persistence.plugins.module_utils.events.export import Made, Order, Place
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+
+from ..module_utils.backup import account
+from ..module_utils.events import arguments, encryption, export, ranges
+from ..module_utils.events.export import Made, Order, Place
+from ..module_utils.refusal import Refusal
 
 
 def run(module: AnsibleModule) -> dict[str, object]:
@@ -144,7 +145,11 @@ def run(module: AnsibleModule) -> dict[str, object]:
     if not isinstance(made, Made):
         return {"changed": True, **made, "diff": {"before": "", "after": f"{order.name}: {made['events']} events\n"}}
     after = f"{made.label}: {made.archive.totals.get('events', 0)} events\n"
-    return {"changed": made.fresh, **export.told(made), "diff": {"before": "" if made.fresh else after, "after": after}}
+    return {
+        "changed": made.fresh,
+        **export.reported(made),
+        "diff": {"before": "" if made.fresh else after, "after": after},
+    }
 
 
 def main() -> None:

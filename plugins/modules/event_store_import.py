@@ -133,16 +133,10 @@ label:
 """
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible_collections.holdfast.persistence.plugins.module_utils.events import arguments, export, load
-from ansible_collections.holdfast.persistence.plugins.module_utils.events.target import (
-    APPEND,
-    BATCH,
-    PRESERVE,
-    REFUSE,
-    SKIP,
-    Wish,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+
+from ..module_utils.events import arguments, export, load
+from ..module_utils.events.target import APPEND, BATCH, PRESERVE, REFUSE, SKIP, DesiredState
+from ..module_utils.refusal import Refusal
 
 
 def run(module: AnsibleModule) -> dict[str, object]:
@@ -152,8 +146,8 @@ def run(module: AnsibleModule) -> dict[str, object]:
         label = export.require(options["folder"], options["archive"])
         archive, path = export.load(options["folder"], label)
     names = ("schema", "mode", "on_conflict", "rebuild_keys", "documents", "identity", "batch", "parallel")
-    wish = Wish(**{name: options[name] for name in names}, accept_locks=tuple(options["accept_locks"]))
-    outcome = load.load(arguments.reach(options), archive, path, wish, check=module.check_mode)
+    desired = DesiredState(**{name: options[name] for name in names}, accept_locks=tuple(options["accept_locks"]))
+    outcome = load.load(arguments.reach(options), archive, path, desired, check=module.check_mode)
     return {
         "changed": outcome.changed,
         **outcome.__dict__,

@@ -76,9 +76,10 @@ backends:
 """
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible_collections.holdfast.persistence.plugins.module_utils.haproxy.runtime import ask
-from ansible_collections.holdfast.persistence.plugins.module_utils.haproxy.stats import parse_stats
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+
+from ..module_utils.haproxy.runtime import ask
+from ..module_utils.haproxy.stats import parse_stats
+from ..module_utils.refusal import Refusal
 
 
 def main() -> None:

@@ -166,30 +166,22 @@ import time
 from collections.abc import Callable
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.cluster import (
-    Cluster,
-    Expectation,
-    parse_cluster,
-    unmet,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.connection import argument_spec, client_of
-from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.rest import (
-    Client,
-    PatroniError,
-    UntrustedError,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.observe import MONITOR, read_copies, tell
-from ansible_collections.holdfast.persistence.plugins.module_utils.progress.note import Note
-from ansible_collections.holdfast.persistence.plugins.module_utils.progress.work import BYTES
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from ansible_collections.holdfast.persistence.plugins.module_utils.systemd import journal
+
+from ..module_utils.patroni.cluster import Cluster, Expectation, parse_cluster, unmet
+from ..module_utils.patroni.connection import argument_spec, client_of
+from ..module_utils.patroni.rest import Client, PatroniError, UntrustedError
+from ..module_utils.postgresql.observe import MONITOR, publish, read_copies
+from ..module_utils.progress.note import Note
+from ..module_utils.progress.work import BYTES
+from ..module_utils.refusal import Refusal
+from ..module_utils.systemd import journal
 
 PAUSE_SECONDS = 0.5
 # How often the leader's PostgreSQL is asked for its copies.
 ASK_SECONDS = 5.0
 
 
-def observe(client: Client, wish: Expectation | None) -> tuple[Cluster, tuple[str, ...]]:
+def observe(client: Client, desired: Expectation | None) -> tuple[Cluster, tuple[str, ...]]:
     """Return the cluster and what of the wish is unmet; a member that doesn't answer meets no wish.
 
     Raises PatroniError where there is no wish and no answer, Refusal for an unknown answer.
@@ -197,17 +189,17 @@ def observe(client: Client, wish: Expectation | None) -> tuple[Cluster, tuple[st
     try:
         cluster = parse_cluster(client.get("/cluster"))
         # After a restore Patroni 4.0.7 takes the leader's key one turn before it writes the configuration, which the result tells.
-        if wish and not unmet(cluster, wish):
+        if desired and not unmet(cluster, desired):
             client.get("/config")
     except PatroniError as error:
-        if wish is None or isinstance(error, UntrustedError):
+        if desired is None or isinstance(error, UntrustedError):
             raise
         return Cluster(), (str(error),)
-    return cluster, unmet(cluster, wish) if wish else ()
+    return cluster, unmet(cluster, desired) if desired else ()
 
 
 def observe_until(
-    client: Client, wish: Expectation | None, wait: float, copies: Callable[[Cluster], dict[str, tuple[int, int]]]
+    client: Client, desired: Expectation | None, wait: float, copies: Callable[[Cluster], dict[str, tuple[int, int]]]
 ) -> tuple[Cluster, tuple[str, ...]]:
     """Return the same as observe(), repeated until nothing is unmet or wait seconds are over in which no copy went on."""
     deadline = time.monotonic() + wait
@@ -215,17 +207,17 @@ def observe_until(
     done = total = 0
     with Note("Waiting for the cluster", unit=BYTES) as note:
         while True:
-            cluster, lines = observe(client, wish)
+            cluster, lines = observe(client, desired)
             now = time.monotonic()
             if not lines or now >= deadline:
                 return cluster, lines
             if now - asked >= ASK_SECONDS:
                 asked = now
-                awaited = [copied for name, copied in copies(cluster).items() if wish and name in wish.members]
+                awaited = [copied for name, copied in copies(cluster).items() if desired and name in desired.members]
                 sent = sum(copied for copied, _all in awaited)
                 if sent > done:
                     done, total, deadline = sent, sum(size for _copied, size in awaited), now + wait
-            note.tell(done, total, lines[0])
+            note.publish(done, total, lines[0])
             time.sleep(PAUSE_SECONDS)
 
 
@@ -257,15 +249,15 @@ def main() -> None:
         supports_check_mode=True,
     )
     expect = module.params["expect"]
-    wish = Expectation(**{**expect, "members": tuple(expect["members"])}) if expect else None
+    desired = Expectation(**{**expect, "members": tuple(expect["members"])}) if expect else None
     try:
         client = client_of(module.params)
         copies = functools.partial(read_copies, params=module.params)
-        cluster, lines = observe_until(client, wish, module.params["wait"], copies)
+        cluster, lines = observe_until(client, desired, module.params["wait"], copies)
         if lines:
             message = "The cluster is not as expected: " + "; ".join(lines) + "."
             module.fail_json(msg=message + end_of_journal(module, module.params["unit"]), unmet=list(lines))
-        result = tell(client, cluster, module.params)
+        result = publish(client, cluster, module.params)
     except (PatroniError, Refusal) as error:
         module.fail_json(msg=str(error), unmet=[])
     standby = any(member["role"] == "standby_leader" for member in result["members"])

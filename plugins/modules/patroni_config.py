@@ -109,18 +109,14 @@ from collections.abc import Mapping
 from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.cluster import parse_cluster
-from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.config import (
-    apply_patch,
-    check,
-    patch_for,
-    with_copy,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.connection import argument_spec, client_of
-from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.rest import PatroniError
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.reader import read_settings
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.settings import problems
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal, Refusals
+
+from ..module_utils.patroni.cluster import parse_cluster
+from ..module_utils.patroni.config import apply_patch, check, patch_for, with_copy
+from ..module_utils.patroni.connection import argument_spec, client_of
+from ..module_utils.patroni.rest import PatroniError
+from ..module_utils.postgresql.reader import read_settings
+from ..module_utils.postgresql.settings import problems
+from ..module_utils.refusal import Refusal, Refusals
 
 
 def check_settings(params: dict[str, Any], config: Mapping[str, Any]) -> None:
@@ -140,15 +136,15 @@ def run(module: AnsibleModule) -> dict[str, object]:
     purge = module.params["purge"]
     client = client_of(module.params)
     before = client.get("/config")
-    wish = with_copy(before, module.params["config"])
-    patch = patch_for(before, wish, purge=purge)
+    desired = with_copy(before, module.params["config"])
+    patch = patch_for(before, desired, purge=purge)
     after = apply_patch(before, patch)
-    check(wish, after)
+    check(desired, after)
     check_settings(module.params, after)
     if patch and not module.check_mode:
         # The answer is what was stored; GET /config of another thread may lag one loop behind.
         after = client.patch("/config", patch)
-        if left := patch_for(after, wish, purge=purge):
+        if left := patch_for(after, desired, purge=purge):
             raise PatroniError(
                 client.url, f"stored something else than was sent, {left} is missing", "Run again, or read its journal"
             )

@@ -99,26 +99,17 @@ from collections.abc import Callable
 from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible_collections.holdfast.persistence.plugins.module_utils.files.content import replace_file
-from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.connection import argument_spec, client_of
-from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.member import (
-    Member,
-    describe_pending,
-    effective_tags,
-    parse_member,
-    with_tags,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.rest import (
-    Client,
-    PatroniError,
-    UntrustedError,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 
-LOOK_SECONDS = 0.2
+from ..module_utils.files.content import replace_file
+from ..module_utils.patroni.connection import argument_spec, client_of
+from ..module_utils.patroni.member import Member, describe_pending, effective_tags, parse_member, with_tags
+from ..module_utils.patroni.rest import Client, PatroniError, UntrustedError
+from ..module_utils.refusal import Refusal
+
+POLL_SECONDS = 0.2
 
 
-def look(client: Client) -> Member:
+def inspect(client: Client) -> Member:
     """Return the member's state, also while PostgreSQL does not run. Raises PatroniError and Refusal."""
     return parse_member(client.get_state())
 
@@ -129,7 +120,7 @@ def await_member(client: Client, accept: Callable[[Member], bool], seconds: floa
     while True:
         found = ""
         try:
-            member = look(client)
+            member = inspect(client)
             if accept(member):
                 return member
             found = f"{member.name} is '{member.state}' as {member.role}" + (
@@ -143,7 +134,7 @@ def await_member(client: Client, accept: Callable[[Member], bool], seconds: floa
             raise Refusal(
                 f"not {wanted} after {seconds:g} s: {found}. Read the journal on that host: journalctl -u patroni"
             )
-        time.sleep(LOOK_SECONDS)
+        time.sleep(POLL_SECONDS)
 
 
 def restart(client: Client, before: Member, params: dict[str, Any]) -> Member:
@@ -226,7 +217,7 @@ ACTIONS = {
 }
 
 
-def told(member: Member) -> dict[str, Any]:
+def reported(member: Member) -> dict[str, Any]:
     """Return what the module tells of a member."""
     return {
         "name": member.name,
@@ -242,18 +233,18 @@ def run(module: AnsibleModule) -> dict[str, Any]:
     """Read, decide, act, verify; return the result of the module."""
     params = module.params
     client = client_of(params)
-    before = look(client)
+    before = inspect(client)
     after, begun = before, time.monotonic()
     done = is_done(client, before, params)
     if not done and not module.check_mode:
         after = ACTIONS[params["state"]](client, before, params)
-    shown = told(after) if not module.check_mode or done else {**told(before), "state": params["state"]}
+    shown = reported(after) if not module.check_mode or done else {**reported(before), "state": params["state"]}
     return {
         "changed": not done,
-        "member": told(after),
+        "member": reported(after),
         "pending_restart": describe_pending(after),
         "seconds": round(time.monotonic() - begun, 3),
-        "diff": {"before": told(before), "after": shown},
+        "diff": {"before": reported(before), "after": shown},
     }
 
 

@@ -162,28 +162,19 @@ from collections.abc import Iterator
 from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible_collections.holdfast.persistence.plugins.module_utils.patroni import waking
-from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.cluster import (
-    Cluster,
-    parse_cluster,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.connection import argument_spec, client_of
-from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.rest import Client, PatroniError
-from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.switchover import (
-    Plan,
-    Wish,
-    may_pass,
-    plan,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.pgbouncer.hold import leads
-from ansible_collections.holdfast.persistence.plugins.module_utils.pgbouncer.remote import OPTION, Pools, open_pools
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql import lock_delay, reader
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.reader import (
-    find_driver,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal, Refusals
 
-LOOK_SECONDS = 0.1
+from ..module_utils.patroni import waking
+from ..module_utils.patroni.cluster import Cluster, parse_cluster
+from ..module_utils.patroni.connection import argument_spec, client_of
+from ..module_utils.patroni.rest import Client, PatroniError
+from ..module_utils.patroni.switchover import DesiredState, Plan, may_pass, plan
+from ..module_utils.pgbouncer.hold import leads
+from ..module_utils.pgbouncer.remote import OPTION, Pools, open_pools
+from ..module_utils.postgresql import lock_delay, reader
+from ..module_utils.postgresql.reader import find_driver
+from ..module_utils.refusal import Refusal, Refusals
+
+POLL_SECONDS = 0.1
 AWAIT_SECONDS = 0.5
 CHECKPOINTS = 3
 SHORT_SECONDS = 1.0
@@ -229,10 +220,10 @@ class Request(threading.Thread):
         return self.error if self.error and self.error.status not in (None, 503) else None
 
 
-def wish_of(params: dict[str, Any], client: Client) -> Wish:
+def desired_of(params: dict[str, Any], client: Client) -> DesiredState:
     """Return what is asked for. Raises PatroniError."""
     mode = client.get("/config").get("synchronous_mode", False)
-    return Wish(
+    return DesiredState(
         candidate=params["candidate"],
         maximum_lag=params["maximum_lag"],
         synchronous=str(mode).lower() not in ("false", "off", "no", "0", "none"),
@@ -241,15 +232,15 @@ def wish_of(params: dict[str, Any], client: Client) -> Wish:
     )
 
 
-def choose(client: Client, wish: Wish, patience: float) -> tuple[Cluster, Plan]:
+def choose(client: Client, desired: DesiredState, patience: float) -> tuple[Cluster, Plan]:
     """Return the cluster and who takes over; what passes by itself is awaited for so many seconds. Raises Refusals, PatroniError."""
     deadline = time.monotonic() + patience
     while True:
         cluster = parse_cluster(client.get("/cluster"))
         try:
-            return cluster, plan(cluster, wish)
+            return cluster, plan(cluster, desired)
         except Refusals as error:
-            if not patience or not may_pass(cluster, wish):
+            if not patience or not may_pass(cluster, desired):
                 raise
             if time.monotonic() > deadline:
                 raise Refusals((*error.problems, f"that did not pass in {patience:g} s")) from error
@@ -299,11 +290,11 @@ def holds_lock(client: Client) -> bool:
 
 def pools_of(params: dict[str, Any]) -> Pools | None:
     """Return connections to the pools to pause. Raises Refusal."""
-    wish = params["pools"]
-    if not wish:
+    desired = params["pools"]
+    if not desired:
         return None
     with unpaused():
-        return open_pools(find_driver(), wish, params["ca_cert"], params["client_cert"], params["timeout"])
+        return open_pools(find_driver(), desired, params["ca_cert"], params["client_cert"], params["timeout"])
 
 
 @contextlib.contextmanager
@@ -348,7 +339,7 @@ def switch(module: AnsibleModule, client: Client, cluster: Cluster, chosen: Plan
             raise Refusal(f"Patroni refused: {request.refused}. {chosen.leader} still leads")
         if time.monotonic() - begun > module.params["wait"]:
             raise Refusal(missed(client, chosen, module.params["wait"], request))
-        time.sleep(LOOK_SECONDS)
+        time.sleep(POLL_SECONDS)
     if waker:
         waker.start()
     return {"seconds": round(time.monotonic() - begun, 3), "answer": request.answer}
@@ -368,7 +359,7 @@ def missed(client: Client, chosen: Plan, wait: float, request: Request) -> str:
 def run(module: AnsibleModule) -> dict[str, Any]:
     """Read, plan, act, verify; return the result of the module."""
     client = client_of(module.params)
-    cluster, chosen = choose(client, wish_of(module.params, client), module.params["patience"])
+    cluster, chosen = choose(client, desired_of(module.params, client), module.params["patience"])
     result: dict[str, Any] = {
         "changed": False,
         "previous_leader": chosen.leader,

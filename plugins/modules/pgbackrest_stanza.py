@@ -86,12 +86,10 @@ missing:
 """
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest.repository import (
-    Stanza,
-    parse,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.sql import PSQL_OPTIONS
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+
+from ..module_utils.pgbackrest.repository import Stanza, parse
+from ..module_utils.postgresql.sql import PSQL_OPTIONS
+from ..module_utils.refusal import Refusal
 
 MISMATCH = "do not match the database"
 BUSY = "unable to acquire lock"

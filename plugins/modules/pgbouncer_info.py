@@ -95,8 +95,9 @@ servers:
 """
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible_collections.holdfast.persistence.plugins.module_utils.pgbouncer.local import read
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+
+from ..module_utils.pgbouncer.local import read
+from ..module_utils.refusal import Refusal
 
 
 def main() -> None:

@@ -203,16 +203,13 @@ import uuid
 from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible_collections.holdfast.persistence.plugins.module_utils.files.content import make_folders
-from ansible_collections.holdfast.persistence.plugins.module_utils.pgbouncer.local import (
-    connect,
-    is_paused,
-    predecessors,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.pgbouncer.pause import quoted
-from ansible_collections.holdfast.persistence.plugins.module_utils.pgbouncer.renew import known, renew
-from ansible_collections.holdfast.persistence.plugins.module_utils.programs.layout import path_of, start_of
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+
+from ..module_utils.files.content import make_folders
+from ..module_utils.pgbouncer.local import connect, is_paused, predecessors
+from ..module_utils.pgbouncer.pause import quoted
+from ..module_utils.pgbouncer.renew import known, renew
+from ..module_utils.programs.layout import path_of, start_of
+from ..module_utils.refusal import Refusal
 
 UNIT = "holdfast-pgbouncer-hold.service"
 PROGRAM = "pgbouncer-hold"
@@ -221,7 +218,7 @@ CONFIG = f"{FOLDER}/pgbouncer-hold.json"
 REPORT = f"{FOLDER}/pgbouncer-hold-report.json"
 # Beyond the hold's own limits systemd ends it.
 SPARE_SECONDS = 5
-LOOK_SECONDS = 0.1
+POLL_SECONDS = 0.1
 
 
 def paused(params: dict[str, Any]) -> bool:
@@ -314,7 +311,7 @@ def resume(module: AnsibleModule, before: bool, is_held: bool) -> None:
         command(module.params, "RECONNECT")
     deadline = time.monotonic() + module.params["patience"]
     while is_held and time.monotonic() < deadline:
-        time.sleep(LOOK_SECONDS)
+        time.sleep(POLL_SECONDS)
         is_held = held(module)
     if is_held:
         code, out, errors = module.run_command([module.get_bin_path("systemctl", required=True), "stop", UNIT])
@@ -342,7 +339,7 @@ def wait_closed(params: dict[str, Any], names: list[str]) -> list[str]:
     deadline = time.monotonic() + params["wait"]
     for place, name in enumerate(names):
         with connect(params["socket"], params["user"], params["timeout"]) as console:
-            console.limit(max(LOOK_SECONDS, deadline - time.monotonic()))
+            console.limit(max(POLL_SECONDS, deadline - time.monotonic()))
             try:
                 console.rows(f"WAIT_CLOSE {quoted(name)}")
             except Refusal:
@@ -354,15 +351,15 @@ def wait_closed(params: dict[str, Any], names: list[str]) -> list[str]:
 
 def run(module: AnsibleModule) -> dict[str, Any]:
     """Read, act, verify; return the result of the module. Raises Refusal."""
-    wish, act = module.params["state"], not module.check_mode
+    desired, act = module.params["state"], not module.check_mode
     before, is_held = paused(module.params), held(module)
     found: dict[str, Any] = {}
-    told: dict[str, Any] = {"renewed": [], "pending": [], "known": True}
+    reported: dict[str, Any] = {"renewed": [], "pending": [], "known": True}
     after = before
-    if wish == "reconnected":
-        told = reconnect(module.params, act)
-        changed = bool(told["renewed"])
-    elif wish == "resumed":
+    if desired == "reconnected":
+        reported = reconnect(module.params, act)
+        changed = bool(reported["renewed"])
+    elif desired == "resumed":
         changed, after = before or is_held, False
         if act:
             resume(module, before, is_held)
@@ -379,7 +376,7 @@ def run(module: AnsibleModule) -> dict[str, Any]:
                 f"Wait until they have reconnected, or disconnect each after its transaction: kill -INT {older[0]}. "
                 "Nothing was changed."
             )
-        changed, after = True, wish == "paused"
+        changed, after = True, desired == "paused"
         if act:
             found = pause(module)
     names = {True: "paused", False: "active"}
@@ -388,7 +385,7 @@ def run(module: AnsibleModule) -> dict[str, Any]:
         "before": names[before],
         "after": names[after],
         "pause": found,
-        **told,
+        **reported,
         "diff": {"before": f"pools {names[before]}\n", "after": f"pools {names[after]}\n"},
     }
 

@@ -124,12 +124,10 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql import access, admission, objects
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.reader import (
-    find_driver,
-    login,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+
+from ..module_utils.postgresql import access, admission, objects
+from ..module_utils.postgresql.reader import find_driver, login
+from ..module_utils.refusal import Refusal
 
 SERVER = """
 SELECT current_setting('cluster_name') AS cluster_name, current_setting('server_version_num')::int / 10000 AS version,
@@ -221,7 +219,7 @@ def reconcile_cluster(session: Session, params: dict[str, Any], check_mode: bool
 
 def reconcile_database(session: Session, name: str, params: dict[str, Any], not_loaded: set[str]) -> None:
     """Reconcile the contents of one database. Raises Refusal."""
-    database = next((one for one in params["databases"] if one["name"] == name), {"name": name})
+    database: dict[str, Any] = next((one for one in params["databases"] if one["name"] == name), {"name": name})
     extensions = {row["extname"] for row in session.query("SELECT extname FROM pg_catalog.pg_extension")}
     schemas = {row["nspname"]: row["owner"] for row in session.query(SCHEMAS)}
     session.apply(objects.content_changes(database, extensions | not_loaded, schemas))

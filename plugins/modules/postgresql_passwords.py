@@ -129,19 +129,10 @@ learnt:
 from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.reader import (
-    connect,
-    find_driver,
-    login,
-    one_line,
-    verified_tls,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.scram import (
-    is_verifier,
-    matches,
-    new_verifier,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+
+from ..module_utils.postgresql.reader import connect, find_driver, login, one_line, verified_tls
+from ..module_utils.postgresql.scram import is_verifier, matches, new_verifier
+from ..module_utils.refusal import Refusal
 
 CONNECT_SECONDS = 5
 
@@ -149,19 +140,19 @@ CONNECT_SECONDS = 5
 class Pools:
     """Consoles of PgBouncers, open before anything changes. Raises Refusal where one cannot be reached."""
 
-    def __init__(self, driver: Any, wish: dict[str, Any]) -> None:
-        self._driver, self._wish = driver, wish
-        self._consoles = {name: self._console(name) for name in wish["hosts"]}
+    def __init__(self, driver: Any, desired: dict[str, Any]) -> None:
+        self._driver, self._desired = driver, desired
+        self._consoles = {name: self._console(name) for name in desired["hosts"]}
 
     def _connect(self, name: str, database: str, user: str, password: str) -> Any:
-        pools = self._wish
+        pools = self._desired
         return connect(pools["hosts"][name], pools["port"], user, database, password=password, **verified_tls(pools))
 
     def _console(self, name: str) -> Any:
         said = ""
-        for password in self._wish["passwords"]:
+        for password in self._desired["passwords"]:
             try:
-                return self._connect(name, "pgbouncer", self._wish["user"], password)
+                return self._connect(name, "pgbouncer", self._desired["user"], password)
             except self._driver.Error as error:
                 said = one_line(error)
         raise Refusal(f"nothing was changed: PgBouncer of {name} cannot be reached: {said}")
@@ -200,52 +191,52 @@ class Pools:
             ) from error
 
 
-def differing(cursor: Any, wished: dict[str, str], check_mode: bool) -> list[str]:
+def differing(cursor: Any, requested: dict[str, str], check_mode: bool) -> list[str]:
     """Return the roles whose password is another one. Raises Refusal where a role is missing.
 
     In check mode a role that is missing may be one that is only to be made.
     """
-    cursor.execute("SELECT rolname, rolpassword FROM pg_catalog.pg_authid WHERE rolname = ANY(%s)", (list(wished),))
+    cursor.execute("SELECT rolname, rolpassword FROM pg_catalog.pg_authid WHERE rolname = ANY(%s)", (list(requested),))
     found = dict(cursor.fetchall())
-    missing = sorted(set(wished) - set(found))
+    missing = sorted(set(requested) - set(found))
     if missing and not check_mode:
         raise Refusal(f"nothing was changed: roles {', '.join(missing)} do not exist; run site.yml first")
-    return [name for name, password in wished.items() if not matches(found.get(name), password)]
+    return [name for name, password in requested.items() if not matches(found.get(name), password)]
 
 
 def change(cursor: Any, name: str, password: str) -> None:
     """Change one password; the name is quoted by the server itself."""
     cursor.execute("SELECT pg_catalog.quote_ident(%s)", (name,))
     quoted = cursor.fetchone()[0]
-    wished = new_verifier(password)
+    requested = new_verifier(password)
     # A verifier has no character that means something in a literal.
-    cursor.execute(f"ALTER ROLE {quoted} PASSWORD '{wished}'")
+    cursor.execute(f"ALTER ROLE {quoted} PASSWORD '{requested}'")
 
 
 def run(module: AnsibleModule, driver: Any) -> dict[str, object]:
     """Read, act, let the pools learn; return the result. Raises Refusal and the driver's errors."""
     params = module.params
-    wished = {user["name"]: user["password"] for user in params["users"]}
+    requested = {user["name"]: user["password"] for user in params["users"]}
     connection = login(params)
     with connection.cursor() as cursor:
-        changes = differing(cursor, wished, module.check_mode)
+        changes = differing(cursor, requested, module.check_mode)
         if module.check_mode:
             return {"changed": bool(changes), "changed_users": changes, "learnt": []}
         pools = Pools(driver, params["pools"]) if params["pools"] and params["pools"]["hosts"] else None
         own = params["pools"]["auth_user"] if params["pools"] else ""
-        learnt = pools.pairs(set(wished) - {own}) if pools is not None else []
+        learnt = pools.pairs(set(requested) - {own}) if pools is not None else []
         # The pools' own user first, so that they can look the others up.
-        for name in sorted(wished, key=lambda name: name != own):
+        for name in sorted(requested, key=lambda name: name != own):
             if name in changes:
-                change(cursor, name, wished[name])
+                change(cursor, name, requested[name])
             if pools is None:
                 continue
             if name == own:
                 pools.reload()
             # Also where the password is no new one: a run that was killed may have changed it and told no pool.
             for pair in learnt:
-                if pair[2] == name and not is_verifier(wished[name]):
-                    pools.learn(pair, wished[name])
+                if pair[2] == name and not is_verifier(requested[name]):
+                    pools.learn(pair, requested[name])
     connection.close()
     return {"changed": bool(changes), "changed_users": changes, "learnt": [" ".join(pair) for pair in learnt]}
 

@@ -244,10 +244,11 @@ sessions:
 """
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible_collections.holdfast.persistence.plugins.module_utils.findings import FAIL_ON, at_least
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.checking import argument_spec, run
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.reader import find_driver
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+
+from ..module_utils.findings import FAIL_ON, at_least
+from ..module_utils.postgresql.checking import argument_spec, run
+from ..module_utils.postgresql.reader import find_driver
+from ..module_utils.refusal import Refusal
 
 
 def main():

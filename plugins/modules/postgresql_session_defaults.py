@@ -128,25 +128,12 @@ from functools import partial
 from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible_collections.holdfast.persistence.plugins.module_utils.pgbouncer.remote import rows
-from ansible_collections.holdfast.persistence.plugins.module_utils.pgbouncer.renew import renew
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.defaults import (
-    QUERY,
-    Default,
-    affected,
-    differing,
-    nearest,
-    parse,
-    wished,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.reader import (
-    connect,
-    find_driver,
-    login,
-    one_line,
-    verified_tls,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+
+from ..module_utils.pgbouncer.remote import rows
+from ..module_utils.pgbouncer.renew import renew
+from ..module_utils.postgresql.defaults import QUERY, Default, affected, differing, nearest, parse, requested
+from ..module_utils.postgresql.reader import connect, find_driver, login, one_line, verified_tls
+from ..module_utils.refusal import Refusal
 
 CONNECT_SECONDS = 5
 
@@ -197,12 +184,12 @@ def parts_of(default: Default) -> set[str]:
     return {f"{kind} {name}" for kind, name in found.items() if name}
 
 
-def absent(cursor: Any, wish: list[Default]) -> set[str]:
+def absent(cursor: Any, desired: list[Default]) -> set[str]:
     """Return the databases and roles that do not exist."""
     cursor.execute(
         "SELECT 'database ' || datname FROM pg_catalog.pg_database UNION ALL SELECT 'role ' || rolname FROM pg_catalog.pg_roles"
     )
-    return {part for default in wish for part in parts_of(default)} - {row[0] for row in cursor.fetchall()}
+    return {part for default in desired for part in parts_of(default)} - {row[0] for row in cursor.fetchall()}
 
 
 def described(have: Mapping[tuple[str, str], Mapping[str, str]]) -> dict[str, str]:
@@ -217,15 +204,20 @@ def described(have: Mapping[tuple[str, str], Mapping[str, str]]) -> dict[str, st
 class Consoles:
     """The PgBouncers' consoles, open before anything changes. Raises Refusal where one cannot be reached."""
 
-    def __init__(self, driver: Any, wish: dict[str, Any] | None) -> None:
+    def __init__(self, driver: Any, desired: dict[str, Any] | None) -> None:
         self._driver = driver
-        hosts = wish["hosts"] if wish else {}
-        self._consoles = {name: self._connect(wish or {}, name, address) for name, address in hosts.items()}
+        hosts = desired["hosts"] if desired else {}
+        self._consoles = {name: self._connect(desired or {}, name, address) for name, address in hosts.items()}
 
-    def _connect(self, wish: dict[str, Any], name: str, address: str) -> Any:
+    def _connect(self, desired: dict[str, Any], name: str, address: str) -> Any:
         try:
             return connect(
-                address, wish["port"], wish["user"], "pgbouncer", password=wish["password"], **verified_tls(wish)
+                address,
+                desired["port"],
+                desired["user"],
+                "pgbouncer",
+                password=desired["password"],
+                **verified_tls(desired),
             )
         except self._driver.Error as error:
             raise Refusal(f"nothing was changed: PgBouncer of {name} cannot be reached: {one_line(error)}") from error
@@ -248,13 +240,13 @@ class Consoles:
 def run(module: AnsibleModule, driver: Any) -> dict[str, Any]:
     """Read, try, compare, commit or take back; return the result. Raises Refusal and the driver's errors."""
     params = module.params
-    wish = wished(params["databases"], params["roles"])
+    desired = requested(params["databases"], params["roles"])
     connection = login(params)
     connection.autocommit = False
     with connection.cursor() as cursor:
         before = read(cursor)
-        missing = absent(cursor, wish)
-    candidates = differing(wish, before)
+        missing = absent(cursor, desired)
+    candidates = differing(desired, before)
     if missing and not module.check_mode:
         raise Refusal(
             f"nothing was changed: {', '.join(sorted(missing))} does not exist; declare it in patroni_databases or patroni_users"

@@ -170,15 +170,16 @@ import time
 from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule, missing_required_lib
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import account
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import context as contexts
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.valkey import backup
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.valkey.backup import Giver
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.valkey.backup_take import Taking, Wish, take
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey import connection, ranges
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.connection import ValkeyError
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.nodes import endpoints
+
+from ..module_utils.backup import account
+from ..module_utils.backup import context as contexts
+from ..module_utils.backup.valkey import backup
+from ..module_utils.backup.valkey.backup import Giver
+from ..module_utils.backup.valkey.backup_take import DesiredState, Taking, take
+from ..module_utils.refusal import Refusal
+from ..module_utils.valkey import connection, ranges
+from ..module_utils.valkey.connection import ValkeyError
+from ..module_utils.valkey.nodes import endpoints
 
 MEBIBYTE = 1 << 20
 
@@ -200,14 +201,14 @@ ARGUMENTS: dict[str, Any] = {
 }
 
 
-def wish_from(params: dict[str, Any]) -> Wish:
+def desired_from(params: dict[str, Any]) -> DesiredState:
     """Return what the parameters ask for. Raises Refusal for addresses that are none, Refusal for limits."""
     if params["max_pause"] < 1 or params["samples"] < 0 or params["rate_limit"] < 0:
         raise Refusal(
             f"max_pause {params['max_pause']}, samples {params['samples']}, rate_limit {params['rate_limit']}",
             "max_pause takes 1 or more, the others 0 or more",
         )
-    return Wish(
+    return DesiredState(
         nodes=endpoints(params["nodes"]),
         cluster=params["cluster"],
         backup_dir=params["backup_dir"],
@@ -232,14 +233,14 @@ def planned(givers: tuple[Giver, ...]) -> list[dict[str, str]]:
 def run(module: AnsibleModule) -> dict[str, Any]:
     """Do what the parameters ask for. Returns the result. Raises Refusal, ValkeyError, OSError."""
     begin = time.monotonic()
-    wish, options = wish_from(module.params), connection.options_from(module.params)
+    desired, options = desired_from(module.params), connection.options_from(module.params)
     if module.check_mode:
-        with contextlib.closing(Taking(wish, options)) as taking:
+        with contextlib.closing(Taking(desired, options)) as taking:
             _view, givers = taking.plan()
         numbers = {"bytes": 0, "key_count": 0, "held_ms": 0.0, "skew_ms": 0.0, "attempts": 0, "seconds": 0.0}
         return {"changed": True, "label": "", "folder": "", "shards": planned(givers), **numbers}
     with contexts.lock(backup.ENGINE, LOCK_SECONDS, "valkey_backup"):
-        taken = take(wish, options)
+        taken = take(desired, options)
     position = taken.manifest.position
     return {
         "changed": True,

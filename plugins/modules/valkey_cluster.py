@@ -229,17 +229,14 @@ from dataclasses import replace
 from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule, missing_required_lib
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey import connection, ranges, shape
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.cluster import Cluster
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.connection import (
-    Endpoint,
-    Fleet,
-    ValkeyError,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.nodes import NODE_OPTIONS, declared_node
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.resharding import converge
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.resharding.converge import Converger
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.shape import Declared, Planner, States
+
+from ..module_utils.valkey import connection, ranges, shape
+from ..module_utils.valkey.cluster import Cluster
+from ..module_utils.valkey.connection import Endpoint, Fleet, ValkeyError
+from ..module_utils.valkey.nodes import NODE_OPTIONS, declared_node
+from ..module_utils.valkey.resharding import converge
+from ..module_utils.valkey.resharding.converge import Converger
+from ..module_utils.valkey.shape import Declared, Planner, States
 
 ARGUMENTS: dict[str, Any] = {
     "nodes": {"type": "list", "elements": "dict", "required": True, "options": NODE_OPTIONS},
@@ -310,7 +307,7 @@ def run(module: AnsibleModule) -> dict[str, Any]:
         group = Cluster(fleet, [node.endpoint for node in declared], wait_timeout=params["wait_timeout"])
         this = Converger(params, group, movers, planner)
         if module.check_mode:
-            states, planned, plan = this.look()
+            states, planned, plan = this.inspect()
             after = shape.rows_after(states, plan, planned.names, leaving(declared, states))
             changed = not plan.empty
         else:

@@ -180,10 +180,11 @@ nodes:
 """
 
 from ansible.module_utils.basic import AnsibleModule, missing_required_lib
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey import connection
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.connection import ValkeyError
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.members import look
+
+from ..module_utils.refusal import Refusal
+from ..module_utils.valkey import connection
+from ..module_utils.valkey.connection import ValkeyError
+from ..module_utils.valkey.members import inspect
 
 
 def main() -> None:
@@ -194,12 +195,12 @@ def main() -> None:
     if connection.library is None:
         module.fail_json(msg=missing_required_lib("valkey or redis"), exception=connection.LIBRARY_ERROR)
     try:
-        result = look(module.params)
+        result = inspect(module.params)
     except (ValkeyError, Refusal) as error:
         module.fail_json(msg=str(error))
     # In a template `.keys` is the dictionary's method.
-    for told in (result, *result["nodes"]):
-        told["key_count"] = told["keys"]
+    for reported in (result, *result["nodes"]):
+        reported["key_count"] = reported["keys"]
     module.exit_json(changed=False, **result)
 
 

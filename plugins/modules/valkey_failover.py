@@ -123,22 +123,13 @@ from collections.abc import Mapping
 from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule, missing_required_lib
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey import connection, failover, ranges
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.connection import (
-    Endpoint,
-    Fleet,
-    ValkeyError,
-    checked,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.failover import Decision
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.nodes import resolved
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.topology import (
-    Server,
-    View,
-    parse_nodes,
-    parse_server,
-)
+
+from ..module_utils.refusal import Refusal
+from ..module_utils.valkey import connection, failover, ranges
+from ..module_utils.valkey.connection import Endpoint, Fleet, ValkeyError, checked
+from ..module_utils.valkey.failover import Decision
+from ..module_utils.valkey.nodes import resolved
+from ..module_utils.valkey.topology import Server, View, parse_nodes, parse_server
 
 POLL = 0.05
 # Servers give a manual failover up after 5 s; then it has to be asked for again.
@@ -165,7 +156,7 @@ class Run:
         self.fleet = fleet
         self.entry = Endpoint(resolved(params["host"]), params["port"])
 
-    def look(self) -> tuple[View, dict[str, Server]]:
+    def inspect(self) -> tuple[View, dict[str, Server]]:
         """Return the cluster as the entry sees it, and what each member that answers says. Raises ValkeyError."""
         view = parse_nodes(self.fleet.client(self.entry).call("CLUSTER", "NODES"))
         found = {}
@@ -203,7 +194,7 @@ class Run:
                     "Nothing was changed. Wait for the write burst to end, or raise max_lag or wait_timeout",
                 )
             time.sleep(POLL)
-            decision = self.decide(*self.look())
+            decision = self.decide(*self.inspect())
         return decision
 
     def act(self, view: View, decision: Decision, members: Mapping[str, Server]) -> float:
@@ -258,7 +249,7 @@ def run(module: AnsibleModule) -> dict[str, Any]:
     """Do what the parameters ask for. Returns the result. Raises Refusal, ValkeyError."""
     with Fleet(connection.options_from(module.params)) as fleet:
         this = Run(module.params, fleet)
-        view, servers = this.look()
+        view, servers = this.inspect()
         decision = this.decide(view, servers)
         result: dict[str, Any] = {
             "changed": bool(decision.promote),
@@ -281,9 +272,9 @@ def run(module: AnsibleModule) -> dict[str, Any]:
                 "To do it anyway, set confirm_loss to true",
             )
         if not decision.risk:
-            wished = decision
+            requested = decision
             decision = this.await_offset(decision)
-            if (decision.promote, decision.primary) != (wished.promote, wished.primary):
+            if (decision.promote, decision.primary) != (requested.promote, requested.primary):
                 raise Refusal("roles changed while the replica caught up", "Run again")
         result["seconds"] = round(this.act(view, decision, servers), 3)
         return result

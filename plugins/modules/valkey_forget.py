@@ -109,20 +109,12 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule, missing_required_lib
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey import connection, forget
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.connection import (
-    Endpoint,
-    Fleet,
-    ReplyError,
-    ValkeyError,
-    checked,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.nodes import NODE_OPTIONS, resolved
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.topology import (
-    View,
-    parse_nodes,
-)
+
+from ..module_utils.refusal import Refusal
+from ..module_utils.valkey import connection, forget
+from ..module_utils.valkey.connection import Endpoint, Fleet, ReplyError, ValkeyError, checked
+from ..module_utils.valkey.nodes import NODE_OPTIONS, resolved
+from ..module_utils.valkey.topology import View, parse_nodes
 
 POLL = 0.2
 

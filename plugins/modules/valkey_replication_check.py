@@ -156,11 +156,12 @@ worst:
 """
 
 from ansible.module_utils.basic import AnsibleModule, missing_required_lib
-from ansible_collections.holdfast.persistence.plugins.module_utils import findings
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey import connection
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.checking import ARGUMENTS, look
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.connection import ValkeyError
+
+from ..module_utils import findings
+from ..module_utils.refusal import Refusal
+from ..module_utils.valkey import connection
+from ..module_utils.valkey.checking import ARGUMENTS, inspect
+from ..module_utils.valkey.connection import ValkeyError
 
 
 def main() -> None:
@@ -175,7 +176,7 @@ def main() -> None:
     if connection.library is None:
         module.fail_json(msg=missing_required_lib("valkey or redis"), exception=connection.LIBRARY_ERROR)
     try:
-        found = look(module.params)
+        found = inspect(module.params)
     except (ValkeyError, Refusal) as error:
         module.fail_json(msg=str(error))
     result = {"findings": [findings.to_dict(finding) for finding in found], "worst": findings.worst(found)}

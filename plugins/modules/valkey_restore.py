@@ -159,16 +159,17 @@ import contextlib
 from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule, missing_required_lib
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import account
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import context as contexts
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.runner import STORE
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.valkey import backup, restore, restore_source
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.valkey.restore import State
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.valkey.restore_run import Restoring, Wish
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey import connection
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.connection import ValkeyError
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.nodes import endpoints
+
+from ..module_utils.backup import account
+from ..module_utils.backup import context as contexts
+from ..module_utils.backup.runner import STORE
+from ..module_utils.backup.valkey import backup, restore, restore_source
+from ..module_utils.backup.valkey.restore import State
+from ..module_utils.backup.valkey.restore_run import DesiredState, Restoring
+from ..module_utils.refusal import Refusal
+from ..module_utils.valkey import connection
+from ..module_utils.valkey.connection import ValkeyError
+from ..module_utils.valkey.nodes import endpoints
 
 # For another backup or restore of Valkey on this host.
 LOCK_SECONDS = 10.0
@@ -188,13 +189,13 @@ ARGUMENTS: dict[str, Any] = {
 }
 
 
-def wish_from(params: dict[str, Any], label: str) -> Wish:
+def desired_from(params: dict[str, Any], label: str) -> DesiredState:
     """Return what the parameters ask for. Raises Refusal for addresses that are none, Refusal for limits."""
     if params["compare"] < 0 or params["parallel"] < 1:
         raise Refusal(
             f"compare {params['compare']}, parallel {params['parallel']}", "compare takes 0 or more, parallel 1 or more"
         )
-    return Wish(
+    return DesiredState(
         nodes=endpoints(params["nodes"]),
         cluster=params["cluster"],
         backup_dir=params["backup_dir"],
@@ -207,7 +208,7 @@ def wish_from(params: dict[str, Any], label: str) -> Wish:
     )
 
 
-def told(state: State, total: int) -> dict[str, Any]:
+def reported(state: State, total: int) -> dict[str, Any]:
     """Return the result."""
     done = state.reached == restore.DONE
     ended = sum(part.expired for part in state.parts.values())
@@ -226,13 +227,13 @@ def told(state: State, total: int) -> dict[str, Any]:
 def run(module: AnsibleModule) -> dict[str, Any]:
     """Do what the parameters ask for. Returns the result."""
     options, label = connection.options_from(module.params), module.params["label"]
-    with contextlib.closing(Restoring(wish_from(module.params, label), options)) as restoring:
+    with contextlib.closing(Restoring(desired_from(module.params, label), options)) as restoring:
         if module.check_mode:
             if module.params["action"] == "back":
                 state = restoring.begun()
-                return {"changed": True, **told(state, state.keys)}
+                return {"changed": True, **reported(state, state.keys)}
             state, manifest, _view = restoring.plan()
-            return {"changed": True, **told(state, sum(shard.keys for shard in restore.shards_of(manifest)))}
+            return {"changed": True, **reported(state, sum(shard.keys for shard in restore.shards_of(manifest)))}
         with (
             contexts.lock(backup.ENGINE, LOCK_SECONDS, "valkey_restore"),
             contexts.lock(STORE, LOCK_SECONDS, "valkey_restore", shared=True),
@@ -240,9 +241,9 @@ def run(module: AnsibleModule) -> dict[str, Any]:
             if module.params["action"] == "back":
                 state = restoring.back()
                 if state.reached == restore.DONE:
-                    return {"changed": True, **told(state, 0)}
+                    return {"changed": True, **reported(state, 0)}
             progress = restoring.run()
-            return {"changed": True, **told(progress.state, progress.total)}
+            return {"changed": True, **reported(progress.state, progress.total)}
 
 
 def main() -> None:

@@ -210,16 +210,17 @@ from fractions import Fraction
 from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule, missing_required_lib
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey import connection, ranges, shape
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.assignment import Assigner, Request
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.cluster import Cluster
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.connection import Endpoint, Fleet
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.nodes import resolved
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.resharding import converge
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.resharding.converge import Converger
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.shape import States
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.topology import parse_nodes
+
+from ..module_utils.refusal import Refusal
+from ..module_utils.valkey import connection, ranges, shape
+from ..module_utils.valkey.assignment import Assigner, Request
+from ..module_utils.valkey.cluster import Cluster
+from ..module_utils.valkey.connection import Endpoint, Fleet
+from ..module_utils.valkey.nodes import resolved
+from ..module_utils.valkey.resharding import converge
+from ..module_utils.valkey.resharding.converge import Converger
+from ..module_utils.valkey.shape import States
+from ..module_utils.valkey.topology import parse_nodes
 
 SLOTS_OF_NODE = {"node": {"type": "str", "required": True}, "slots": {"type": "str", "required": True}}
 ASKED = ("layout", "weights", "drain", "pins")
@@ -309,7 +310,7 @@ def run(module: AnsibleModule) -> dict[str, Any]:
         group = Cluster(fleet, endpoints, wait_timeout=params["wait_timeout"])
         this = Converger(params, group, movers, lambda states: Assigner(request, states, params["names"]))
         if module.check_mode:
-            states, planner, plan = this.look()
+            states, planner, plan = this.inspect()
             after = shape.rows_after(states, plan, planner.names)
             changed = not plan.empty
         else:

@@ -74,8 +74,8 @@ def ours(**more: object) -> Way:
 
     def take(servers: ValkeyServers, folder: Path) -> dict[int, Path]:
         nodes = [f"127.0.0.1:{port}" for port in servers.ports]
-        wish = {"nodes": nodes, "cluster": "bench", "backup_dir": str(folder), **more}
-        made = run_module("valkey_backup", wish, timeout=LIMIT)
+        desired = {"nodes": nodes, "cluster": "bench", "backup_dir": str(folder), **more}
+        made = run_module("valkey_backup", desired, timeout=LIMIT)
         manifest = json.loads((Path(made["folder"]) / "manifest.json").read_text())
         ports = {shard["primary"].rpartition(":")[2]: shard["file"] for shard in manifest["position"]["shards"]}
         return {int(port): Path(made["folder"]) / file for port, file in ports.items()}
@@ -199,9 +199,9 @@ def restores(options: argparse.Namespace, folder: Path) -> None:
             with ValkeyServers(options.version, number, settings=SETTINGS) as servers:
                 form(servers)
                 nodes = [f"127.0.0.1:{port}" for port in servers.ports]
-                wish = {"nodes": nodes, "cluster": "bench", "backup_dir": str(folder), "compare": options.compare}
-                wish["server_program"] = str(servers.programs / "valkey-server")
-                done = run_module("valkey_restore", wish, timeout=LIMIT)
+                desired = {"nodes": nodes, "cluster": "bench", "backup_dir": str(folder), "compare": options.compare}
+                desired["server_program"] = str(servers.programs / "valkey-server")
+                done = run_module("valkey_restore", desired, timeout=LIMIT)
                 assert missing(servers.ports[0], options.strings, options.hashes) == []
                 runs.append(done)
         seconds = statistics.median(run["seconds"] for run in runs)

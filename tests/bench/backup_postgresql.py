@@ -93,8 +93,8 @@ def pgbackrest(leader: str, processes: int) -> tuple[float, float, float]:
     size = info[0]["backup"][-1]["info"]["size"] / 1e6
     expected = int(sql(leader, "SELECT count(*) FROM marks")) + 1
     target = point(leader)
-    wish = ["--repo=1", f"--process-max={processes}", "--type=time", f"--target={target}", "--target-action=promote"]
-    ready, rows = on("backup1", "python3", "-", json.dumps(wish), given=RESTORE).split()
+    desired = ["--repo=1", f"--process-max={processes}", "--type=time", f"--target={target}", "--target-action=promote"]
+    ready, rows = on("backup1", "python3", "-", json.dumps(desired), given=RESTORE).split()
     assert int(rows) == expected, f"{rows} rows, not {expected}"
     return size, seconds, float(ready)
 
@@ -152,10 +152,10 @@ def basebackup(leader: str) -> tuple[float, float, float]:
                 "-d",
                 DATABASE,
             ]
-            told = subprocess.run(
+            reported = subprocess.run(
                 [*asked, "-c", "SELECT pg_is_in_recovery()"], capture_output=True, text=True, check=False
             )
-            if told.stdout.strip() == "f":
+            if reported.stdout.strip() == "f":
                 break
             status = ["docker", "exec", f"{LAB}-{leader}", *user, f"{tool}/pg_ctl", "-D", f"{FOLDER}-data", "status"]
             ended = subprocess.run(status, capture_output=True, check=False).returncode != 0

@@ -129,8 +129,8 @@ class Bench:
     def ours(self, name: str, verb: str, archive: str, database: str, *options: str) -> None:
         """Run our export or import in a process of its own."""
         command = [sys.executable, "-c", OURS, str(self.tree / ".link"), verb, str(self.folder), archive, database]
-        told = self.call(*command, str(self.server.port), str(self.programs.folder), *options)
-        self.memory[name] = max(self.memory.get(name, 0), int(told))
+        reported = self.call(*command, str(self.server.port), str(self.programs.folder), *options)
+        self.memory[name] = max(self.memory.get(name, 0), int(reported))
 
     def export(self, *options: str) -> None:
         """Export the whole store."""

@@ -29,8 +29,8 @@ HOST = "node1"
 def packages(tree: Tree) -> float:
     """Return the seconds of apt's last transaction on a host, by its own history."""
     lines = tree.call("docker", "exec", f"{tree.lab}-{HOST}", "cat", "/var/log/apt/history.log").splitlines()
-    told = dict(line.split(": ", 1) for line in lines if "-Date: " in line)
-    start, end = (datetime.fromisoformat("T".join(told[name].split())) for name in ("Start-Date", "End-Date"))
+    reported = dict(line.split(": ", 1) for line in lines if "-Date: " in line)
+    start, end = (datetime.fromisoformat("T".join(reported[name].split())) for name in ("Start-Date", "End-Date"))
     return (end - start).total_seconds()
 
 

@@ -108,7 +108,7 @@ def preflight(hosts: int) -> bool:
         for name, own in everybody.items():
             variables.set_nonpersistent_facts(name, {"cluster_probe": plausible(own["ansible_host"])})
         known = {"groups": manager.get_groups_dict(), "hostvars": HostVars(manager, variables, loader)}
-        return not validation.judge(read_inventory(loader, known, ARGUMENTS)).problems
+        return not validation.evaluate(read_inventory(loader, known, ARGUMENTS)).problems
 
 
 def timed(name: str, work: Callable[[], object]) -> float:

@@ -40,10 +40,10 @@ LIMIT = 300.0
 
 def ours(servers: ValkeyServers) -> None:
     """Form by the module, in a process of its own."""
-    run_module("valkey_cluster", wish(servers), timeout=LIMIT)
+    run_module("valkey_cluster", desired(servers), timeout=LIMIT)
 
 
-def wish(servers: ValkeyServers) -> dict[str, object]:
+def desired(servers: ValkeyServers) -> dict[str, object]:
     """Arguments of the module."""
     return {"nodes": servers.nodes(HOSTS), "wait_timeout": LIMIT}
 
@@ -100,7 +100,7 @@ def measure(version: str, number: int, form: Callable[[ValkeyServers], None]) ->
         if failures:
             raise failures[0]
         if form is ours:
-            assert not run_module("valkey_cluster", wish(servers), timeout=LIMIT)["changed"]
+            assert not run_module("valkey_cluster", desired(servers), timeout=LIMIT)["changed"]
         return seconds
 
 

@@ -32,7 +32,7 @@ LIMIT = 600.0
 Way = Callable[[ValkeyServers, int], float | None]
 
 
-def wish(servers: ValkeyServers, owners: int, **more: object) -> dict[str, object]:
+def desired(servers: ValkeyServers, owners: int, **more: object) -> dict[str, object]:
     """Arguments of valkey_cluster for primaries of which the first so many own slots."""
     nodes = [
         {**node, "host": f"host{index}", "zone": "", "weight": int(index < owners)}
@@ -54,7 +54,7 @@ def ours(**more: object) -> Way:
     """Move by the module."""
 
     def move(servers: ValkeyServers, after: int) -> float:
-        result = run_module("valkey_cluster", wish(servers, after, **more), timeout=LIMIT)
+        result = run_module("valkey_cluster", desired(servers, after, **more), timeout=LIMIT)
         assert result["remaining"] == 0
         rate: float = result["keys_per_second"]
         return rate
@@ -85,7 +85,7 @@ def measure(servers: ValkeyServers, options: argparse.Namespace, way: Way) -> di
     with Load(servers.ports[0], options.strings) as load:
         time.sleep(1)
         begin = time.monotonic()
-        told = way(servers, options.after)
+        reported = way(servers, options.after)
         seconds = time.monotonic() - begin
     new = keys_of(servers)
     # The client writes keys of its own meanwhile: what left a server is what moved.
@@ -99,7 +99,7 @@ def measure(servers: ValkeyServers, options: argparse.Namespace, way: Way) -> di
     return {
         "seconds": seconds,
         "rate": moved / seconds,
-        "moving": told or moved / seconds,
+        "moving": reported or moved / seconds,
         "errors": errors,
         **{key: load.seen[key] for key in ("p50", "p99", "longest")},
     }
@@ -109,7 +109,7 @@ def in_turn(options: argparse.Namespace, ways: Mapping[str, Way]) -> dict[str, d
     """Measure all ways so many times, one after the other. Returns medians by way."""
     settings = {"maxmemory": "0", "cluster-allow-replica-migration": "no"}
     with ValkeyServers(options.version, max(options.before, options.after), settings=settings) as servers:
-        formed = run_module("valkey_cluster", wish(servers, options.before))
+        formed = run_module("valkey_cluster", desired(servers, options.before))
         home = pinned(servers, [node["slots"] for node in formed["nodes"]])
         fill(servers.ports[0], options.strings, options.hashes)
         seen: dict[str, list[dict[str, float]]] = {name: [] for name in ways}

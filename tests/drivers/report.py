@@ -106,15 +106,17 @@ What each driver takes for TLS with a client certificate, password and user as u
 
 def summary(run_: dict[str, Any], general: bool = False) -> str:
     """Say in a cell what came of a run."""
-    told = []
+    reported = []
     for check, result in run_["checks"].items():
         if check not in CHECKS or (check in GENERAL) != general:
             continue
         if result["wrong"] and not (general and check == "listen"):
-            told.append(f"**{result['wrong']} of {sum_of(result)} wrong: {CHECKS[check]}**")
+            reported.append(f"**{result['wrong']} of {sum_of(result)} wrong: {CHECKS[check]}**")
         if result["errors"]:
-            told.append(f"{CHECKS[check]}: {result['errors']} of {sum_of(result)} errors, `{short(result['error'])}`")
-    return "; ".join(told) or "all right"
+            reported.append(
+                f"{CHECKS[check]}: {result['errors']} of {sum_of(result)} errors, `{short(result['error'])}`"
+            )
+    return "; ".join(reported) or "all right"
 
 
 def sum_of(result: dict[str, Any]) -> int:
@@ -165,8 +167,8 @@ def page(results: dict[str, Any]) -> str:
 def through(result: dict[str, Any]) -> str:
     """Say what came of statements while the primary changed."""
     wrong = f", **{result['wrong']} wrong**" if result["wrong"] else ""
-    told = f", `{short(result['error'])}`" if result["errors"] else ""
-    return f"{result['errors']} of {sum_of(result):,} failed{wrong}{told}"
+    reported = f", `{short(result['error'])}`" if result["errors"] else ""
+    return f"{result['errors']} of {sum_of(result):,} failed{wrong}{reported}"
 
 
 def after_alter(run_: dict[str, Any]) -> str:
@@ -218,11 +220,11 @@ def npgsql(tier: Tier, bouncer: Bouncer) -> dict[str, list[str]]:
     ).format(**tier.access(bouncer.port))
     found: dict[str, list[str]] = {}
     for more in ("", ";No Reset On Close=true"):
-        for told in map(json.loads, dotnet.run("npgsql", "options", WITNESS_CONNECTION=words + more).splitlines()):
-            if "No Reset" not in told["option"]:
-                seen = ", then ".join(f"`{value or ' '}`" for value in dict.fromkeys(told.get("seen", ())))
-                found.setdefault(told["option"], []).append(
-                    f"its query saw {seen}" if told["taken"] else f"`{short(told['error'])}`"
+        for reported in map(json.loads, dotnet.run("npgsql", "options", WITNESS_CONNECTION=words + more).splitlines()):
+            if "No Reset" not in reported["option"]:
+                seen = ", then ".join(f"`{value or ' '}`" for value in dict.fromkeys(reported.get("seen", ())))
+                found.setdefault(reported["option"], []).append(
+                    f"its query saw {seen}" if reported["taken"] else f"`{short(reported['error'])}`"
                 )
     return found
 

@@ -101,9 +101,9 @@ def run(
             if not line.startswith("{"):
                 found.version = line.strip()
                 continue
-            told = Result(**json.loads(line))
-            found.checks[told.check] = told
-            if told.check == "before":
+            reported = Result(**json.loads(line))
+            found.checks[reported.check] = reported
+            if reported.check == "before":
                 tier.execute("ALTER TABLE drivers_altered ADD COLUMN more int DEFAULT 1")
                 if altered:
                     altered()
@@ -118,13 +118,13 @@ def run(
     return found
 
 
-def written(tier: Tier, told: Result) -> Result:
+def written(tier: Tier, reported: Result) -> Result:
     """Return the check of writes with those counted as wrong that went into another worker's table."""
     foreign = sum(
         tier.execute(f"SELECT count(*) FROM drivers_written_{worker} WHERE worker <> {worker}")[0][0]
         for worker in range(WORKERS)
     )
-    return Result(told.check, told.right - foreign, foreign, told.errors, told.error)
+    return Result(reported.check, reported.right - foreign, foreign, reported.errors, reported.error)
 
 
 __all__ = ["OTHER", "Result", "Run", "run"]

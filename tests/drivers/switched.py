@@ -51,7 +51,7 @@ class Program:
 
     def __init__(self, driver: Driver, tier: Tier, port: int, count: int) -> None:
         self.driver = driver
-        self._told: dict[str, Result] = {}
+        self._reported: dict[str, Result] = {}
         self._news = threading.Condition()
         self._begun = False
         database = DATABASE if driver.pool == TRANSACTION else f"{DATABASE}_session"
@@ -68,7 +68,7 @@ class Program:
                 self._begun = True
                 if line.startswith("{"):
                     result = Result(**json.loads(line))
-                    self._told[result.check] = result
+                    self._reported[result.check] = result
                 self._news.notify_all()
 
     def begin(self) -> None:
@@ -79,12 +79,14 @@ class Program:
     def result(self, check: str) -> Result:
         """Wait for what came of a check."""
         with self._news:
-            assert self._news.wait_for(lambda: check in self._told, LIMIT), f"{self.driver.name} does not end: {check}"
-            return self._told[check]
+            assert self._news.wait_for(lambda: check in self._reported, LIMIT), (
+                f"{self.driver.name} does not end: {check}"
+            )
+            return self._reported[check]
 
     def still(self, check: str) -> bool:
         """Whether it is still at it."""
-        return check not in self._told
+        return check not in self._reported
 
 
 @contextmanager

@@ -80,8 +80,8 @@ class Bouncer:
                 [unpack(suite, "pgbouncer") / "run/pgbouncer", self.folder / "pgbouncer.ini"],
                 stdout=log, stderr=log, user=USER if os.geteuid() == 0 else None, cwd="/",
             )  # fmt: skip
-        self._said = ""
-        wait_for(self._answers, lambda: f"PgBouncer of {suite} answers: {self._said}")
+        self._last_message = ""
+        wait_for(self._answers, lambda: f"PgBouncer of {suite} answers: {self._last_message}")
 
     def _render(self, suite: str, variables: dict[str, Any], settings: dict[str, str]) -> None:
         ports = {
@@ -104,7 +104,7 @@ class Bouncer:
         try:
             self.console("SHOW VERSION")
         except psycopg.OperationalError as error:
-            self._said = f"{error}, {(self.folder / 'log').read_text()[-1000:]}"
+            self._last_message = f"{error}, {(self.folder / 'log').read_text()[-1000:]}"
             return False
         return True
 

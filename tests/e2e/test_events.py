@@ -95,7 +95,7 @@ def test_export_continues_on_another_member_when_the_primary_fails(lab: Lab) -> 
         targets.await_health(300, spread=False)
     manifest = json.loads(lab.backup.check_output(f"cat {archive['path']}/manifest.json"))
     assert manifest["archive"]["source"]["host"] != lab.addresses[primary]
-    assert verdicts.judge(targets, history)[0] == []
+    assert verdicts.evaluate(targets, history)[0] == []
     play(lab, "events_import", database="imported", archive="failover")
     assert lab.sql(DIGEST, "imported") == before
 

@@ -32,7 +32,7 @@ from faults.history import History
 from faults.lab import ROOT, Lab, LabError, await_true
 from faults.report import Trial
 from faults.trials import attempt, count, play
-from faults.verdicts import judge, oldest_read
+from faults.verdicts import evaluate, oldest_read
 
 SETTLE = 1.0
 # What a lab may need to be well before a campaign, and its Valkey primaries to be spread again.
@@ -115,7 +115,7 @@ def fixed(lab: Lab, faults: Sequence[Fault], folder: Path) -> int:
             print(f"[{time.monotonic() - begin:4.0f} s] {number}/{len(faults)} {report.line(trial)}", flush=True)
             if not trial.healthy:
                 break
-    violations, plain = judge(lab, history)
+    violations, plain = evaluate(lab, history)
     outcome = Outcome(trials, violations, plain, history)
     left = sorted({fault.name for fault in faults} - {trial.fault for trial in trials})
     _write_report(folder, outcome, time.monotonic() - begin, left)
@@ -240,7 +240,7 @@ def one_schedule(lab: Lab, steps: Sequence[schedule.Step]) -> Outcome:
         time.sleep(1.0)
     for trial in trials:
         count(trial, history)
-    violations, plain = judge(lab, history)
+    violations, plain = evaluate(lab, history)
     return Outcome(trials, violations, plain, history)
 
 

@@ -179,15 +179,15 @@ def check_writers(probes: Iterable[Probe]) -> list[Violation]:
     another server's writable look that lies wholly inside proves two writers.
     """
     spans: dict[str, list[tuple[float, float]]] = defaultdict(list)
-    looks: dict[str, list[Probe]] = defaultdict(list)
+    inspections: dict[str, list[Probe]] = defaultdict(list)
     for probe in sorted(probes, key=lambda p: p.start):
-        looks[probe.node].append(probe)
-    for node, found in looks.items():
+        inspections[probe.node].append(probe)
+    for node, found in inspections.items():
         for before, after in pairwise(found):
             if before.writable and after.writable and before.timeline == after.timeline:
                 spans[node].append((before.end, after.start))
     violations = []
-    for node, found in sorted(looks.items()):
+    for node, found in sorted(inspections.items()):
         for other, intervals in sorted(spans.items()):
             if other == node:
                 continue

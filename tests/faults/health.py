@@ -63,46 +63,46 @@ def _instance(port: int, answers: str) -> Instance:
     )
 
 
-def sickness(looks: Mapping[str, Look | None], vip: str, spread: bool = True) -> str:
+def sickness(inspections: Mapping[str, Look | None], vip: str, spread: bool = True) -> str:
     """Return the first thing that is not as it should be, an empty text if everything serves with full redundancy.
 
     A host without a look is one that cannot be asked. spread: whether a host with most of Valkey's primaries is sick.
     """
-    absent = [name for name, look in looks.items() if look is None]
+    absent = [name for name, inspect in inspections.items() if inspect is None]
     if absent:
         return f"{', '.join(absent)} cannot be asked"
-    present = {name: look for name, look in looks.items() if look is not None}
+    present = {name: inspect for name, inspect in inspections.items() if inspect is not None}
     found = _etcd(present) or _postgresql(present) or _balancers(present, vip) or _valkey(present)
     return found or (crowded(present) if spread else "")
 
 
-def _etcd(looks: Mapping[str, Look]) -> str:
-    sick = [name for name, look in looks.items() if look.etcd is False]
+def _etcd(inspections: Mapping[str, Look]) -> str:
+    sick = [name for name, inspect in inspections.items() if inspect.etcd is False]
     return f"etcd is not healthy on {', '.join(sick)}" if sick else ""
 
 
-def _postgresql(looks: Mapping[str, Look]) -> str:
-    silent = [name for name, look in looks.items() if not look.postgresql]
+def _postgresql(inspections: Mapping[str, Look]) -> str:
+    silent = [name for name, inspect in inspections.items() if not inspect.postgresql]
     if silent:
         return f"PostgreSQL does not answer on {', '.join(silent)}"
-    primaries = [look.postgresql for look in looks.values() if look.postgresql["primary"]]
+    primaries = [inspect.postgresql for inspect in inspections.values() if inspect.postgresql["primary"]]
     if len(primaries) != 1:
         return f"{len(primaries)} primaries"
-    have, want = primaries[0]["standbys"], len(looks) - 1
+    have, want = primaries[0]["standbys"], len(inspections) - 1
     return "" if have == want else f"{have} of {want} replicas count for commits"
 
 
-def _balancers(looks: Mapping[str, Look], vip: str) -> str:
-    down = [name for name, look in looks.items() if look.services != {"active"}]
+def _balancers(inspections: Mapping[str, Look], vip: str) -> str:
+    down = [name for name, inspect in inspections.items() if inspect.services != {"active"}]
     if down:
         return f"a balancer's services are down on {', '.join(down)}"
-    holders = [name for name, look in looks.items() if vip in look.addresses]
+    holders = [name for name, inspect in inspections.items() if vip in inspect.addresses]
     return "" if len(holders) == 1 else f"{len(holders)} hosts have the virtual address"
 
 
-def _valkey(looks: Mapping[str, Look]) -> str:
-    for name, look in looks.items():
-        for instance in look.instances:
+def _valkey(inspections: Mapping[str, Look]) -> str:
+    for name, inspect in inspections.items():
+        for instance in inspect.instances:
             who = f"Valkey {name}:{instance.port}"
             if not instance.role:
                 return f"{who} does not answer"
@@ -115,8 +115,8 @@ def _valkey(looks: Mapping[str, Look]) -> str:
     return ""
 
 
-def crowded(looks: Mapping[str, Look]) -> str:
+def crowded(inspections: Mapping[str, Look]) -> str:
     """Say which host has most of Valkey's primaries: its loss would stop the cluster until they are spread again."""
-    counts = {name: sum(i.role == "master" for i in look.instances) for name, look in looks.items()}
+    counts = {name: sum(i.role == "master" for i in inspect.instances) for name, inspect in inspections.items()}
     most = [name for name, count in counts.items() if 2 * count > sum(counts.values())]
     return f"{most[0]} has most of Valkey's primaries" if most else ""

@@ -27,7 +27,7 @@ STATE_QUERY = (
     " where state = 'streaming' and sync_state in ('quorum', 'sync')))"
 )
 # One shell for all that a host can say: starting one costs more than the questions.
-LOOK = """
+WORK_QUERY = """
 tls="--cacert {tls}/ca.crt --cert {tls}/valkey.pem --key {tls}/valkey.pem"
 export ETCDCTL_API=3
 if [ "$ASK_ETCD" ]; then
@@ -240,9 +240,9 @@ class Lab:
         )
         return ", ".join(line for line in listed.splitlines() if len(line.split()) == 2)
 
-    def look(self, machine: Machine, etcd: bool = True) -> Look | None:
+    def inspect(self, machine: Machine, etcd: bool = True) -> Look | None:
         """Ask a host for all it can say, of etcd only where that is asked for; None if it cannot be asked."""
-        script = LOOK.format(tls=TLS, psql=PSQL, query=STATE_QUERY, address=machine.address)
+        script = WORK_QUERY.format(tls=TLS, psql=PSQL, query=STATE_QUERY, address=machine.address)
         asked = {"ASK_ETCD": "yes" if etcd else ""}
         try:
             return health.parse(machine.shell(f"set +e; {script}true", secrets=self.secrets | asked))
@@ -256,8 +256,8 @@ class Lab:
         """
         vip = self.environment["PGHOST"]
         try:
-            found = health.sickness(self.ask_all(lambda machine: self.look(machine, etcd=False)), vip, spread)
-            return found or health.sickness(self.ask_all(self.look), vip, spread)
+            found = health.sickness(self.ask_all(lambda machine: self.inspect(machine, etcd=False)), vip, spread)
+            return found or health.sickness(self.ask_all(self.inspect), vip, spread)
         except (ValueError, KeyError) as error:
             return f"{type(error).__name__}: {error}"
 

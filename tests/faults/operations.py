@@ -28,7 +28,7 @@ class Work:
 
     def __init__(self, *words: str | Path, secrets: Mapping[str, str] | None = None) -> None:
         said, name = tempfile.mkstemp(prefix="holdfast-work-")
-        self._said = Path(name)
+        self._last_message = Path(name)
         self._process = subprocess.Popen(
             words,
             cwd=ROOT,
@@ -49,7 +49,7 @@ class Work:
     @property
     def said(self) -> str:
         """What it said so far."""
-        return self._said.read_text(encoding="utf-8") if self._said.exists() else ""
+        return self._last_message.read_text(encoding="utf-8") if self._last_message.exists() else ""
 
     def await_moment(self, found: Callable[[], bool], what: str) -> None:
         """Wait for a moment in it. Raises LabError when it ends before that."""
@@ -76,7 +76,7 @@ class Work:
             self.kill()
             self._process.wait()
         text = self.said
-        self._said.unlink(missing_ok=True)
+        self._last_message.unlink(missing_ok=True)
         return text
 
 
@@ -163,12 +163,12 @@ def reshard(lab: Lab) -> Wound:
     weight = f"1 if inventory_hostname == '{machine.name}' else 3"
     instances = ", ".join(f"{{'port': {one}, 'weight': {weight}}}" for one in lab.valkey_ports(machine))
     # Slowly: the few keys of the workload would be somewhere else before anybody strikes.
-    wish = {
+    desired = {
         "valkey_instances": f"{{{{ [{instances}] }}}}",
         "valkey_migration": "keys",
         "valkey_migration_keys_per_second": 50,
     }
-    work = playbook("site", "--tags", "valkey", "--extra-vars", json.dumps(wish))
+    work = playbook("site", "--tags", "valkey", "--extra-vars", json.dumps(desired))
 
     def open_slot() -> bool:
         return "->-" in lab.valkey(machine, port, "CLUSTER NODES")

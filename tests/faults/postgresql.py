@@ -248,7 +248,7 @@ def prober(machine: Machine, history: History, over: threading.Event) -> None:
             command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True, bufsize=1
         )
         try:
-            while not over.is_set() and (probe := _look(machine.name, shell)):
+            while not over.is_set() and (probe := _inspect(machine.name, shell)):
                 history.probes.append(probe)
                 over.wait(PROBE_PAUSE)
         finally:
@@ -257,7 +257,7 @@ def prober(machine: Machine, history: History, over: threading.Event) -> None:
         over.wait(PROBE_PAUSE)
 
 
-def _look(node: str, shell: subprocess.Popen[str]) -> Probe | None:
+def _inspect(node: str, shell: subprocess.Popen[str]) -> Probe | None:
     """Ask once; None where no answer comes, which says nothing about writes."""
     assert shell.stdin is not None and shell.stdout is not None
     start = time.monotonic()

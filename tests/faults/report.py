@@ -104,14 +104,14 @@ def leaders(probes: Iterable[Probe]) -> list[tuple[str, float, float]]:
     by_node: dict[str, list[Probe]] = {}
     for probe in probes:
         by_node.setdefault(probe.node, []).append(probe)
-    for node, looks in by_node.items():
-        for look in looks:
-            if not look.writable:
+    for node, inspections in by_node.items():
+        for inspect in inspections:
+            if not inspect.writable:
                 continue
-            if spans and spans[-1][0] == node and look.start - spans[-1][2] < 1.0:
-                spans[-1] = (node, spans[-1][1], look.end)
+            if spans and spans[-1][0] == node and inspect.start - spans[-1][2] < 1.0:
+                spans[-1] = (node, spans[-1][1], inspect.end)
             else:
-                spans.append((node, look.start, look.end))
+                spans.append((node, inspect.start, inspect.end))
     return spans
 
 
@@ -176,10 +176,10 @@ def figures(found: Sequence[Mapping[str, Any]]) -> str:
             gaps = [max(one["gaps"].get(route, 0.0) for route in routes) for one in mine]
             cells += [f"{statistics.median(gaps):.1f}", f"{max(gaps):.1f}"]
         errors = statistics.median(one["failed"].get("pool", 0) for one in mine)
-        told = [one["states"].get("25006", 0) for one in mine if "states" in one]
+        reported = [one["states"].get("25006", 0) for one in mine if "states" in one]
         again = statistics.median(max(0.0, one["healthy"] - one["healed"]) for one in mine)
         lines.append(
-            f"| {fault} | {len(mine)} | {' | '.join(cells)} | {errors:.0f} | {sum(told) if told else 'not counted'} | {again:.0f} |"
+            f"| {fault} | {len(mine)} | {' | '.join(cells)} | {errors:.0f} | {sum(reported) if reported else 'not counted'} | {again:.0f} |"
         )
     return "\n".join([*lines, "", *conditions(found)]) + "\n"
 

@@ -80,7 +80,7 @@ class Client:
                 pipe.wait(1, WAIT_MS)
             outcome = Outcome.UNKNOWN
             replies = pipe.execute(raise_on_error=False)
-            outcome, problem = _judged(replies, wait)
+            outcome, problem = _evaluated(replies, wait)
         except (ValkeyError, ValkeyClusterException, OSError, AttributeError) as error:
             problem = f"{type(error).__name__}: {error}".strip()
         if problem:
@@ -105,7 +105,7 @@ class Client:
         time.sleep(0.1)
 
 
-def _judged(replies: list[Any], wait: bool) -> tuple[Outcome, str]:
+def _evaluated(replies: list[Any], wait: bool) -> tuple[Outcome, str]:
     first = replies[0]
     if isinstance(first, ResponseError) or (isinstance(first, ValkeyError) and not isinstance(first, OSError)):
         text = str(first)

@@ -20,7 +20,7 @@ from faults.lab import Lab
 STALE_LIMIT = 30.0
 
 
-def judge(lab: Lab, history: History) -> tuple[list[Violation], int | None]:
+def evaluate(lab: Lab, history: History) -> tuple[list[Violation], int | None]:
     """Return the broken promises, and how many acknowledged plain Valkey writes are gone (None: cannot be read)."""
     try:
         postgres, valkey = postgresql.final(lab), valkey_clients.final(lab)

@@ -66,8 +66,8 @@ def webhook(address: str) -> Iterator[tuple[str, list[Labels]]]:
 
     class Handler(BaseHTTPRequestHandler):
         def do_POST(self) -> None:
-            told = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
-            received.extend(alert["labels"] for alert in told["alerts"] if alert["status"] == "firing")
+            reported = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+            received.extend(alert["labels"] for alert in reported["alerts"] if alert["status"] == "firing")
             self.send_response_only(204)
             self.end_headers()
 

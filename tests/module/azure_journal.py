@@ -20,21 +20,21 @@ _OPERATORS = {"eq": operator.eq, "lt": operator.lt, "le": operator.le, "gt": ope
 def entities(ids: str) -> Iterator[dict[str, Any]]:
     """Return the rows of a journal's table with plain values."""
     for line in (DATA / f"akka-azure/{ids}/table.jsonl").open():
-        told = json.loads(line)
-        values = {name: _value(value) for name, value in told["Properties"].items()}
-        yield {"PartitionKey": told["PartitionKey"], "RowKey": told["RowKey"], **values}
+        reported = json.loads(line)
+        values = {name: _value(value) for name, value in reported["Properties"].items()}
+        yield {"PartitionKey": reported["PartitionKey"], "RowKey": reported["RowKey"], **values}
 
 
-def _value(told: Mapping[str, str]) -> bytes | int | str:
+def _value(reported: Mapping[str, str]) -> bytes | int | str:
     kinds: dict[str, Callable[[str], bytes | int | str]] = {"Edm.Binary": base64.b64decode, "Edm.Int64": int}
-    return kinds.get(told["edm"], str)(told["value"])
+    return kinds.get(reported["edm"], str)(reported["value"])
 
 
 def blobs(ids: str) -> Iterator[tuple[str, dict[str, str], bytes]]:
     """Return name, metadata and content of a journal's snapshots."""
     for line in (DATA / f"akka-azure/{ids}/blobs.jsonl").open():
-        told = json.loads(line)
-        yield told["Name"], told["Metadata"], base64.b64decode(told["Content"])
+        reported = json.loads(line)
+        yield reported["Name"], reported["Metadata"], base64.b64decode(reported["Content"])
 
 
 @dataclass
@@ -83,7 +83,7 @@ class Recorded:
 
     def blobs(self, prefix: str) -> Iterator[tuple[str, dict[str, str]]]:
         """Return names and metadata of blobs."""
-        return ((name, told[0]) for name, told in sorted(self.container.items()) if name.startswith(prefix))
+        return ((name, reported[0]) for name, reported in sorted(self.container.items()) if name.startswith(prefix))
 
     def download(self, name: str) -> bytes | None:
         """Return the content of a blob."""

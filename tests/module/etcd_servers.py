@@ -90,8 +90,8 @@ class Etcd:
 
     def revision(self) -> str:
         """Return the newest revision."""
-        told = self.control("endpoint", "status", "--write-out=json").stdout
-        return str(max(one["Status"]["header"]["revision"] for one in json.loads(told)))
+        reported = self.control("endpoint", "status", "--write-out=json").stdout
+        return str(max(one["Status"]["header"]["revision"] for one in json.loads(reported)))
 
     def members(self) -> dict[str, str]:
         """Return what etcdctl lists: `true` for a learner, by peer URL."""

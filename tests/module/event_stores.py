@@ -14,7 +14,7 @@ import psycopg
 from ansible_collections.holdfast.persistence.plugins.module_utils.events import export, load, ranges
 from ansible_collections.holdfast.persistence.plugins.module_utils.events.export import Order, Place
 from ansible_collections.holdfast.persistence.plugins.module_utils.events.psql import Reach
-from ansible_collections.holdfast.persistence.plugins.module_utils.events.target import Wish
+from ansible_collections.holdfast.persistence.plugins.module_utils.events.target import DesiredState
 from postgresql.conftest import Database
 from run_module import fail_module, run_module
 
@@ -181,7 +181,7 @@ class Store:
 
     def load(self, name, archive="a", check=False, **options):
         found, path = export.load(str(self.folder), export.require(str(self.folder), archive))
-        return load.load(self.reach(name), found, path, Wish("events", **options), check=check)
+        return load.load(self.reach(name), found, path, DesiredState("events", **options), check=check)
 
     def events(self, name):
         """Everything about the events of a store but the numbers."""

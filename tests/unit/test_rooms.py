@@ -25,6 +25,36 @@ def test_module_utils_imports_nothing_beside_itself() -> None:
     assert outside == set()
 
 
+# From the bottom up. A package imports only from its own layer and from those below.
+LAYERS = (
+    {"", "apt", "files", "kernel", "metrics", "programs", "progress", "systemd", "tls"},
+    {"etcd", "haproxy", "patroni", "pgbackrest", "pgbouncer", "postgresql", "valkey"},
+    {"backup"},
+    {"events", "inventory", "monitoring", "status"},
+)
+
+
+def test_imports_follow_the_layers() -> None:
+    def layer(package: str) -> int:
+        return next(number for number, names in enumerate(LAYERS) if f"{package}/".split("/")[1] in names)
+
+    shared = [pair for pair in rooms.arrows(FILES) if pair[0].startswith(rooms.UTILS)]
+    assert [(source, target) for source, target in shared if layer(source) < layer(target)] == []
+
+
+def test_module_utils_has_only_what_runs_on_hosts() -> None:
+    used = {name for program in PROGRAMS for name in program.imported(FILES)}
+    for name in [*used, *(name for name in FILES if name.startswith("modules/"))]:
+        used |= rooms.closure(name, FILES)
+    assert [
+        name for name in FILES.keys() - used if name.startswith(rooms.UTILS) and not name.endswith("__init__")
+    ] == []
+
+
+def test_imports_within_the_collection_are_relative() -> None:
+    assert [name for name, source in FILES.items() if f"from {rooms.PACKAGE}" in source.text] == []
+
+
 def test_no_class_is_too_long() -> None:
     lengths = {
         f"{s.name}.{node.name}": rooms.lines_of(node) for s in [*FILES.values(), *PROGRAMS] for node in s.classes

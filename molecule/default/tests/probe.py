@@ -112,7 +112,7 @@ def attempt(question: dict, folder: str, door: tuple[str, int, str], manner: str
             return talk(secured, protocol)
 
 
-def knock(question: dict, folder: str, one: list) -> str:
+def handshake(question: dict, folder: str, one: list) -> str:
     """Return the verdict of one knock."""
     address, port, protocol, manner = one
     try:
@@ -135,7 +135,7 @@ def main() -> None:
             with open(os.path.join(folder, name + ".pem"), "w", encoding="ascii") as stream:
                 stream.write(pair["key"] + pair["certificate"])
         with ThreadPoolExecutor(16) as pool:
-            verdicts = pool.map(lambda one: knock(question, folder, one), question["knocks"])
+            verdicts = pool.map(lambda one: handshake(question, folder, one), question["knocks"])
             json.dump(list(verdicts), sys.stdout)
 
 

@@ -111,8 +111,8 @@ def test_haproxy_limits_each_port_and_has_room_beside_them(lab: Lab, node: str) 
 
 
 def test_one_user_cannot_take_all_clients_of_pgbouncer(lab: Lab, node: str) -> None:
-    told = lab.hosts[node].check_output("runuser -u pgbouncer -- psql -XAtp 6432 -c 'SHOW CONFIG'")
-    settings = {name: value for name, value, *_more in (line.split("|") for line in told.splitlines())}
+    reported = lab.hosts[node].check_output("runuser -u pgbouncer -- psql -XAtp 6432 -c 'SHOW CONFIG'")
+    settings = {name: value for name, value, *_more in (line.split("|") for line in reported.splitlines())}
     # PgBouncer 1.18 (bookworm) has no limit for a user.
     own = None if lab.suite == "bookworm" else "950"
     assert (settings["max_client_conn"], settings.get("max_user_client_connections")) == ("1000", own)

@@ -27,7 +27,7 @@ def stranger(lab: Lab) -> Iterator[str]:
     lab.backup.check_output("ip address delete %s/24 dev %s", address, interface)
 
 
-def knock(lab: Lab, node: str, port: int, source: str) -> str:
+def handshake(lab: Lab, node: str, port: int, source: str) -> str:
     """Connect from an address of the backup host; return the error, if any."""
     done = lab.backup.run("python3 -c %s", KNOCK % (lab.addresses[node], port, source))
     return "" if done.rc == 0 else str(done.stderr).strip().splitlines()[-1]
@@ -35,19 +35,19 @@ def knock(lab: Lab, node: str, port: int, source: str) -> str:
 
 @pytest.mark.parametrize("port", INTERNAL)
 def test_an_internal_port_answers_members_alone(lab: Lab, stranger: str, node: str, port: int) -> None:
-    assert knock(lab, node, port, "") == ""
-    assert "timed out" in knock(lab, node, port, stranger)
+    assert handshake(lab, node, port, "") == ""
+    assert "timed out" in handshake(lab, node, port, stranger)
 
 
 @pytest.mark.parametrize("port", BUS)
 def test_the_bus_answers_hosts_with_valkey_alone(lab: Lab, node: str, port: int) -> None:
     other = next(host for name, host in lab.hosts.items() if name != node)
     other.check_output("python3 -c %s", KNOCK % (lab.addresses[node], port, ""))
-    assert "timed out" in knock(lab, node, port, "")
+    assert "timed out" in handshake(lab, node, port, "")
 
 
 def test_other_ports_stay_as_they_are(lab: Lab, stranger: str, node: str) -> None:
-    assert knock(lab, node, 6432, stranger) == ""
+    assert handshake(lab, node, 6432, stranger) == ""
 
 
 def test_rules_that_nobody_confirms_give_way_to_the_former_ones(lab: Lab, stranger: str) -> None:
@@ -58,7 +58,7 @@ def test_rules_that_nobody_confirms_give_way_to_the_former_ones(lab: Lab, strang
     try:
         host.check_output("%s begin", BACK)
         host.check_output("nft insert rule inet holdfast input ip saddr %s accept", stranger)
-        assert knock(lab, "node3", 8008, stranger) == ""
+        assert handshake(lab, "node3", 8008, stranger) == ""
         host.check_output("systemctl start --wait holdfast-firewall-back.service")
         assert host.check_output(LIST) == before
         assert host.check_output("systemctl is-enabled holdfast-firewall.service") == "enabled"

@@ -58,7 +58,7 @@ ON_BACKUP_HOSTS = {"backup", "dumper"}
 MANNERS = ["plain", "anonymous", "stranger", "application", "member"]
 PLACES = ["node1", "node2", "node3"]
 INTERNAL = {port: protocol for port, _name, protocol, whom in DOORS if whom == "members"}
-Knock = tuple[str, int, str]
+Handshake = tuple[str, int, str]
 
 
 def keys() -> list[dict[str, str]]:
@@ -151,7 +151,7 @@ def verdicts(lab: Lab) -> dict[tuple[str, int, str], str]:
 @pytest.mark.parametrize(
     ("port", "manner"), [pytest.param(door[0], SERVED[door[3]], id=f"{door[0]}-{door[1]}") for door in DOORS]
 )
-def test_who_may_come_in_is_served(verdicts: dict[Knock, str], place: str, port: int, manner: str) -> None:
+def test_who_may_come_in_is_served(verdicts: dict[Handshake, str], place: str, port: int, manner: str) -> None:
     assert verdicts[place, port, manner] == "served"
 
 
@@ -164,7 +164,7 @@ def test_who_may_come_in_is_served(verdicts: dict[Knock, str], place: str, port:
         for manner in REFUSED[door[3]]
     ],
 )
-def test_a_stranger_is_refused(verdicts: dict[Knock, str], place: str, port: int, stranger: str) -> None:
+def test_a_stranger_is_refused(verdicts: dict[Handshake, str], place: str, port: int, stranger: str) -> None:
     verdict = verdicts[place, port, stranger]
     assert verdict != "served"
     assert verdict not in {"NOBODY LISTENS", "NO ANSWER"}

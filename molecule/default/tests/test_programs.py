@@ -23,9 +23,9 @@ ON_CONVERGED = ON_POSTGRESQL | {
 def versions(host: Host) -> dict[str, str]:
     """Return what each program says of itself."""
     names = host.check_output(f"ls {FOLDER}").split()
-    told = [host.check_output(f"/usr/bin/python3 -I {FOLDER}/{name} --version") for name in names]
-    assert [line.split()[0] for line in told] == names
-    return dict(line.split(maxsplit=1) for line in told)
+    reported = [host.check_output(f"/usr/bin/python3 -I {FOLDER}/{name} --version") for name in names]
+    assert [line.split()[0] for line in reported] == names
+    return dict(line.split(maxsplit=1) for line in reported)
 
 
 def test_programs_are_of_this_collection(lab: Lab) -> None:

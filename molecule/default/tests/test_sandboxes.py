@@ -34,5 +34,5 @@ def test_a_unit_is_as_exposed_as_documented(lab: Lab, unit: str) -> None:
     # The lab powers nobody off.
     assert hosts or unit == "patroni-fencing.service"
     for host in hosts:
-        told = host.check_output("systemd-analyze security --no-pager %s", unit)
-        assert float(SCORE.findall(told)[0]) <= TABLE[unit][lab.suite], told
+        reported = host.check_output("systemd-analyze security --no-pager %s", unit)
+        assert float(SCORE.findall(reported)[0]) <= TABLE[unit][lab.suite], reported

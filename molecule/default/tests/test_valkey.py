@@ -72,12 +72,14 @@ def test_a_killed_primary_comes_back_as_a_replica(lab: Lab) -> None:
     killed = host.check_output(f"systemctl show --value --property InvocationID {unit}")
     host.check_output(f"systemctl kill --signal KILL {unit}")
 
-    def started_anew(told: str) -> bool:
-        return killed not in told and "ActiveState=active" in told
+    def started_anew(reported: str) -> bool:
+        return killed not in reported and "ActiveState=active" in reported
 
     assert started_anew(eventually(lambda: host.check_output(f"systemctl show {unit}"), started_anew))
     with lab.valkey_admin(node, port) as connection:
-        link = eventually(lambda: connection.info("replication").get("master_link_status"), lambda told: told == "up")
+        link = eventually(
+            lambda: connection.info("replication").get("master_link_status"), lambda reported: reported == "up"
+        )
         assert link == "up"
         # Back to the placement that other tests expect.
         connection.execute_command("CLUSTER", "FAILOVER")

@@ -4,7 +4,7 @@
 # back until the old data goes. The play defines __upgrade_old, __upgrade_new and __upgrade.
 - name: See how far the upgrade is
   holdfast.persistence._postgresql_upgrade:
-    step: look
+    step: inspect
   register: __upgrade_now
   when: "'postgresql' in group_names"
 

@@ -49,9 +49,9 @@ def conflicts(output: str) -> str:
     lines = output.splitlines()
     if _UNMET in lines:
         after = lines[lines.index(_UNMET) + 1 :]
-        told = [" ".join(line.split()) for line in after if line.startswith(" ")]
-        if told:
-            return "; ".join(told)
+        reported = [" ".join(line.split()) for line in after if line.startswith(" ")]
+        if reported:
+            return "; ".join(reported)
     return complaint(output) or "apt-get says no more"
 
 
@@ -64,7 +64,7 @@ def complaint(output: str) -> str:
     return ""
 
 
-def judge(lacking: Sequence[str], updated: str, refused: str) -> list[Unavailable]:
+def evaluate(lacking: Sequence[str], updated: str, refused: str) -> list[Unavailable]:
     """Return what can't be installed.
 
     Parameters: lacking, packages without a candidate; updated, what `apt-get update` complained of; refused, why the

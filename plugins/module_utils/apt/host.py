@@ -6,15 +6,7 @@ from __future__ import annotations
 import glob
 import os
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.apt.sources import (
-    Source,
-    has_suite,
-    parse_deb822,
-    parse_list,
-    pins,
-    render,
-    suite_beside,
-)
+from .sources import Source, has_suite, parse_deb822, parse_list, pins, render, suite_beside
 
 APT = "/etc/apt"
 SOURCE = f"{APT}/sources.list.d/holdfast-backports.sources"
@@ -38,7 +30,7 @@ def read_sources(without: str) -> list[Source]:
     return sources
 
 
-def wishes(
+def desired_items(
     release: str, suite: str, packages: list[str], *, source: str = SOURCE, preferences: str = PREFERENCES
 ) -> dict[str, str]:
     """Return the files that add a suite, by path, in the order to write them.

@@ -13,16 +13,12 @@ import pwd
 import sys
 from collections.abc import Iterator
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import context as contexts
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import manifest, proofs, store
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.context import Context
-from ansible_collections.holdfast.persistence.plugins.module_utils.files.content import give, make_folders
-from ansible_collections.holdfast.persistence.plugins.module_utils.files.rights import (
-    hand_over,
-    leave_root,
-    rights_of_user,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ..files.content import give, make_folders
+from ..files.rights import hand_over, leave_root, rights_of_user
+from ..refusal import Refusal
+from . import context as contexts
+from . import manifest, proofs, store
+from .context import Context
 
 # pgBackRest and restored servers run what database hosts sent, so they get neither dumps nor the keys of copies off site.
 POSTGRES = "postgres"

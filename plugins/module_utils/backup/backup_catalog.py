@@ -8,11 +8,11 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import asdict, dataclass, field, replace
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import retention
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.manifest import Manifest, iso, seconds
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.proofs import UPGRADE, Proof
-from ansible_collections.holdfast.persistence.plugins.module_utils.findings import Finding
-from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest.repository import Stanza, format_lsn
+from ..findings import Finding
+from ..pgbackrest.repository import Stanza, format_lsn
+from . import retention
+from .manifest import Manifest, iso, seconds
+from .proofs import UPGRADE, Proof
 
 POSTGRESQL = "postgresql"
 
@@ -197,12 +197,12 @@ def last_proved(entries: Iterable[Entry], engine: str) -> Entry | None:
     return max(proved, key=lambda item: item.end, default=None)
 
 
-def judge(entries: Sequence[Entry], limits: Mapping[str, Limits], now: float) -> list[Finding]:
+def evaluate(entries: Sequence[Entry], limits: Mapping[str, Limits], now: float) -> list[Finding]:
     """Return what is not as it should be, for each engine that limits names."""
-    return [finding for engine in sorted(limits) for finding in _judge_engine(entries, engine, limits[engine], now)]
+    return [finding for engine in sorted(limits) for finding in _evaluate_engine(entries, engine, limits[engine], now)]
 
 
-def _judge_engine(entries: Sequence[Entry], engine: str, limit: Limits, now: float) -> list[Finding]:
+def _evaluate_engine(entries: Sequence[Entry], engine: str, limit: Limits, now: float) -> list[Finding]:
     findings = []
     good, proved = last_good(entries, engine), last_proved(entries, engine)
     if limit.good and (good is None or now - good.end > limit.good):

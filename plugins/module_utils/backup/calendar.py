@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import re
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ..refusal import Refusal
 
 SHORTHANDS = frozenset(
     {

@@ -5,7 +5,7 @@ from __future__ import annotations
 
 import datetime
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.manifest import iso
+from .manifest import iso
 
 
 def now() -> datetime.datetime:

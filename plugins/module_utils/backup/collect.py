@@ -12,27 +12,19 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import (
-    backup_catalog,
-    clock,
-    offsite,
-    physical,
-    recoverability,
-    retention,
-    store,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import context as contexts
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import manifest as manifests
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import metrics as exposed
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.backup_catalog import Entry, Limits
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.context import Context
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.jobs import PREFIX
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.proofs import Proof
-from ansible_collections.holdfast.persistence.plugins.module_utils.findings import Finding, to_dict
-from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest import recovery
-from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest.repository import Stanza
-from ansible_collections.holdfast.persistence.plugins.module_utils.progress.command import run_program
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ..findings import Finding, to_dict
+from ..pgbackrest import recovery
+from ..pgbackrest.repository import Stanza
+from ..progress.command import run_program
+from ..refusal import Refusal
+from . import backup_catalog, clock, offsite, physical, recoverability, retention, store
+from . import context as contexts
+from . import manifest as manifests
+from . import metrics as exposed
+from .backup_catalog import Entry, Limits
+from .context import Context
+from .jobs import PREFIX
+from .proofs import Proof
 
 LOCAL = "local"
 TIMER_SECONDS = 15
@@ -259,7 +251,7 @@ def findings(context: Context, collected: Collected, found_jobs: Sequence[Mappin
     since = min((job["since"] for job in found_jobs), default=moment)
     result = [
         _young(finding, limits(context), moment - since)
-        for finding in backup_catalog.judge(collected.entries, limits(context), moment)
+        for finding in backup_catalog.evaluate(collected.entries, limits(context), moment)
     ]
     for name, problem in sorted(collected.repositories.items()):
         if problem:
@@ -284,7 +276,7 @@ def findings(context: Context, collected: Collected, found_jobs: Sequence[Mappin
         pending = running and finding.rule == "backup_missing"
         result.append(replace(finding, severity="warning", remedy="A backup is running.") if pending else finding)
     for job in found_jobs:
-        result += _judge_job(job, moment)
+        result += _evaluate_job(job, moment)
     return result
 
 
@@ -297,7 +289,7 @@ def _young(finding: Finding, wanted: Mapping[str, Limits], span: float) -> Findi
     return Finding(**{**to_dict(finding), "severity": "info"})
 
 
-def _judge_job(job: Mapping[str, Any], moment: float) -> list[Finding]:
+def _evaluate_job(job: Mapping[str, Any], moment: float) -> list[Finding]:
     last = job["last"]
     if not job["scheduled"]:
         return [

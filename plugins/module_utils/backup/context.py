@@ -14,11 +14,11 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.files.content import make_folders, replace_file
-from ansible_collections.holdfast.persistence.plugins.module_utils.files.lock import locked
-from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.cluster import Cluster, Member, parse_cluster
-from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.rest import Client, PatroniError
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ..files.content import make_folders, replace_file
+from ..files.lock import locked
+from ..patroni.cluster import Cluster, Member, parse_cluster
+from ..patroni.rest import Client, PatroniError
+from ..refusal import Refusal
 
 CONFIG = "/etc/holdfast/backup.json"
 JOBS = "/etc/holdfast/backup-jobs.json"
@@ -100,7 +100,7 @@ def lock(name: str, seconds: float, who: str, shared: bool = False) -> Iterator[
         os.close(descriptor)
 
 
-def look(context: Context) -> Cluster:
+def inspect(context: Context) -> Cluster:
     """Return what Patroni says of the cluster now: who leads and who follows. Raises Refusal where no member answers."""
     patroni = context.section("patroni")
     errors = []
@@ -118,7 +118,7 @@ def wait_for_leader(context: Context, seconds: float) -> Cluster:
     deadline = time.monotonic() + seconds
     while True:
         try:
-            found = look(context)
+            found = inspect(context)
             if any(member.is_leader and member.is_healthy for member in found.members):
                 return found
             problem = "the cluster has no leader that works"

@@ -9,11 +9,11 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import clock, store
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.context import Context, Result
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.jobs import Job
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.proofs import Check, Proof
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ..refusal import Refusal
+from . import clock, store
+from .context import Context, Result
+from .jobs import Job
+from .proofs import Check, Proof
 
 # What a host's configuration calls what an engine's drill needs.
 SECTIONS = {"postgresql": "pgbackrest", "valkey": "valkey", "events": "postgresql"}
@@ -64,7 +64,7 @@ def run(drills: Mapping[str, Drill], context: Context, job: Job) -> Result:
     labels: dict[str, list[str]] = {}
     for item in seen:
         labels.setdefault(item.engine, []).append(item.label)
-    return Result("proved " + ", ".join(_told(item) for item in seen), labels)
+    return Result("proved " + ", ".join(_reported(item) for item in seen), labels)
 
 
 def proof_of(seen: Seen, drill: str, moment: str) -> Proof:
@@ -90,5 +90,5 @@ def _failures(seen: Seen) -> str:
     return ", ".join(f"{check.name} ({check.detail})" for check in seen.checks if not check.ok) or "nothing was checked"
 
 
-def _told(seen: Seen) -> str:
+def _reported(seen: Seen) -> str:
     return f"{seen.engine} {seen.label} (served after {seen.rto or 0:.1f} s)"

@@ -8,8 +8,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils import own_users
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.sql import identifier, literal, unquoted
+from .. import own_users
+from ..postgresql.sql import identifier, literal, unquoted
 
 # Settings whose value is a list that is stored quoted already (pg_dump's variable_is_guc_list_quote).
 _LIST_SETTINGS = frozenset(

@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest.repository import Backup
+from ..pgbackrest.repository import Backup
 
 # The largest retention that pgBackRest accepts.
 _UNLIMITED = 9_999_999

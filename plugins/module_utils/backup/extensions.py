@@ -8,9 +8,9 @@ from __future__ import annotations
 
 import json
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.instance import Instance
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.proofs import Check
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ..refusal import Refusal
+from .instance import Instance
+from .proofs import Check
 
 # For each extension: whether its files are installed, and a query for each of its configuration tables and for each column that has
 # one of its types, also through an array or a domain.

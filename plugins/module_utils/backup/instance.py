@@ -14,14 +14,14 @@ import time
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import account
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.context import Context
-from ansible_collections.holdfast.persistence.plugins.module_utils.files.content import replace_file
-from ansible_collections.holdfast.persistence.plugins.module_utils.files.rights import rights_of_user
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.sql import PSQL_OPTIONS, conninfo
-from ansible_collections.holdfast.persistence.plugins.module_utils.progress.command import run_program
-from ansible_collections.holdfast.persistence.plugins.module_utils.progress.work import TELLING
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ..files.content import replace_file
+from ..files.rights import rights_of_user
+from ..postgresql.sql import PSQL_OPTIONS, conninfo
+from ..progress.command import run_program
+from ..progress.work import SELF_EXPLANATORY
+from ..refusal import Refusal
+from . import account
+from .context import Context
 
 USER = "postgres"
 PGBACKREST_CONFIG = "/etc/pgbackrest.conf"
@@ -148,7 +148,7 @@ def _restore(context: Context, arguments: Sequence[str], folder: str, data_dir: 
             "pgbackrest",
             f"--config={config}",
             f"--stanza={stanza}",
-            TELLING,
+            SELF_EXPLANATORY,
             "--archive-mode=off",
             f"--tablespace-map-all={folder}/tablespaces",
             *arguments,
@@ -167,8 +167,8 @@ def _write(path: str, text: str) -> None:
 
 def _configure(folder: str, data_dir: str, bin_dir: str, port: int, hot_standby: bool) -> None:
     # Recovery refuses less of these than the server had that wrote the WAL.
-    told = run_program([f"{bin_dir}/pg_controldata", data_dir], user=USER)
-    control = dict(line.split(":", 1) for line in told.splitlines() if ":" in line)
+    reported = run_program([f"{bin_dir}/pg_controldata", data_dir], user=USER)
+    control = dict(line.split(":", 1) for line in reported.splitlines() if ":" in line)
     values = {
         name: control[f"{name} setting"].strip()
         for name in (

@@ -9,9 +9,9 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import calendar
-from ansible_collections.holdfast.persistence.plugins.module_utils.programs.layout import START
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ..programs.layout import START
+from ..refusal import Refusal
+from . import calendar
 
 PREFIX = "holdfast-backup-"
 UNIT_DIR = "/etc/systemd/system"

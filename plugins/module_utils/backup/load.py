@@ -12,28 +12,14 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import clock, logical
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.context import Context
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.dump import (
-    Dump,
-    create_statement,
-    data_tables,
-    parse_toc,
-    property_statements,
-    required_roles,
-    role_statements,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.selection import Wish
-from ansible_collections.holdfast.persistence.plugins.module_utils.own_users import RESTORER
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.sql import (
-    PSQL_OPTIONS,
-    conninfo,
-    identifier,
-    literal,
-    qualified,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.progress.command import run_program
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ..own_users import RESTORER
+from ..postgresql.sql import PSQL_OPTIONS, conninfo, identifier, literal, qualified
+from ..progress.command import run_program
+from ..refusal import Refusal
+from . import clock, logical
+from .context import Context
+from .dump import Dump, create_statement, data_tables, parse_toc, property_statements, required_roles, role_statements
+from .selection import DesiredState
 
 SWAP_SECONDS = 60
 
@@ -72,30 +58,32 @@ class Server:
         self.run("psql", *options, what=f"SQL on {self.host}")
 
 
-def load(server: Server, wish: Wish, folder: str, properties: Mapping[str, Any], check: bool) -> dict[str, Any]:
+def load(
+    server: Server, desired: DesiredState, folder: str, properties: Mapping[str, Any], check: bool
+) -> dict[str, Any]:
     """Bring a dump in the directory format into the cluster; return what was done. check: only see that it can be.
 
     properties: what the database is beside its content. Raises Refusal before anything changes, or with all as it was.
     """
-    into = wish.into or wish.database
+    into = desired.into or desired.database
     exists = bool(server.query(f"SELECT 1 FROM pg_database WHERE datname = {literal(into)}"))
     # Dumps of earlier releases lack some properties, which are then taken from the database that is replaced.
     current = logical.read_properties(server.query, into) if exists else {}
     dump = Dump(folder, {**current, **properties}, parse_toc(_list(server.context, folder)))
     _require_roles(server, dump)
-    if wish.kind == "data":
+    if desired.kind == "data":
         return _load_data(server, dump, into, exists, check)
-    if wish.tables:
-        return _load_tables(server, wish, dump, exists, check)
+    if desired.tables:
+        return _load_tables(server, desired, dump, exists, check)
     used = exists and bool(server.query(USER_RELATIONS, into))
-    if used and not wish.replace:
+    if used and not desired.replace:
         raise Refusal(
             f"the database {into} exists and is not empty; nothing was changed. Restore into another one (restore_into), or "
             "set restore_replace: true: it is then kept under another name"
         )
     if check:
         return {"database": into, "replaces": used}
-    with _filled(server, wish, dump, into) as name:
+    with _filled(server, desired, dump, into) as name:
         kept = _swap(server, name, into, exists)
     return {"database": into, "replaces": used, "kept": kept, "tables": len(dump.toc.tables)}
 
@@ -122,14 +110,14 @@ def _require_roles(server: Server, dump: Dump) -> None:
 
 
 @contextlib.contextmanager
-def _filled(server: Server, wish: Wish, dump: Dump, into: str) -> Iterator[str]:
+def _filled(server: Server, desired: DesiredState, dump: Dump, into: str) -> Iterator[str]:
     """Give the name of a database that holds the dump; what was not renamed in the block is dropped again."""
     name = f"{into}_restoring"
     # Only a killed run leaves one: the name is taken by nothing else.
     server.do(f"DROP DATABASE IF EXISTS {identifier(name)} WITH (FORCE)")
     server.do(create_statement(name, dump.properties))
     try:
-        options = ["--exit-on-error", f"--jobs={wish.parallel}", f"--dbname={conninfo(name)}"]
+        options = ["--exit-on-error", f"--jobs={desired.parallel}", f"--dbname={conninfo(name)}"]
         server.run("pg_restore", *options, dump.folder)
         found = int(server.query(_COUNT_TABLES, name))
         if found < len(dump.toc.tables):
@@ -192,28 +180,28 @@ WHERE c.relkind IN ('r', 'p') AND n.nspname NOT LIKE 'pg\\_%' AND n.nspname <> '
 """
 
 
-def _load_tables(server: Server, wish: Wish, dump: Dump, exists: bool, check: bool) -> dict[str, Any]:
-    into = wish.into or wish.database
-    missing = [table for table in wish.tables if table not in dump.toc.tables]
+def _load_tables(server: Server, desired: DesiredState, dump: Dump, exists: bool, check: bool) -> dict[str, Any]:
+    into = desired.into or desired.database
+    missing = [table for table in desired.tables if table not in dump.toc.tables]
     if missing:
         raise Refusal(f"the dump has no table {missing[0]}; it has {', '.join(dump.toc.tables[:20])}")
     if not exists:
         raise Refusal(f"there is no database {into} for the tables; create it, or restore the whole database")
     present = set(server.query(_TABLE_NAMES, into).splitlines())
-    there = [table for table in wish.tables if table in present]
-    if there and not wish.replace:
+    there = [table for table in desired.tables if table in present]
+    if there and not desired.replace:
         raise Refusal(
             f"{into} has a table {there[0]} already; nothing was changed. Restore into another database (restore_into), or set "
             "restore_replace: true: it is then moved into a schema of its own"
         )
     _refuse_dependents(server, into, there)
     if check:
-        return {"database": into, "replaces": bool(there), "tables": len(wish.tables)}
+        return {"database": into, "replaces": bool(there), "tables": len(desired.tables)}
     kept = f"before_{clock.now():%Y%m%dt%H%M%S}" if there else ""
-    with _filled(server, wish, dump, f"{into}_tables") as name:
-        selected = [f"--table={qualified(table)}" for table in wish.tables]
+    with _filled(server, desired, dump, f"{into}_tables") as name:
+        selected = [f"--table={qualified(table)}" for table in desired.tables]
         text = server.run("pg_dump", *selected, f"--dbname={conninfo(name)}")
-        schemas = sorted({table.partition(".")[0] for table in wish.tables})
+        schemas = sorted({table.partition(".")[0] for table in desired.tables})
         before = [
             f"CREATE SCHEMA IF NOT EXISTS {identifier(schema)} AUTHORIZATION {identifier(_schema_owner(server, name, schema))}"
             for schema in schemas
@@ -229,7 +217,7 @@ def _load_tables(server: Server, wish: Wish, dump: Dump, exists: bool, check: bo
             f"--dbname={conninfo(into)}",
         ]
         server.run("psql", *options, given=";\n".join(before) + ";\n" + text, what=f"tables into {into}")
-    return {"database": into, "replaces": bool(there), "kept": kept, "tables": len(wish.tables)}
+    return {"database": into, "replaces": bool(there), "kept": kept, "tables": len(desired.tables)}
 
 
 def _schema_owner(server: Server, database: str, schema: str) -> str:

@@ -9,16 +9,16 @@ import shutil
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import clock, store
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import context as contexts
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import manifest as manifests
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.context import Context, Result
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.jobs import Job
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.manifest import Manifest
-from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.cluster import Member
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.sql import PSQL_OPTIONS, conninfo
-from ansible_collections.holdfast.persistence.plugins.module_utils.progress.command import run_program
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ..patroni.cluster import Member
+from ..postgresql.sql import PSQL_OPTIONS, conninfo
+from ..progress.command import run_program
+from ..refusal import Refusal
+from . import clock, store
+from . import context as contexts
+from . import manifest as manifests
+from .context import Context, Result
+from .jobs import Job
+from .manifest import Manifest
 
 ENGINE = "logical"
 DUMP = "dump"

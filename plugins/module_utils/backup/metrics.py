@@ -6,14 +6,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.backup_catalog import (
-    Entry,
-    Limits,
-    last_good,
-    last_proved,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.metrics.exposition import Sample, render
-from ansible_collections.holdfast.persistence.plugins.module_utils.metrics.families import BACKUP
+from ..metrics.exposition import Sample, render
+from ..metrics.families import BACKUP
+from .backup_catalog import Entry, Limits, last_good, last_proved
 
 
 def metrics(

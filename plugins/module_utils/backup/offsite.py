@@ -24,13 +24,13 @@ from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import backup_catalog, clock, retention, store
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import manifest as manifests
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.context import Context, Result
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.jobs import Job
-from ansible_collections.holdfast.persistence.plugins.module_utils.files.content import give, make_folders
-from ansible_collections.holdfast.persistence.plugins.module_utils.progress.command import run_program
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ..files.content import give, make_folders
+from ..progress.command import run_program
+from ..refusal import Refusal
+from . import backup_catalog, clock, retention, store
+from . import manifest as manifests
+from .context import Context, Result
+from .jobs import Job
 
 LIST_SECONDS = 300
 KEYED_DIGEST = "manifest.hmac"
@@ -104,7 +104,7 @@ class Target:
         with self._manifests(engine, listed) as folder:
             for label, sizes in sorted(listed.items()):
                 if manifests.FILE_NAME in sizes and manifests.is_label(label):
-                    found.append(_judge(engine, label, self.path(engine, label), sizes, os.path.join(folder, label)))
+                    found.append(_evaluate(engine, label, self.path(engine, label), sizes, os.path.join(folder, label)))
         return found
 
     @contextmanager
@@ -169,7 +169,7 @@ class Target:
         make_folders(partial, 0o750)
         self.rclone("copy", "--checksum", self.path(engine, label), partial)
         keyed = _taken_out(os.path.join(partial, KEYED_DIGEST))
-        found = store.look_at(partial, engine, label, deep=True)
+        found = store.inspect_one(partial, engine, label, deep=True)
         if found.problems:
             shutil.rmtree(partial)
             raise Refusal(f"{label} of {self.name} is not whole: {'; '.join(found.problems)}")
@@ -280,7 +280,7 @@ def _obscured(password: str) -> str:
     return run_program(["rclone", "obscure", "-"], given=password, what="rclone obscure").strip()
 
 
-def _judge(engine: str, label: str, location: str, sizes: Mapping[str, int], folder: str) -> store.Found:
+def _evaluate(engine: str, label: str, location: str, sizes: Mapping[str, int], folder: str) -> store.Found:
     try:
         with open(os.path.join(folder, manifests.FILE_NAME), encoding="utf-8") as file:
             text = file.read()
@@ -334,7 +334,7 @@ def _upload(context: Context, target: Target, engine: str) -> tuple[list[str], i
     labels, size = [], 0
     for found in _worth_copying(context, target, engine, missing, there):
         # What lies here is read whole before it is carried away: a rotten backup must not replace a good copy.
-        deep = store.look(context.backup_dir, engine, found.label, deep=True)
+        deep = store.inspect(context.backup_dir, engine, found.label, deep=True)
         if deep.problems or deep.manifest is None:
             raise Refusal(f"{found.path} is not whole, so it was not copied: {'; '.join(deep.problems)}")
         target.put(engine, found.label, found.path)

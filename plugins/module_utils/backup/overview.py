@@ -5,9 +5,9 @@ from __future__ import annotations
 
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import backup_catalog, clock, collect
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.context import Context
-from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest import recovery
+from ..pgbackrest import recovery
+from . import backup_catalog, clock, collect
+from .context import Context
 
 
 def report(context: Context, deep: bool = False) -> dict[str, Any]:

@@ -9,16 +9,16 @@ import time
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import clock, expiry
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import context as contexts
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.context import Context, Result
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.jobs import Job
-from ansible_collections.holdfast.persistence.plugins.module_utils.files.rights import rights_of_user
-from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest import catalog, recovery
-from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest.repository import Backup, Stanza
-from ansible_collections.holdfast.persistence.plugins.module_utils.progress.command import run_program
-from ansible_collections.holdfast.persistence.plugins.module_utils.progress.work import TELLING
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ..files.rights import rights_of_user
+from ..pgbackrest import catalog, recovery
+from ..pgbackrest.repository import Backup, Stanza
+from ..progress.command import run_program
+from ..progress.work import SELF_EXPLANATORY
+from ..refusal import Refusal
+from . import clock, expiry
+from . import context as contexts
+from .context import Context, Result
+from .jobs import Job
 
 INFO_SECONDS = 120
 # What may pass until a failover that came in between is over, and how often a backup begins anew because of one.
@@ -64,7 +64,9 @@ def plan_expiry(repository: Mapping[str, Any], backups: Sequence[Backup]) -> exp
 def _expire(context: Context, repository: Mapping[str, Any], confirmed: bool) -> Sequence[str]:
     number = repository["number"]
     plan = (
-        expiry.Expiry(((f"--repo={number}",),)) if confirmed else plan_expiry(repository, look(context, number).backups)
+        expiry.Expiry(((f"--repo={number}",),))
+        if confirmed
+        else plan_expiry(repository, inspect(context, number).backups)
     )
     for options in plan.commands:
         command(context, [*options, "expire"])
@@ -78,21 +80,21 @@ def _backup(context: Context, repository: Mapping[str, Any], kind: str) -> Backu
             contexts.require_space(
                 os.path.join(repository["path"], "backup"), 16 << 20, f"repository {repository['name']}"
             )
-    before = {item.label for item in look(context, number).backups if item.repository == number}
+    before = {item.label for item in inspect(context, number).backups if item.repository == number}
     options = [f"--repo={number}", f"--type={kind}"]
     if context.set:
         options.append(f"--annotation=set={context.set}")
     for attempt in range(1, ATTEMPTS + 1):
         leader = _leader(context)
         try:
-            command(context, [*options, TELLING, "backup"], progress=f"Backing up to {repository['name']}")
+            command(context, [*options, SELF_EXPLANATORY, "backup"], progress=f"Backing up to {repository['name']}")
             break
         except Refusal:
             # A failover in between ends a backup. Where the cluster has another leader now, it begins anew there.
             time.sleep(1)
             if attempt == ATTEMPTS or not _has_moved(context, leader):
                 raise
-    made = [item for item in look(context, number).backups if item.repository == number and item.label not in before]
+    made = [item for item in inspect(context, number).backups if item.repository == number and item.label not in before]
     if not made:
         raise Refusal("pgBackRest succeeded, but lists no new backup")
     return made[-1]
@@ -107,7 +109,7 @@ def _has_moved(context: Context, leader: tuple[str, int | None]) -> bool:
     """Whether the cluster is led by another member, or on another timeline; waits a moment for a failover under way."""
     deadline = time.monotonic() + SETTLE_SECONDS / 2
     while time.monotonic() < deadline:
-        cluster = contexts.look(context)
+        cluster = contexts.inspect(context)
         healthy = [member for member in cluster.members if member.is_leader and member.is_healthy]
         if healthy:
             return (healthy[0].name, healthy[0].timeline) != leader
@@ -122,7 +124,7 @@ def command(context: Context, arguments: Sequence[str], seconds: float | None = 
     return run_program(whole, user="postgres", seconds=seconds, progress=progress)
 
 
-def look(context: Context, number: int) -> Stanza:
+def inspect(context: Context, number: int) -> Stanza:
     """Return the backups in one repository. Raises Refusal."""
     return catalog.info(_reader(context), context.section("pgbackrest")["stanza"], number)
 
@@ -140,7 +142,7 @@ def _reader(context: Context) -> catalog.Run:
 def primary_timeline(context: Context) -> int:
     """Return the timeline of the running primary, or 0 if there is none or Patroni does not answer."""
     try:
-        members = contexts.look(context).members
+        members = contexts.inspect(context).members
     except Refusal:
         return 0
     return next((member.timeline or 0 for member in members if member.is_leader and member.is_healthy), 0)

@@ -6,22 +6,15 @@ from __future__ import annotations
 import os
 from collections.abc import Sequence
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import (
-    account,
-    clock,
-    extensions,
-    instance,
-    physical,
-    recoverability,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.context import Context
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.drill import Seen
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.jobs import Job
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.proofs import Check
-from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest import recovery
-from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest.repository import newest
-from ansible_collections.holdfast.persistence.plugins.module_utils.progress.command import run_program
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ..pgbackrest import recovery
+from ..pgbackrest.repository import newest
+from ..progress.command import run_program
+from ..refusal import Refusal
+from . import account, clock, extensions, instance, physical, recoverability
+from .context import Context
+from .drill import Seen
+from .jobs import Job
+from .proofs import Check
 
 ENGINE = "postgresql"
 PORT = 5434
@@ -94,10 +87,10 @@ def _checksums(server: instance.Instance) -> Check:
         stop = [f"{server.bin_dir}/pg_ctl", f"--pgdata={server.data_dir}", "--mode=fast", "--wait", "stop"]
         run_program(stop, user=instance.USER, seconds=CHECK_SECONDS)
         command = [f"{server.bin_dir}/pg_checksums", "--check", "--progress", f"--pgdata={server.data_dir}"]
-        told = run_program(
+        reported = run_program(
             command, user=instance.USER, seconds=CHECK_SECONDS, progress="Comparing pages with their checksums"
         )
     except Refusal as error:
         return Check("pg_checksums", False, str(error)[:400])
-    blocks = [line.strip() for line in told.splitlines() if "locks scanned" in line]
+    blocks = [line.strip() for line in reported.splitlines() if "locks scanned" in line]
     return Check("pg_checksums", True, "; ".join(blocks))

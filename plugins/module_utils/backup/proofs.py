@@ -11,8 +11,8 @@ import json
 from collections.abc import Iterable
 from dataclasses import asdict, dataclass, field
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.manifest import seconds
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ..refusal import Refusal
+from .manifest import seconds
 
 FORMAT = 1
 FOLDER = "proofs"

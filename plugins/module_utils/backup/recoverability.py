@@ -6,9 +6,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import replace
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.findings import Finding
-from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest import recovery, timelines
-from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest.catalog import Catalog
+from ..findings import Finding
+from ..pgbackrest import recovery, timelines
+from ..pgbackrest.catalog import Catalog
 
 _BACK_UP = "Take a full backup now with backup.yml."
 

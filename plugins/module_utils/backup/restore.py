@@ -10,71 +10,59 @@ import tempfile
 from collections.abc import Sequence
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import (
-    account,
-    extensions,
-    instance,
-    logical,
-    physical,
-    store,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import context as contexts
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.context import Context
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.load import (
-    USER_RELATIONS,
-    Server,
-    load,
-    load_roles,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.selection import Wish
-from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest import archiver, recovery
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.sql import conninfo, literal
-from ansible_collections.holdfast.persistence.plugins.module_utils.progress.command import run_program
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ..pgbackrest import archiver, recovery
+from ..postgresql.sql import conninfo, literal
+from ..progress.command import run_program
+from ..refusal import Refusal
+from . import account, extensions, instance, logical, physical, store
+from . import context as contexts
+from .context import Context
+from .load import USER_RELATIONS, Server, load, load_roles
+from .selection import DesiredState
 
 SCRATCH = "scratch"
 _PREFIX = "restore-"
 _WRITTEN = "SELECT pg_current_wal_lsn() - '0/0'"
 
 
-def run(context: Context, wish: Wish, check: bool = False) -> dict[str, Any]:
+def run(context: Context, desired: DesiredState, check: bool = False) -> dict[str, Any]:
     """Restore; return what was done. check: stop before anything changes. Raises Refusal."""
     leader = contexts.wait_for_leader(context, 30).leader
     if leader is None:
         raise Refusal("the cluster has no leader at this moment; run again")
-    server = Server(context, leader.host, wish.password)
-    if wish.source == "physical":
-        return _physical(context, wish, server, check)
-    found = _find(context, wish)
+    server = Server(context, leader.host, desired.password)
+    if desired.source == "physical":
+        return _physical(context, desired, server, check)
+    found = _find(context, desired)
     if found.manifest is None:
         raise Refusal(f"{found.path} has no manifest any more; name another one")
     done = {"label": found.label, "from": found.path, "primary": leader.name, "check": check}
-    if wish.kind == "globals":
+    if desired.kind == "globals":
         return {**done, **load_roles(server, os.path.join(found.path, logical.GLOBALS), check)}
     folder = os.path.join(found.path, logical.DUMP)
-    loaded = load(server, wish, folder, found.manifest.extras.get("properties") or {}, check)
+    loaded = load(server, desired, folder, found.manifest.extras.get("properties") or {}, check)
     unlogged = found.manifest.extras.get("unlogged") or []
-    return {**done, **loaded, "warnings": _omissions(wish, unlogged, "a dump from a replica")}
+    return {**done, **loaded, "warnings": _omissions(desired, unlogged, "a dump from a replica")}
 
 
-def _find(context: Context, wish: Wish) -> store.Found:
+def _find(context: Context, desired: DesiredState) -> store.Found:
     """Return the dump that is wanted, read whole and compared with its digests."""
     known = [
         item
         for item in store.read(context.backup_dir, logical.ENGINE)
         if item.manifest
         and not item.problems
-        and item.manifest.kind == wish.kind
-        and item.manifest.extras.get("database", "") == wish.database
+        and item.manifest.kind == desired.kind
+        and item.manifest.extras.get("database", "") == desired.database
     ]
     labels = ", ".join(item.label for item in known[-5:]) or "none"
-    subject = f"{wish.kind} dumps of {wish.database}" if wish.database else "dumps of the roles"
-    wanted = [item for item in known if item.label == wish.label] if wish.label else known[-1:]
+    subject = f"{desired.kind} dumps of {desired.database}" if desired.database else "dumps of the roles"
+    wanted = [item for item in known if item.label == desired.label] if desired.label else known[-1:]
     if not wanted:
-        problem = _problem_of(context, wish.label)
-        missing = f"there is no {wish.label}" if wish.label else "there are none"
+        problem = _problem_of(context, desired.label)
+        missing = f"there is no {desired.label}" if desired.label else "there are none"
         raise Refusal(f"{subject}: {problem or missing}. Good ones: {labels}. Nothing was changed")
-    deep = store.look(context.backup_dir, logical.ENGINE, wanted[0].label, deep=True)
+    deep = store.inspect(context.backup_dir, logical.ENGINE, wanted[0].label, deep=True)
     if deep.problems:
         raise Refusal(f"{deep.path} is not what was written: {'; '.join(deep.problems)}. Others: {labels}")
     return deep
@@ -83,56 +71,56 @@ def _find(context: Context, wish: Wish) -> store.Found:
 def _problem_of(context: Context, label: str) -> str:
     if label not in store.labels(context.backup_dir, logical.ENGINE):
         return ""
-    problems = store.look(context.backup_dir, logical.ENGINE, label).problems
+    problems = store.inspect(context.backup_dir, logical.ENGINE, label).problems
     return f"{label} is not usable ({'; '.join(problems)})" if problems else ""
 
 
-def _physical(context: Context, wish: Wish, server: Server, check: bool) -> dict[str, Any]:
+def _physical(context: Context, desired: DesiredState, server: Server, check: bool) -> dict[str, Any]:
     """Restore from a physical backup: into a temporary server, dump what is wanted there, and load that."""
-    plan = plan_physical(context, wish, server, check)
+    plan = plan_physical(context, desired, server, check)
     done = {"label": plan.backup.label, "from": f"repository {plan.backup.repository}", "check": check}
     parent = os.path.join(context.backup_dir, SCRATCH)
     if not check:
         _sweep(parent)
     contexts.require_space(parent, int(plan.backup.size * 1.3), f"the restore of {plan.backup.label}")
-    into = wish.into or wish.database
+    into = desired.into or desired.database
     if check:
         exists = bool(server.query(f"SELECT 1 FROM pg_database WHERE datname = {literal(into)}"))
         return {**done, "database": into, "replaces": exists and bool(server.query(USER_RELATIONS, into))}
-    arguments = [*plan.arguments, f"--db-include={wish.database}"]
+    arguments = [*plan.arguments, f"--db-include={desired.database}"]
     with tempfile.TemporaryDirectory(prefix=_PREFIX, dir=parent) as scratch:
         servers = os.path.join(context.backup_dir, account.SERVERS)
         folder = os.path.join(scratch, logical.DUMP)
-        with instance.restored(context, arguments, parent=servers, timeout=wish.timeout) as found:
-            failed = [one for one in extensions.check(found, wish.database) if not one.ok]
+        with instance.restored(context, arguments, parent=servers, timeout=desired.timeout) as found:
+            failed = [one for one in extensions.check(found, desired.database) if not one.ok]
             if failed:
                 raise Refusal(
                     "; ".join(f"Cannot read {one.name}. {one.detail}" for one in failed), "Nothing was changed"
                 )
-            unlogged = found.query(logical.UNLOGGED, wish.database).splitlines()
-            properties = logical.read_properties(found.query, wish.database)
+            unlogged = found.query(logical.UNLOGGED, desired.database).splitlines()
+            properties = logical.read_properties(found.query, desired.database)
             run_program(
                 [
                     logical.program(context, "pg_dump"),
                     "--format=directory",
                     f"--file={folder}",
-                    f"--jobs={wish.parallel}",
+                    f"--jobs={desired.parallel}",
                     f"--host={found.folder}",
                     f"--port={found.port}",
                     "--username=postgres",
-                    f"--dbname={conninfo(wish.database)}",
+                    f"--dbname={conninfo(desired.database)}",
                 ],
                 what=f"pg_dump of {plan.backup.label}",
             )
             seconds = found.restore_seconds + found.start_seconds
-        loaded = load(server, wish, folder, properties, check)
-        warnings = [*plan.warnings, *_omissions(wish, unlogged, "a physical backup")]
+        loaded = load(server, desired, folder, properties, check)
+        warnings = [*plan.warnings, *_omissions(desired, unlogged, "a physical backup")]
         return {**done, **loaded, "seconds": round(seconds, 1), "warnings": warnings}
 
 
-def _omissions(wish: Wish, unlogged: Sequence[str], source: str) -> list[str]:
+def _omissions(desired: DesiredState, unlogged: Sequence[str], source: str) -> list[str]:
     """Return a warning that names the unlogged tables whose rows the source lacks, if there are any."""
-    tables = ", ".join(table for table in unlogged if not wish.tables or table in wish.tables)
+    tables = ", ".join(table for table in unlogged if not desired.tables or table in desired.tables)
     return (
         [f"These unlogged tables are restored empty, because {source} cannot hold their rows: {tables}"]
         if tables
@@ -146,10 +134,10 @@ def _sweep(parent: str) -> None:
         shutil.rmtree(path)
 
 
-def plan_physical(context: Context, wish: Wish, server: Server, check: bool) -> recovery.Plan:
+def plan_physical(context: Context, desired: DesiredState, server: Server, check: bool) -> recovery.Plan:
     """Return backup and target. Raises Refusal for a target that can't be reached, and says what can."""
-    target = recovery.parse_target(wish.type, wish.target)
-    request = recovery.Request(target, wish.exclusive, wish.label, wish.timeline, wish.system_identifier)
+    target = recovery.parse_target(desired.type, desired.target)
+    request = recovery.Request(target, desired.exclusive, desired.label, desired.timeline, desired.system_identifier)
     if check:
         return physical.plan(context, physical.read(context), request, int(server.query(_WRITTEN)))
     archiver.flush(server.query)

@@ -11,20 +11,14 @@ import sys
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import (
-    account,
-    clock,
-    collect,
-    offsite,
-    store,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import context as contexts
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import manifest as manifests
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.context import Context, Result
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.jobs import Job
-from ansible_collections.holdfast.persistence.plugins.module_utils.files.content import make_folders, replace_file
-from ansible_collections.holdfast.persistence.plugins.module_utils.progress.note import Note
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ..files.content import make_folders, replace_file
+from ..progress.note import Note
+from ..refusal import Refusal
+from . import account, clock, collect, offsite, store
+from . import context as contexts
+from . import manifest as manifests
+from .context import Context, Result
+from .jobs import Job
 
 # The code of each kind, which raises Refusal.
 Engines = Mapping[str, Callable[[Context, Job], Result]]
@@ -48,18 +42,18 @@ def run(context: Context, job: Job, engines: Engines, force: bool = False) -> Re
     Parameters: engines, for kinds of jobs that need more than files; force, also where another host's turn is. Raises Refusal.
     """
     try:
-        with _told(context, job) as told:
+        with _reported(context, job) as reported:
             reason = "" if force else _not_here(context, job)
             if reason:
-                told["result"] = Result(reason, {}, skipped=True)
+                reported["result"] = Result(reason, {}, skipped=True)
             else:
                 # Engines note their own figures; where one has none, this tells for how long the job runs.
                 with Note(f"Job {job.name}"):
-                    told["result"] = _locked(context, job, engines)
+                    reported["result"] = _locked(context, job, engines)
     finally:
         # A failure, too, is to be told at once.
         _after(context, job)
-    return told["result"]
+    return reported["result"]
 
 
 def _not_here(context: Context, job: Job) -> str:
@@ -68,7 +62,7 @@ def _not_here(context: Context, job: Job) -> str:
     member = context.section("patroni").get("member")
     if not member:
         raise Refusal(f"job {job.name}: where is {job.where}, but this host has no PostgreSQL; use here")
-    return contexts.reason_to_skip(contexts.look(context), member, job.where)
+    return contexts.reason_to_skip(contexts.inspect(context), member, job.where)
 
 
 def _locked(context: Context, job: Job, engines: Engines) -> Result:
@@ -91,7 +85,7 @@ def _function(job: Job, engines: Engines) -> Callable[[Context, Job], Result]:
 
 
 @contextlib.contextmanager
-def _told(context: Context, job: Job) -> Iterator[dict[str, Result]]:
+def _reported(context: Context, job: Job) -> Iterator[dict[str, Result]]:
     """Write that a job runs, and how it ended, for whoever asks later."""
     begun: dict[str, Any] = {
         "job": job.name,
@@ -102,16 +96,16 @@ def _told(context: Context, job: Job) -> Iterator[dict[str, Result]]:
         "process_start": collect.process_start(os.getpid()),
     }
     contexts.write_state(context, job.name, {**begun, "state": "running", "ok": False, "message": "runs"})
-    told: dict[str, Result] = {}
+    reported: dict[str, Result] = {}
     try:
-        yield told
+        yield reported
     except BaseException as error:
         known = isinstance(error, Refusal)
         message = str(error) if known else f"{type(error).__name__}: {error}"
         ended = {"state": "failed", "ok": False, "end": clock.stamp(), "message": message}
         contexts.write_state(context, job.name, {**begun, **ended})
         raise
-    result = told["result"]
+    result = reported["result"]
     ended = {
         "state": "skipped" if result.skipped else "done",
         "ok": True,
@@ -186,7 +180,7 @@ def prune(context: Context, job: Job) -> Result:
         with contexts.lock(engine, job.wait, f"job {job.name}"), contexts.lock(STORE, job.wait, f"job {job.name}"):
             store.sweep(context.backup_dir, engine)
             for label, reason in doomed(context, engine):
-                found = store.look(context.backup_dir, engine, label)
+                found = store.inspect(context.backup_dir, engine, label)
                 store.remove(context.backup_dir, engine, label, reason, clock.stamp())
                 gone.setdefault(engine, []).append(label)
                 size += found.manifest.bytes if found.manifest else 0

@@ -8,8 +8,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.logical import SECTION_OPTIONS
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ..refusal import Refusal
+from .logical import SECTION_OPTIONS
 
 SOURCES = ("logical", "physical")
 _LONGEST = 63
@@ -17,7 +17,7 @@ _TABLE = re.compile(r"^[^.]+\.[^.]+$")
 
 
 @dataclass(frozen=True)
-class Wish:
+class DesiredState:
     """What to restore.
 
     source: a dump or a physical backup; label: of which, empty for the newest; database: what is restored, empty for the roles;
@@ -43,32 +43,34 @@ class Wish:
     password: str = field(default="", repr=False)
 
 
-def parse_wish(content: Mapping[str, Any]) -> Wish:
+def parse_desired(content: Mapping[str, Any]) -> DesiredState:
     """Return the wish in plain data. Raises Refusal for what can't be."""
-    unknown = sorted(set(content) - set(Wish.__dataclass_fields__))
+    unknown = sorted(set(content) - set(DesiredState.__dataclass_fields__))
     if unknown:
         raise Refusal(f"restore: {', '.join(unknown)} is unknown")
     values = {key: value for key, value in content.items() if value is not None}
-    wish = Wish(**{**values, "tables": tuple(values.get("tables", ()))})
-    if wish.source not in SOURCES:
-        raise Refusal(f"restore_source {wish.source!r}: allowed are {', '.join(SOURCES)}")
-    if wish.kind not in (*SECTION_OPTIONS, "globals"):
-        raise Refusal(f"restore_kind {wish.kind!r}: allowed are full, schema, data, globals")
-    if not wish.database and (wish.source == "physical" or wish.kind != "globals"):
+    desired = DesiredState(**{**values, "tables": tuple(values.get("tables", ()))})
+    if desired.source not in SOURCES:
+        raise Refusal(f"restore_source {desired.source!r}: allowed are {', '.join(SOURCES)}")
+    if desired.kind not in (*SECTION_OPTIONS, "globals"):
+        raise Refusal(f"restore_kind {desired.kind!r}: allowed are full, schema, data, globals")
+    if not desired.database and (desired.source == "physical" or desired.kind != "globals"):
         raise Refusal("restore_database is missing: name the database to restore")
-    if wish.source == "physical" and wish.kind != "full":
+    if desired.source == "physical" and desired.kind != "full":
         raise Refusal("restore_kind is for dumps only: leave it out with restore_source physical")
-    if wish.source == "logical" and (wish.type != "latest" or wish.target):
+    if desired.source == "logical" and (desired.type != "latest" or desired.target):
         raise Refusal("a dump holds one moment: restore_type and restore_target need restore_source physical")
-    if (wish.into or wish.database) in ("postgres", "template0", "template1"):
+    if (desired.into or desired.database) in ("postgres", "template0", "template1"):
         raise Refusal(
-            f"{wish.into or wish.database} is the cluster's own: restore into another database (restore_into)"
+            f"{desired.into or desired.database} is the cluster's own: restore into another database (restore_into)"
         )
-    wrong = [name for name in wish.tables if not _TABLE.match(name)]
+    wrong = [name for name in desired.tables if not _TABLE.match(name)]
     if wrong:
         raise Refusal(f"restore_tables: {wrong[0]!r}; each is schema.table, such as public.orders")
-    if wish.tables and wish.kind != "full":
+    if desired.tables and desired.kind != "full":
         raise Refusal("restore_tables needs a full dump: restore_kind is not full")
-    if len(wish.into or wish.database) > _LONGEST - 24:
-        raise Refusal(f"restore_into {wish.into or wish.database!r} is too long: at most {_LONGEST - 24} characters")
-    return wish
+    if len(desired.into or desired.database) > _LONGEST - 24:
+        raise Refusal(
+            f"restore_into {desired.into or desired.database!r} is too long: at most {_LONGEST - 24} characters"
+        )
+    return desired

@@ -11,11 +11,11 @@ import shutil
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import manifest as manifests
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import proofs
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.manifest import File, Manifest
-from ansible_collections.holdfast.persistence.plugins.module_utils.files.content import make_folders, replace_file, sync
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ..files.content import make_folders, replace_file, sync
+from ..refusal import Refusal
+from . import manifest as manifests
+from . import proofs
+from .manifest import File, Manifest
 
 DELETIONS = "deletions.jsonl"
 _CHUNK = 1 << 20
@@ -88,12 +88,12 @@ def describe(folder: str) -> tuple[File, ...]:
     )
 
 
-def look(backup_dir: str, engine: str, label: str, deep: bool = False) -> Found:
+def inspect(backup_dir: str, engine: str, label: str, deep: bool = False) -> Found:
     """Return one backup and what is wrong with it; with deep, contents are compared with their digests."""
-    return look_at(os.path.join(backup_dir, engine, label), engine, label, deep)
+    return inspect_one(os.path.join(backup_dir, engine, label), engine, label, deep)
 
 
-def look_at(path: str, engine: str, label: str, deep: bool = False) -> Found:
+def inspect_one(path: str, engine: str, label: str, deep: bool = False) -> Found:
     """Return the backup of that label in a folder, whatever the folder is called."""
     try:
         with open(os.path.join(path, manifests.FILE_NAME), encoding="utf-8") as file:
@@ -127,7 +127,7 @@ def names(backup_dir: str, engine: str) -> list[str]:
 
 def read(backup_dir: str, engine: str, deep: bool = False) -> list[Found]:
     """Return all backups of an engine, oldest first."""
-    return [look(backup_dir, engine, label, deep) for label in labels(backup_dir, engine)]
+    return [inspect(backup_dir, engine, label, deep) for label in labels(backup_dir, engine)]
 
 
 def sweep(backup_dir: str, engine: str, skip: str = "") -> list[str]:

@@ -66,7 +66,7 @@ def prefix(path: str, kind: str) -> Permission:
     return Permission(encode(path.encode()), encode(bytes(end)), PERMISSIONS[kind])
 
 
-def wished_users(options: Iterable[Mapping]) -> list[User]:
+def requested_users(options: Iterable[Mapping]) -> list[User]:
     """Return the users that a module's option `users` wishes. Raises ValueError for a permission that makes no sense."""
     return [
         User(
@@ -97,9 +97,9 @@ def plan(root_password: str, users: Iterable[User], state: State, absent: Iterab
 
     Authentication is turned on last. The password of root changes at the end, too: with it etcd forgets who asks.
     """
-    wished = [User(ROOT, root_password), *users]
+    requested = [User(ROOT, root_password), *users]
     steps = []
-    for user in wished:
+    for user in requested:
         steps += _role_steps(user, state)
         steps += _user_steps(user, state)
     for name in absent:

@@ -149,7 +149,7 @@ class Client:
         The iterator ends when nothing came for `idle` seconds, or the member ended the stream. Raises EtcdError.
         """
         endpoint = self._answered or self._connection.endpoints[0]
-        with told_by(endpoint):
+        with reported_by(endpoint):
             response = self._open(endpoint, path, body, with_token=True, timeout=idle)
         with response:
             yield results_of(response)
@@ -163,7 +163,7 @@ class Client:
         return first_answer(sorted(self._connection.endpoints, key=lambda each: each != self._answered), ask)
 
     def _request(self, endpoint: str, path: str, body: dict, with_token: bool) -> dict:
-        with told_by(endpoint), self._open(endpoint, path, body, with_token, self._connection.timeout) as response:
+        with reported_by(endpoint), self._open(endpoint, path, body, with_token, self._connection.timeout) as response:
             return json.load(response)
 
     def _open(self, endpoint: str, path: str, body: dict, with_token: bool, timeout: float) -> http.client.HTTPResponse:
@@ -175,7 +175,7 @@ class Client:
 
 
 @contextlib.contextmanager
-def told_by(endpoint: str) -> Iterator[None]:
+def reported_by(endpoint: str) -> Iterator[None]:
     """Raise what goes wrong in the block as EtcdError of that member."""
     try:
         yield

@@ -7,7 +7,7 @@ from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import asdict, dataclass
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.findings import Finding
+from ..findings import Finding
 
 # A member that applies entries this much later than the first one is not keeping up.
 LAG_ENTRIES = 1000
@@ -124,20 +124,20 @@ def parse_alarms(answer: Mapping) -> tuple[Alarm, ...]:
     return tuple(Alarm(str(item.get("memberID", "0")), item.get("alarm", "NONE")) for item in answer.get("alarms", []))
 
 
-def judge(cluster: Cluster, quota: int = DEFAULT_QUOTA, declared: Sequence[str] = ()) -> list[Finding]:
+def evaluate(cluster: Cluster, quota: int = DEFAULT_QUOTA, declared: Sequence[str] = ()) -> list[Finding]:
     """Return every broken rule.
 
     Parameters: quota, the members' limit of the database's size, in bytes; declared, the names that the members should
     have, or nothing to leave that unjudged.
     """
     findings = [
-        *_judge_membership(cluster, declared),
-        *_judge_members(cluster),
-        *_judge_quorum(cluster),
-        *_judge_leader(cluster),
-        *_judge_alarms(cluster),
-        *_judge_progress(cluster),
-        *_judge_size(cluster, quota),
+        *_evaluate_membership(cluster, declared),
+        *_evaluate_members(cluster),
+        *_evaluate_quorum(cluster),
+        *_evaluate_leader(cluster),
+        *_evaluate_alarms(cluster),
+        *_evaluate_progress(cluster),
+        *_evaluate_size(cluster, quota),
     ]
     if cluster.auth_enabled is False:
         findings.append(
@@ -165,7 +165,7 @@ def no_answer(error: Exception) -> Finding:
     )
 
 
-def _judge_membership(cluster: Cluster, declared: Sequence[str]) -> Iterable[Finding]:
+def _evaluate_membership(cluster: Cluster, declared: Sequence[str]) -> Iterable[Finding]:
     names = sorted(member.label for member in cluster.members)
     if declared and names != sorted(declared):
         remedy = (
@@ -175,7 +175,7 @@ def _judge_membership(cluster: Cluster, declared: Sequence[str]) -> Iterable[Fin
         yield Finding("etcd_members", "critical", "etcd", ", ".join(names), ", ".join(sorted(declared)), remedy)
 
 
-def _judge_members(cluster: Cluster) -> Iterable[Finding]:
+def _evaluate_members(cluster: Cluster) -> Iterable[Finding]:
     for member in cluster.members:
         if member.status is None:
             yield Finding(
@@ -197,7 +197,7 @@ def _judge_members(cluster: Cluster) -> Iterable[Finding]:
             )
 
 
-def _judge_quorum(cluster: Cluster) -> Iterable[Finding]:
+def _evaluate_quorum(cluster: Cluster) -> Iterable[Finding]:
     voters = len(cluster.voters)
     up = sum(1 for member in cluster.voters if member.status is not None)
     found = f"{up} of {voters} voters answer, {cluster.quorum} are the quorum"
@@ -212,7 +212,7 @@ def _judge_quorum(cluster: Cluster) -> Iterable[Finding]:
         yield Finding("etcd_even_members", "warning", "etcd", f"{voters} voters", "an odd number", remedy)
 
 
-def _judge_leader(cluster: Cluster) -> Iterable[Finding]:
+def _evaluate_leader(cluster: Cluster) -> Iterable[Finding]:
     leaders = {member.label: member.status.leader for member in cluster.members if member.status is not None}
     known = {leader for leader in leaders.values() if leader}
     followers = [label for label, leader in leaders.items() if not leader]
@@ -236,7 +236,7 @@ ALARM_REMEDIES = {
 }
 
 
-def _judge_alarms(cluster: Cluster) -> Iterable[Finding]:
+def _evaluate_alarms(cluster: Cluster) -> Iterable[Finding]:
     labels = {member.member_id: member.label for member in cluster.members}
     for alarm in cluster.alarms:
         remedy = ALARM_REMEDIES.get(alarm.kind, "See etcd's documentation of this alarm.")
@@ -244,7 +244,7 @@ def _judge_alarms(cluster: Cluster) -> Iterable[Finding]:
         yield Finding("etcd_alarm", "critical", labels.get(alarm.member_id, alarm.member_id), found, "none", remedy)
 
 
-def _judge_progress(cluster: Cluster) -> Iterable[Finding]:
+def _evaluate_progress(cluster: Cluster) -> Iterable[Finding]:
     alive = [(member, member.status) for member in cluster.members if member.status is not None]
     if not alive:
         return
@@ -262,7 +262,7 @@ def _judge_progress(cluster: Cluster) -> Iterable[Finding]:
         yield Finding("etcd_versions", "warning", "etcd", ", ".join(versions), "one version", remedy)
 
 
-def _judge_size(cluster: Cluster, quota: int) -> Iterable[Finding]:
+def _evaluate_size(cluster: Cluster, quota: int) -> Iterable[Finding]:
     for member in cluster.members:
         if member.status is not None and member.status.db_size > quota * QUOTA_SHARE:
             found = f"{member.status.db_size} bytes, of which {member.status.db_size_in_use} in use"

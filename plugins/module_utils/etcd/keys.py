@@ -12,8 +12,8 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.etcd.access import encode, prefix
-from ansible_collections.holdfast.persistence.plugins.module_utils.etcd.client import Client, EtcdError
+from .access import encode, prefix
+from .client import Client, EtcdError
 
 NOT_FOUND = "requested lease not found"
 

@@ -11,12 +11,12 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.etcd.cluster import Cluster, Member
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ..refusal import Refusal
+from .cluster import Cluster, Member
 
 
 @dataclass(frozen=True)
-class Wish:
+class DesiredState:
     """What is asked for.
 
     state: `joined`, the cluster knows the member, so that its server may start; `voting`, it counts for the quorum; `moved`, the cluster
@@ -41,24 +41,24 @@ class Step:
     text: str
 
 
-def plan(cluster: Cluster, wish: Wish) -> tuple[Step, ...]:
+def plan(cluster: Cluster, desired: DesiredState) -> tuple[Step, ...]:
     """Return the steps to the wish. Raises Refusal."""
-    member = find(cluster, wish)
-    if wish.state == "absent":
-        return _plan_absent(cluster, member, wish)
-    if wish.state == "joined":
-        return _plan_joined(cluster, member, wish)
-    if wish.state == "moved":
-        return _plan_moved(cluster, wish)
+    member = find(cluster, desired)
+    if desired.state == "absent":
+        return _plan_absent(cluster, member, desired)
+    if desired.state == "joined":
+        return _plan_joined(cluster, member, desired)
+    if desired.state == "moved":
+        return _plan_moved(cluster, desired)
     if member is None:
-        raise Refusal(f"{wish.name} is not a member of the cluster ({_names(cluster)}): add it first (site.yml)")
-    return (Step("promote", member.member_id, f"promote {wish.name} to a voter"),) if member.is_learner else ()
+        raise Refusal(f"{desired.name} is not a member of the cluster ({_names(cluster)}): add it first (site.yml)")
+    return (Step("promote", member.member_id, f"promote {desired.name} to a voter"),) if member.is_learner else ()
 
 
-def find(cluster: Cluster, wish: Wish) -> Member | None:
+def find(cluster: Cluster, desired: DesiredState) -> Member | None:
     """Return the member that the wish is about: by its address, or else by its name."""
-    by_address = (member for member in cluster.members if wish.peer_url in member.peer_urls)
-    by_name = (member for member in cluster.members if member.name == wish.name)
+    by_address = (member for member in cluster.members if desired.peer_url in member.peer_urls)
+    by_name = (member for member in cluster.members if member.name == desired.name)
     return next(by_address, None) or next(by_name, None)
 
 
@@ -67,60 +67,63 @@ def has_started(member: Member) -> bool:
     return bool(member.client_urls)
 
 
-def initial_cluster(cluster: Cluster, wish: Wish) -> str:
+def initial_cluster(cluster: Cluster, desired: DesiredState) -> str:
     """Return ETCD_INITIAL_CLUSTER for the server of a member that has joined: all members, itself by its own name."""
-    own = find(cluster, wish)
+    own = find(cluster, desired)
     pairs = [
-        f"{wish.name if member == own else member.name or member.member_id}={url}"
+        f"{desired.name if member == own else member.name or member.member_id}={url}"
         for member in cluster.members
         for url in member.peer_urls
     ]
     return ",".join(pairs)
 
 
-def _plan_joined(cluster: Cluster, member: Member | None, wish: Wish) -> tuple[Step, ...]:
-    add = Step("add", "", f"add {wish.name} ({wish.peer_url}) as a learner")
+def _plan_joined(cluster: Cluster, member: Member | None, desired: DesiredState) -> tuple[Step, ...]:
+    add = Step("add", "", f"add {desired.name} ({desired.peer_url}) as a learner")
     if member is None:
-        if wish.has_data:
+        if desired.has_data:
             raise Refusal(
-                f"{wish.name} has data of a member, but the cluster ({_names(cluster)}) does not know it. Data of a removed member, or of "
+                f"{desired.name} has data of a member, but the cluster ({_names(cluster)}) does not know it. "
+                "Data of a removed member, or of "
                 "another cluster, is never used again: move the folder aside on that host, then run again"
             )
         _refuse_second_learner(cluster, None)
         return (add,)
-    if wish.peer_url not in member.peer_urls:
+    if desired.peer_url not in member.peer_urls:
         raise Refusal(
-            f"{wish.name} is a member at {', '.join(member.peer_urls)}, not at {wish.peer_url}: carry the cluster to "
+            f"{desired.name} is a member at {', '.join(member.peer_urls)}, not at {desired.peer_url}: carry the cluster to "
             "the new address (renumber.yml), or give the host its address back"
         )
-    if wish.has_data is not False or not has_started(member):
+    if desired.has_data is not False or not has_started(member):
         return ()
     # A voter that lost its data has forgotten what it voted for: only as a new member may it vote again.
     _refuse_second_learner(cluster, member)
     _guard_removal(cluster, member, 0)
-    return (Step("remove", member.member_id, f"remove {wish.name}, which lost its data"), add)
+    return (Step("remove", member.member_id, f"remove {desired.name}, which lost its data"), add)
 
 
-def _plan_moved(cluster: Cluster, wish: Wish) -> tuple[Step, ...]:
-    member = next((member for member in cluster.members if member.name == wish.name), None)
+def _plan_moved(cluster: Cluster, desired: DesiredState) -> tuple[Step, ...]:
+    member = next((member for member in cluster.members if member.name == desired.name), None)
     if member is None:
-        raise Refusal(f"{wish.name} is not a member of the cluster ({_names(cluster)}): add it first (site.yml)")
-    if member.peer_urls == (wish.peer_url,):
+        raise Refusal(f"{desired.name} is not a member of the cluster ({_names(cluster)}): add it first (site.yml)")
+    if member.peer_urls == (desired.peer_url,):
         return ()
     for other in cluster.members:
-        if other != member and wish.peer_url in other.peer_urls:
+        if other != member and desired.peer_url in other.peer_urls:
             raise Refusal(
-                f"{wish.peer_url} is still the address of {other.label}: let that member move first, to an address that no member has"
+                f"{desired.peer_url} is still the address of {other.label}: let that member move first, to an address that no member has"
             )
     return (
-        Step("update", member.member_id, f"move {wish.name} from {', '.join(member.peer_urls)} to {wish.peer_url}"),
+        Step(
+            "update", member.member_id, f"move {desired.name} from {', '.join(member.peer_urls)} to {desired.peer_url}"
+        ),
     )
 
 
-def _plan_absent(cluster: Cluster, member: Member | None, wish: Wish) -> tuple[Step, ...]:
+def _plan_absent(cluster: Cluster, member: Member | None, desired: DesiredState) -> tuple[Step, ...]:
     if member is None:
         return ()
-    _guard_removal(cluster, member, wish.spare)
+    _guard_removal(cluster, member, desired.spare)
     return (Step("remove", member.member_id, f"remove {member.label}"),)
 
 

@@ -8,30 +8,10 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.etcd.access import (
-    ROOT,
-    State,
-    User,
-    parse_permissions,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.etcd.client import (
-    Client,
-    EtcdError,
-    argument_spec,
-    from_params,
-    patiently,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.etcd.cluster import (
-    Cluster,
-    Member,
-    judge,
-    no_answer,
-    parse_alarms,
-    parse_members,
-    parse_status,
-    to_dict,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.findings import by_severity
+from ..findings import by_severity
+from .access import ROOT, State, User, parse_permissions
+from .client import Client, EtcdError, argument_spec, from_params, patiently
+from .cluster import Cluster, Member, evaluate, no_answer, parse_alarms, parse_members, parse_status, to_dict
 
 ARGUMENTS: dict[str, Any] = {
     **argument_spec(),
@@ -48,7 +28,7 @@ def examine(params: dict[str, Any]) -> dict[str, Any]:
         cluster = patiently(lambda: read_cluster(client, bool(params["username"])), params["patience"])
     except EtcdError as error:
         return {"findings": [no_answer(error)]}
-    findings = by_severity(judge(cluster, params["quota_mebibytes"] * 1024**2, params["declared_members"]))
+    findings = by_severity(evaluate(cluster, params["quota_mebibytes"] * 1024**2, params["declared_members"]))
     return {"cluster": to_dict(cluster), "findings": findings}
 
 
@@ -68,9 +48,9 @@ def read_cluster(client: Client, has_user: bool) -> Cluster:
     auth_enabled = client.log_in() if has_user else None
     members = parse_members(client.ask("/v3/cluster/member/list"))
     with ThreadPoolExecutor(max_workers=max(1, len(members))) as pool:
-        told = tuple(pool.map(lambda member: with_status(client, member), members))
+        reported = tuple(pool.map(lambda member: with_status(client, member), members))
     alarms = parse_alarms(client.ask("/v3/maintenance/alarm", {"action": "GET"})) if has_user else ()
-    return Cluster(tuple(sorted(told, key=lambda member: member.label)), alarms, auth_enabled)
+    return Cluster(tuple(sorted(reported, key=lambda member: member.label)), alarms, auth_enabled)
 
 
 def read_access(client: Client, users: Sequence[User], root_password: str, absent: Sequence[str]) -> State:
@@ -79,8 +59,8 @@ def read_access(client: Client, users: Sequence[User], root_password: str, absen
     names = {ROOT, *(user.name for user in users), *absent}
     found_users = names & set(client.ask("/v3/auth/user/list").get("users", []))
     found_roles = names & set(client.ask("/v3/auth/role/list").get("roles", []))
-    wished = [User(ROOT, root_password), *users]
-    known = {user.name for user in wished if enabled and client.knows(user.name, user.password)}
+    requested = [User(ROOT, root_password), *users]
+    known = {user.name for user in requested if enabled and client.knows(user.name, user.password)}
     return State(
         enabled=enabled,
         users={name: tuple(client.ask("/v3/auth/user/get", {"name": name}).get("roles", [])) for name in found_users},

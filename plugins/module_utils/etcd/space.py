@@ -10,8 +10,8 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.etcd.cluster import QUOTA_SHARE, Cluster, Member
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ..refusal import Refusal
+from .cluster import QUOTA_SHARE, Cluster, Member
 
 NOSPACE = "NOSPACE"
 

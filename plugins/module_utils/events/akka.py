@@ -13,11 +13,11 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.events.marten import Task
-from ansible_collections.holdfast.persistence.plugins.module_utils.events.ranges import Range
-from ansible_collections.holdfast.persistence.plugins.module_utils.events.shape import Column, Table
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.sql import identifier, literal
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ..postgresql.sql import identifier, literal
+from ..refusal import Refusal
+from .marten import Task
+from .ranges import Range
+from .shape import Column, Table
 
 MAPPINGS = ("default", "postgresql")
 SCHEMAS = {"default": ("public", "public"), "postgresql": ("akka_journal", "akka_snapshots")}

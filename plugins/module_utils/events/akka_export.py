@@ -5,20 +5,12 @@ from __future__ import annotations
 
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.events import akka, ranges
-from ansible_collections.holdfast.persistence.plugins.module_utils.events import archive as archives
-from ansible_collections.holdfast.persistence.plugins.module_utils.events.akka import Journal
-from ansible_collections.holdfast.persistence.plugins.module_utils.events.export import (
-    PROGRAM,
-    Made,
-    Order,
-    Place,
-    Writer,
-    existing,
-    tables_told,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.events.marten import Task
-from ansible_collections.holdfast.persistence.plugins.module_utils.events.psql import Reach, Session
+from . import akka, ranges
+from . import archive as archives
+from .akka import Journal
+from .export import PROGRAM, Made, Order, Place, Writer, existing, reported_tables
+from .marten import Task
+from .psql import Reach, Session
 
 
 def read(session: Session, mapping: str, schema: str, snapshot_schema: str) -> Journal:
@@ -42,10 +34,10 @@ def export(reach: Reach, place: Place, order: Order, *, check: bool = False) -> 
         tasks = akka.tasks(journal, planned)
         if check:
             return {"shape": akka.describe(journal), "events": int(number), "parts": [task.file for task in tasks]}
-        told = {
+        reported = {
             "kind": archives.AKKA,
             "shape": {**akka.describe(journal), "lost": [row[0] for row in holder.rows(akka.lost_query(journal))]},
-            "tables": tables_told(journal.tables, tasks),
+            "tables": reported_tables(journal.tables, tasks),
             "sequences": {"": holder.count(given(journal))},
         }
 
@@ -56,7 +48,7 @@ def export(reach: Reach, place: Place, order: Order, *, check: bool = False) -> 
             number, old = holder.rows(ranges.unchanged_query(table, where, oldest))[0]
             return int(number) == rows and old == "t"
 
-        return Writer(reach, place, order, holder, told, unchanged).write(tasks)
+        return Writer(reach, place, order, holder, reported, unchanged).write(tasks)
 
 
 def given(journal: Journal) -> str:

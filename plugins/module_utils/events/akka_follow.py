@@ -7,8 +7,8 @@ here, too. An actor that writes here already is left alone: only rows as old as 
 
 from __future__ import annotations
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.events.akka import FRESH, STAGE, Journal
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.sql import identifier
+from ..postgresql.sql import identifier
+from .akka import FRESH, STAGE, Journal
 
 ACTORS, KEPT, PROOFS = "actors", "kept", "proofs"
 # Columns with their types of the tables that only such an archive has.

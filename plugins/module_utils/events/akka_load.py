@@ -7,29 +7,23 @@ import os
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.events import akka, encryption, psql
-from ansible_collections.holdfast.persistence.plugins.module_utils.events import akka_follow as follow
-from ansible_collections.holdfast.persistence.plugins.module_utils.events import archive as archives
-from ansible_collections.holdfast.persistence.plugins.module_utils.events.akka import Journal
-from ansible_collections.holdfast.persistence.plugins.module_utils.events.akka_export import given, read
-from ansible_collections.holdfast.persistence.plugins.module_utils.events.archive import Archive, Part
-from ansible_collections.holdfast.persistence.plugins.module_utils.events.psql import Reach, Session, SqlError
-from ansible_collections.holdfast.persistence.plugins.module_utils.events.shape import Table, missing_columns
-from ansible_collections.holdfast.persistence.plugins.module_utils.events.target import (
-    BATCH,
-    NAMED,
-    PROGRAM,
-    REFUSE,
-    require_alone,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.sql import identifier, literal
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ..postgresql.sql import identifier, literal
+from ..refusal import Refusal
+from . import akka, encryption, psql
+from . import akka_follow as follow
+from . import archive as archives
+from .akka import Journal
+from .akka_export import given, read
+from .archive import Archive, Part
+from .psql import Reach, Session, SqlError
+from .shape import Table, missing_columns
+from .target import BATCH, NAMED, PROGRAM, REFUSE, require_alone
 
 LOCK_SECONDS = 30
 
 
 @dataclass(frozen=True)
-class Wish:
+class DesiredState:
     """How to import. mapping, schema and snapshot_schema: of the journal. ordering: `dense` gives numbers without holes, `keep` those
     of the archive. on_conflict: `refuse` or `skip` ids that can't be taken. batch: events of one transaction. offsets: times in ticks that
     readers by tag have stored, by a name for each. identity: opens an encrypted archive."""
@@ -69,18 +63,18 @@ class Outcome:
         return bool(self.inserted or self.snapshots or self.metadata or self.deleted)
 
 
-def load(reach: Reach, archive: Archive, folder: str, wish: Wish, *, check: bool = False) -> Outcome:
+def load(reach: Reach, archive: Archive, folder: str, desired: DesiredState, *, check: bool = False) -> Outcome:
     """Import an archive whose files were compared with their digests; with check only tell what would happen. Raises Refusal."""
     archives.require_importable(archive, archives.AKKA)
-    encryption.require_identity(archive, folder, wish.identity)
+    encryption.require_identity(archive, folder, desired.identity)
     with Session(reach, PROGRAM) as session:
-        journal = read(session, wish.mapping, wish.schema, wish.snapshot_schema)
+        journal = read(session, desired.mapping, desired.schema, desired.snapshot_schema)
         require_alone(session, journal.schema)
-        _judge(journal, archive)
-        return _run(_Stage(session, journal, archive, folder, wish), check)
+        _evaluate(journal, archive)
+        return _run(_Stage(session, journal, archive, folder, desired), check)
 
 
-def _judge(journal: Journal, archive: Archive) -> None:
+def _evaluate(journal: Journal, archive: Archive) -> None:
     if archive.shape["mapping"] != journal.mapping:
         raise Refusal(
             f"archive {archive.name} has the mapping {archive.shape['mapping']}, the journal {journal.mapping}. Nothing was written",
@@ -120,7 +114,7 @@ class _Stage:
     journal: Journal
     archive: Archive
     folder: str
-    wish: Wish
+    desired: DesiredState
 
     @property
     def follows(self) -> bool:
@@ -142,7 +136,7 @@ class _Stage:
                 )
             if not part.rows:
                 continue
-            with psql.decompressed(os.path.join(self.folder, part.file), self.wish.identity) as descriptor:
+            with psql.decompressed(os.path.join(self.folder, part.file), self.desired.identity) as descriptor:
                 rows = self.session.copy_in(stage, listed, descriptor)
             if rows != part.rows:
                 raise Refusal(f"{part.file} gave {rows} rows, not {part.rows}", "Take another copy of the archive")
@@ -156,7 +150,7 @@ class _Stage:
             found = [row[0] for row in self.session.rows(f"SELECT * FROM ({query}) q ORDER BY 1 LIMIT 1000")]
             if not found:
                 continue
-            if self.wish.on_conflict == REFUSE:
+            if self.desired.on_conflict == REFUSE:
                 more = f" and {len(found) - NAMED} more" if len(found) > NAMED else ""
                 raise Refusal(
                     f"archive {self.archive.name} does not go with the journal: {reason}: {', '.join(found[:NAMED])}{more}. "
@@ -191,7 +185,7 @@ class _Stage:
         self.session.ask(f"DROP TABLE {akka.FRESH}")
         self.session.ask(f"ALTER TABLE placed RENAME TO {akka.FRESH}")
         self.session.ask(f"CREATE INDEX ON {akka.FRESH} (place)")
-        if self.wish.ordering == akka.KEEP:
+        if self.desired.ordering == akka.KEEP:
             return False
         if self.follows:
             return self.session.ask(f"SELECT EXISTS (SELECT 1 FROM {akka.FRESH})") == "t"
@@ -218,9 +212,9 @@ def _run(staged: _Stage, check: bool) -> Outcome:
     outcome.moved = staged.place()
     if check:
         return outcome
-    if staged.wish.ordering == akka.KEEP:
+    if staged.desired.ordering == akka.KEEP:
         _require_free(staged)
-    for first in range(1, outcome.inserted + 1, staged.wish.batch):
+    for first in range(1, outcome.inserted + 1, staged.desired.batch):
         _batch(staged, first)
     session.ask("BEGIN")
     if staged.follows:
@@ -231,7 +225,7 @@ def _run(staged: _Stage, check: bool) -> Outcome:
     session.ask("COMMIT")
     outcome.holes = session.count(akka.holes_query(journal))
     outcome.lost = [row[0] for row in session.rows(akka.lost_query(journal))]
-    offsets = staged.wish.offsets.items()
+    offsets = staged.desired.offsets.items()
     outcome.offsets = {name: session.count(akka.offset_query(journal, int(ticks))) for name, ticks in offsets}
     return outcome
 
@@ -258,13 +252,15 @@ def _batch(staged: _Stage, first: int) -> None:
     session.ask(f"SET LOCAL lock_timeout = '{LOCK_SECONDS}s'")
     try:
         session.ask(f"LOCK TABLE {table} IN SHARE ROW EXCLUSIVE MODE")
-        if staged.wish.ordering == akka.DENSE:
+        if staged.desired.ordering == akka.DENSE:
             # A sequence below the table's own rows would give numbers that are taken.
             session.ask(
                 f"SELECT setval({literal(journal.sequence)}, m.n) FROM (SELECT max(ordering) AS n FROM {table}) m, "
                 f"{journal.sequence} s WHERE m.n > s.last_value"
             )
-        for statement in akka.number_statements(journal, staged.wish.ordering, (first, first + staged.wish.batch - 1)):
+        for statement in akka.number_statements(
+            journal, staged.desired.ordering, (first, first + staged.desired.batch - 1)
+        ):
             session.ask(statement)
         for statement in akka.insert_statements(journal, _columns(staged, "journal"), _columns(staged, "tags")):
             session.ask(statement)
@@ -343,7 +339,7 @@ def _columns(staged: _Stage, role: str) -> Sequence[str]:
 
 
 def _lift(staged: _Stage) -> None:
-    if staged.wish.ordering == akka.KEEP:
+    if staged.desired.ordering == akka.KEEP:
         highest = int(staged.archive.sequences.get("", 0))
         table = staged.journal.qualified(staged.journal.journal.name)
         staged.session.ask(

@@ -16,8 +16,8 @@ from collections.abc import Mapping
 from dataclasses import asdict, dataclass, field
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.manifest import Manifest
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ..backup.manifest import Manifest
+from ..refusal import Refusal
 
 FORMAT = "holdfast-events"
 VERSION = 1
@@ -128,20 +128,20 @@ def sealed(text: str) -> dict[str, Any]:
 def parse(manifest: Manifest, text: str) -> Archive:
     """Return the archive of a backup. text: of its manifest. Raises Refusal where it is none, or not as it was written."""
     label = manifest.label
-    told = manifest.extras.get("archive")
-    if not isinstance(told, dict) or told.get("format") != FORMAT:
+    reported = manifest.extras.get("archive")
+    if not isinstance(reported, dict) or reported.get("format") != FORMAT:
         raise Refusal(f"{label} is not an archive of events: its manifest does not say format {FORMAT}")
-    if told.get("version") not in READABLE:
+    if reported.get("version") not in READABLE:
         readable = ", ".join(map(str, READABLE))
         raise Refusal(
-            f"{label} has format version {told.get('version')!r}; this release reads {readable}. Use a newer release"
+            f"{label} has format version {reported.get('version')!r}; this release reads {readable}. Use a newer release"
         )
-    if told.get("sha256") != seal(json.loads(text)):
+    if reported.get("sha256") != seal(json.loads(text)):
         raise Refusal(
             f"{label}: manifest.json has another content than was written (SHA-256). Take another copy of the archive"
         )
     try:
-        found = _archive(told)
+        found = _archive(reported)
     except (KeyError, TypeError, ValueError) as error:
         raise Refusal(f"{label}: manifest.json does not describe an archive: {error!r}") from error
     listed = {file.path for file in manifest.files}
@@ -151,10 +151,10 @@ def parse(manifest: Manifest, text: str) -> Archive:
     return found
 
 
-def _archive(told: Mapping[str, Any]) -> Archive:
-    parts = tuple(Part(**{**part, "columns": tuple(part["columns"])}) for part in told["parts"])
+def _archive(reported: Mapping[str, Any]) -> Archive:
+    parts = tuple(Part(**{**part, "columns": tuple(part["columns"])}) for part in reported["parts"])
     names = set(Archive.__dataclass_fields__) - {"parts"}
-    found = Archive(**{name: told[name] for name in names}, parts=parts)
+    found = Archive(**{name: reported[name] for name in names}, parts=parts)
     if found.kind not in (MARTEN, AKKA) or found.encoding not in ENCODINGS.values():
         raise ValueError(f"kind {found.kind}, encoding {found.encoding}")
     wrong = [part.role for part in parts if part.role not in ROLES]

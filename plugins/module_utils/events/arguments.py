@@ -8,8 +8,8 @@ import shutil
 from collections.abc import Mapping
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.events.psql import Reach
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ..refusal import Refusal
+from .psql import Reach
 
 SHARED: dict[str, dict[str, Any]] = {
     "login_host": {"type": "str", "default": "/var/run/postgresql"},

@@ -17,25 +17,18 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import asdict, dataclass, field
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import clock, store
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import manifest as manifests
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.manifest import File
-from ansible_collections.holdfast.persistence.plugins.module_utils.events import akka, azure, export, psql
-from ansible_collections.holdfast.persistence.plugins.module_utils.events import akka_follow as follow
-from ansible_collections.holdfast.persistence.plugins.module_utils.events import archive as archives
-from ansible_collections.holdfast.persistence.plugins.module_utils.events.archive import Archive, Part
-from ansible_collections.holdfast.persistence.plugins.module_utils.events.azure import (
-    Blob,
-    Event,
-    Proof,
-    Prover,
-    Read,
-    Survey,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.events.azure_account import PAGE, Account, Row, Way
-from ansible_collections.holdfast.persistence.plugins.module_utils.events.export import STATE, Place, Unfinished
-from ansible_collections.holdfast.persistence.plugins.module_utils.files.content import replace_file
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ..backup import clock, store
+from ..backup import manifest as manifests
+from ..backup.manifest import File
+from ..files.content import replace_file
+from ..refusal import Refusal
+from . import akka, azure, export, psql
+from . import akka_follow as follow
+from . import archive as archives
+from .archive import Archive, Part
+from .azure import Blob, Event, Proof, Prover, Read, Survey
+from .azure_account import PAGE, Account, Row, Way
+from .export import STATE, Place, Unfinished
 
 PART_EVENTS = 50_000
 LEVEL = 3
@@ -59,7 +52,7 @@ class Order:
     part: int = PART_EVENTS
 
     @property
-    def told(self) -> dict[str, str]:
+    def reported(self) -> dict[str, str]:
         """What makes two archives parts of one journal."""
         return {"mapping": self.mapping, "table": self.way.table, "container": self.way.container, "blobs": self.blobs}
 
@@ -127,7 +120,7 @@ class _Spool:
     def keep(self) -> None:
         """Record what is whole, for a run after this one was killed."""
         state = {
-            "asked": self.order.told,
+            "asked": self.order.reported,
             "parts": [asdict(part) for part in self.parts],
             "files": [asdict(file) for file in self.files],
         }
@@ -149,7 +142,7 @@ class _Spool:
                 "snapshot_schema": snapshot_schema,
             },
             selection={},
-            source={"asked": self.order.told, "database": "", "time": clock.stamp(), "newest": newest},
+            source={"asked": self.order.reported, "database": "", "time": clock.stamp(), "newest": newest},
             parts=tuple(self.parts),
             totals=totals,
         )
@@ -180,7 +173,7 @@ def _left(path: str, label: str, order: Order) -> _Spool | None:
     state = _state(path)
     if not state:
         return None
-    if state["asked"] != order.told:
+    if state["asked"] != order.reported:
         raise Refusal(
             f"{path} waits for its import and holds events of another table or mapping",
             "Import it first, delete it, or name another archive",
@@ -200,8 +193,12 @@ def _state(path: str) -> dict[str, Any]:
         return json.load(file)
     with contextlib.suppress(OSError, ValueError, KeyError):
         with open(os.path.join(path, manifests.FILE_NAME), encoding="utf-8") as file:
-            told = json.load(file)
-        return {"asked": told["archive"]["source"]["asked"], "parts": told["archive"]["parts"], "files": told["files"]}
+            reported = json.load(file)
+        return {
+            "asked": reported["archive"]["source"]["asked"],
+            "parts": reported["archive"]["parts"],
+            "files": reported["files"],
+        }
     return {}
 
 
@@ -221,7 +218,7 @@ def _begun(folder: str, order: Order) -> _Spool:
     return spool
 
 
-def look(account: Account, folder: str, order: Order, known: Known) -> dict[str, Any]:
+def inspect(account: Account, folder: str, order: Order, known: Known) -> dict[str, Any]:
     """Return what a run would bring, by keys alone. Raises Refusal."""
     spool = left(folder, order)
     proofs = spool.proofs() if spool else []
@@ -275,7 +272,7 @@ def read(account: Account, folder: str, order: Order, known: Known) -> dict[str,
 def _survey(account: Account, known: Known) -> Survey:
     """Look at all keys, several ranges at a time."""
 
-    def look(text: str) -> Survey:
+    def inspect(text: str) -> Survey:
         seen = Survey()
         for row in account.keys([text]):
             seen.see(row.partition, row.key, row.highest, row.ticks, row.tags)
@@ -283,7 +280,7 @@ def _survey(account: Account, known: Known) -> Survey:
 
     survey = Survey()
     with ThreadPoolExecutor(REQUESTS) as pool:
-        for seen in pool.map(look, azure.shares(map(azure.escape, known.events), REQUESTS)):
+        for seen in pool.map(inspect, azure.shares(map(azure.escape, known.events), REQUESTS)):
             survey.join(seen)
     return survey
 
@@ -309,12 +306,12 @@ class _Names:
     """Persistence ids by partition: those that an envelope or a blob told, otherwise the likeliest."""
 
     def __init__(self, known: Known, blobs: Iterable[Blob], proofs: Iterable[Proof]) -> None:
-        told = itertools.chain(
+        reported = itertools.chain(
             known.events, (blob.persistence_id for blob in blobs), (one.persistence_id for one in proofs)
         )
-        self._found = {azure.escape(name): name for name in told}
+        self._found = {azure.escape(name): name for name in reported}
 
-    def tell(self, partition: str, persistence_id: str) -> None:
+    def publish(self, partition: str, persistence_id: str) -> None:
         """Take an envelope's word."""
         self._found[partition] = persistence_id
 
@@ -375,7 +372,7 @@ class _Events:
                     "PostgreSQL have no column",
                     "If the adapter reads events without it, accept that manifests are lost",
                 )
-            self.names.tell(row.partition, event.persistence_id)
+            self.names.publish(row.partition, event.persistence_id)
             yield event, row
 
     def _lines(
@@ -383,14 +380,14 @@ class _Events:
     ) -> Iterator[bytes]:
         for place, (event, row) in enumerate(events, before + 1):
             prover.add(event)
-            told = azure.tags_of(row.tags)
+            reported = azure.tags_of(row.tags)
             ticks = row.ticks or event.ticks
             head = (place, ticks, False, event.persistence_id, event.number, event.content.data)
             if self.order.mapping == "default":
-                tags += [azure.line([place, tag, event.number, event.persistence_id]) for tag in told]
+                tags += [azure.line([place, tag, event.number, event.persistence_id]) for tag in reported]
                 yield azure.line([*head, event.content.manifest, event.content.serializer, event.writer])
             else:
-                listed = f";{';'.join(told)};" if told else ""
+                listed = f";{';'.join(reported)};" if reported else ""
                 yield azure.line([*head, listed, event.content.manifest, event.content.serializer])
 
 

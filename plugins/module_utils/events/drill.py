@@ -12,26 +12,20 @@ import os
 import time
 from collections.abc import Iterator
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import (
-    account,
-    backup_catalog,
-    clock,
-    instance,
-    store,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import manifest as manifests
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.context import Context
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.drill import Seen
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.jobs import Job
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.proofs import Check
-from ansible_collections.holdfast.persistence.plugins.module_utils.events import archive as archives
-from ansible_collections.holdfast.persistence.plugins.module_utils.events import export, psql
-from ansible_collections.holdfast.persistence.plugins.module_utils.events.archive import Archive
-from ansible_collections.holdfast.persistence.plugins.module_utils.events.psql import Reach, Session
-from ansible_collections.holdfast.persistence.plugins.module_utils.files.rights import rights_of_user
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.sql import identifier
-from ansible_collections.holdfast.persistence.plugins.module_utils.progress.command import run_program
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ..backup import account, backup_catalog, clock, instance, store
+from ..backup import manifest as manifests
+from ..backup.context import Context
+from ..backup.drill import Seen
+from ..backup.jobs import Job
+from ..backup.proofs import Check
+from ..files.rights import rights_of_user
+from ..postgresql.sql import identifier
+from ..progress.command import run_program
+from ..refusal import Refusal
+from . import archive as archives
+from . import export, psql
+from .archive import Archive
+from .psql import Reach, Session
 
 USER = "postgres"
 PORT = 5435
@@ -111,8 +105,8 @@ def prove(reach: Reach, archive: Archive, folder: str) -> tuple[list[Check], flo
     checks = []
     with Session(reach, "holdfast-drill") as session:
         session.ask("CREATE SCHEMA drill")
-        for name, told in archive.tables.items():
-            columns = ", ".join(f"{identifier(column)} {kind}" for column, kind in told["columns"].items())
+        for name, reported in archive.tables.items():
+            columns = ", ".join(f"{identifier(column)} {kind}" for column, kind in reported["columns"].items())
             session.ask(f"CREATE TABLE drill.{identifier(name)} ({columns})")
         if archive.of("cuts"):
             part = archive.of("cuts")[0]
@@ -127,9 +121,9 @@ def prove(reach: Reach, archive: Archive, folder: str) -> tuple[list[Check], flo
         checks.append(
             Check("rows", not checks, f"{sum(part.rows for part in archive.parts)} in {len(archive.parts)} files")
         )
-        for name, told in archive.tables.items():
-            if told["key"]:
-                key = ", ".join(map(identifier, told["key"]))
+        for name, reported in archive.tables.items():
+            if reported["key"]:
+                key = ", ".join(map(identifier, reported["key"]))
                 session.ask(f"ALTER TABLE drill.{identifier(name)} ADD PRIMARY KEY ({key})")
         seconds = time.monotonic() - begun
         for name, query in (_MARTEN if archive.kind == archives.MARTEN else {}).items():

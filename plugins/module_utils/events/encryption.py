@@ -15,9 +15,9 @@ import subprocess
 from collections.abc import Iterable, Iterator, Sequence
 from typing import IO, Any, cast
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.events.archive import Archive
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from ansible_collections.holdfast.persistence.plugins.module_utils.running import Process, finished
+from ..refusal import Refusal
+from ..running import Process, finished
+from .archive import Archive
 
 ENDING = ".age"
 # An X25519 key in Bech32. For other forms age would start a plugin.
@@ -83,8 +83,8 @@ def opened(path: str, identity: str) -> Iterator[IO[Any]]:
     with contextlib.ExitStack() as stack:
         options = ["--decrypt", "--identity=-", path]
         process = stack.enter_context(_running(options, subprocess.PIPE, f"decrypt {path} whole"))
-        with cast("IO[Any]", process.stdin) as told:
-            told.write(identity.encode())
+        with cast("IO[Any]", process.stdin) as reported:
+            reported.write(identity.encode())
         yield cast("IO[Any]", process.stdout)
 
 

@@ -14,28 +14,20 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import asdict, dataclass, field
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import clock, store
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import manifest as manifests
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.manifest import File, Manifest
-from ansible_collections.holdfast.persistence.plugins.module_utils.events import archive as archives
-from ansible_collections.holdfast.persistence.plugins.module_utils.events import encryption, marten, psql, ranges
-from ansible_collections.holdfast.persistence.plugins.module_utils.events.archive import Archive, Part
-from ansible_collections.holdfast.persistence.plugins.module_utils.events.marten import Task
-from ansible_collections.holdfast.persistence.plugins.module_utils.events.psql import Reach, Session
-from ansible_collections.holdfast.persistence.plugins.module_utils.events.ranges import Range, Selection
-from ansible_collections.holdfast.persistence.plugins.module_utils.events.shape import (
-    TENANT_PARTITIONS,
-    Shape,
-    Table,
-    catalogue_query,
-    describe,
-    parse_shape,
-    require_known,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.files.content import replace_file
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.sql import literal
-from ansible_collections.holdfast.persistence.plugins.module_utils.progress.note import Note
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ..backup import clock, store
+from ..backup import manifest as manifests
+from ..backup.manifest import File, Manifest
+from ..files.content import replace_file
+from ..postgresql.sql import literal
+from ..progress.note import Note
+from ..refusal import Refusal
+from . import archive as archives
+from . import encryption, marten, psql, ranges
+from .archive import Archive, Part
+from .marten import Task
+from .psql import Reach, Session
+from .ranges import Range, Selection
+from .shape import TENANT_PARTITIONS, Shape, Table, catalogue_query, describe, parse_shape, require_known
 
 ENGINE = archives.ENGINE
 STATE = "state.json"
@@ -141,7 +133,7 @@ def require(backup_dir: str, name: str) -> str:
 
 def load(backup_dir: str, label: str, deep: bool = True) -> tuple[Archive, str]:
     """Return an archive and its folder, with deep after every file was compared with its digest. Raises Refusal."""
-    found = store.look(backup_dir, ENGINE, label, deep=deep)
+    found = store.inspect(backup_dir, ENGINE, label, deep=deep)
     if found.manifest is None or found.problems:
         raise Refusal(
             f"archive {label} is damaged: {'; '.join(found.problems)}. Nothing was written. "
@@ -212,10 +204,10 @@ def export(reach: Reach, place: Place, order: Order, *, check: bool = False) -> 
         if check:
             return {"shape": describe(shape), "events": counted, "parts": [task.file for task in tasks]}
         lanes = marten.lanes_of(shape, order.selection)
-        told = {
+        reported = {
             "kind": archives.MARTEN,
             "shape": describe(shape),
-            "tables": tables_told(
+            "tables": reported_tables(
                 [shape.events, shape.streams, *shape.side, *shape.daemon, *shape.documents, *carried], tasks
             ),
             "sequences": {lane.tenant: holder.count(marten.sequence_query(shape, lane)) for lane in lanes},
@@ -229,10 +221,10 @@ def export(reach: Reach, place: Place, order: Order, *, check: bool = False) -> 
             number, old = holder.rows(query)[0]
             return int(number) == rows and old == "t"
 
-        return Writer(reach, place, order, holder, told, unchanged).write(tasks)
+        return Writer(reach, place, order, holder, reported, unchanged).write(tasks)
 
 
-def tables_told(tables: Sequence[Table], tasks: Sequence[Task]) -> dict[str, Any]:
+def reported_tables(tables: Sequence[Table], tasks: Sequence[Task]) -> dict[str, Any]:
     """Return what an archive says of its tables: columns with their types, and the key."""
     taken = {task.table for task in tasks}
     return {
@@ -280,13 +272,13 @@ class Writer:
     place: Place
     order: Order
     holder: Session
-    told: Mapping[str, Any]
+    reported: Mapping[str, Any]
     unchanged: Callable[[Task, int, int], bool]
 
     def write(self, tasks: Sequence[Task]) -> Made:
         """Write the files, the manifest last; continue where a killed run of the same order ended. Raises Refusal."""
         encryption.require_recipients(self.order.recipients)
-        source = _source(self.holder, self.reach, self.order, self.told["kind"])
+        source = _source(self.holder, self.reach, self.order, self.reported["kind"])
         unfinished = _folder(self.place.backup_dir, self.order, source)
         files_of = {f"{task.file}.{self.order.ending}": task for task in tasks}
         done = _resume(unfinished.path, source, files_of, self.unchanged)
@@ -310,15 +302,15 @@ class Writer:
         for part in parts:
             totals[part.role] = totals.get(part.role, 0) + part.rows
         archive = Archive(
-            kind=self.told["kind"],
+            kind=self.reported["kind"],
             name=self.order.name,
             encoding=archives.ENCODINGS[self.order.format],
-            shape=self.told["shape"],
+            shape=self.reported["shape"],
             selection=_plain(self.order.selection),
             source=source,
             parts=parts,
-            tables=self.told["tables"],
-            sequences=self.told["sequences"],
+            tables=self.reported["tables"],
+            sequences=self.reported["sequences"],
             totals=totals,
             cut=totals.get("cuts", 0),
         )
@@ -361,7 +353,7 @@ class Writer:
                         entry = {**self._one(session, task, unfinished.path, workers), "oldest": oldest}
                         with guard:
                             done[task.file] = entry
-                            note.tell(len(done))
+                            note.publish(len(done))
                             text = json.dumps({**state, "done": done})
                             replace_file(os.path.join(unfinished.path, STATE), text, mode=0o640)
             except BaseException as error:
@@ -397,14 +389,14 @@ def workers_of(holder: Session) -> int:
 
 
 def _source(holder: Session, reach: Reach, order: Order, kind: str) -> dict[str, Any]:
-    told = holder.data(
+    reported = holder.data(
         "SELECT json_build_object('server_version', current_setting('server_version_num')::int, "
         "'system_identifier', (SELECT system_identifier::text FROM pg_control_system()), "
         "'encoding', current_setting('server_encoding'), "
         "'lsn', (CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_lsn() END)::text, "
         "'snapshot', pg_current_snapshot()::text, 'time', now())"
     )
-    return {**told, "database": reach.database, "host": reach.host, "asked": asked(order, kind)}
+    return {**reported, "database": reach.database, "host": reach.host, "asked": asked(order, kind)}
 
 
 def _folder(backup_dir: str, order: Order, source: Mapping[str, Any]) -> Unfinished:
@@ -481,7 +473,7 @@ def finish(place: Place, unfinished: Unfinished, archive: Archive, files: tuple[
     return store.finish(unfinished.path, Manifest(**{**plain.__dict__, "extras": extras}))
 
 
-def told(made: Made) -> dict[str, Any]:
+def reported(made: Made) -> dict[str, Any]:
     """Return what an export did as plain data."""
     archive = made.archive
     return {

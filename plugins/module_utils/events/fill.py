@@ -7,12 +7,12 @@ import queue
 import threading
 from collections.abc import Sequence
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.events import keys, references, settle
-from ansible_collections.holdfast.persistence.plugins.module_utils.events.archive import Part
-from ansible_collections.holdfast.persistence.plugins.module_utils.events.psql import Session, SqlError
-from ansible_collections.holdfast.persistence.plugins.module_utils.events.shape import PROGRESSION
-from ansible_collections.holdfast.persistence.plugins.module_utils.events.target import PROGRAM, Outcome, Target
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ..refusal import Refusal
+from . import keys, references, settle
+from .archive import Part
+from .psql import Session, SqlError
+from .shape import PROGRESSION
+from .target import PROGRAM, Outcome, Target
 
 
 def fill(target: Target, check: bool) -> Outcome:
@@ -25,12 +25,12 @@ def fill(target: Target, check: bool) -> Outcome:
         )
     _require_new_progression(target)
     outcome = Outcome(inserted=target.total("events"), streams=target.total("streams"))
-    outcome.documents = settle.documents_wish(target, outcome)
+    outcome.documents = settle.desired_documents(target, outcome)
     if check:
         outcome.sequences = settle.numbers(target)
         return outcome
     try:
-        if target.wish.rebuild_keys:
+        if target.desired.rebuild_keys:
             with keys.rebuilt(target.session, target.shape):
                 _copy_all(target, parallel=False)
         else:
@@ -48,9 +48,9 @@ def fill(target: Target, check: bool) -> Outcome:
 
 def _require_new_progression(target: Target) -> None:
     """Raise Refusal where the store has no events, but its daemon says that it has seen some."""
-    if told := target.progress():
+    if reported := target.progress():
         raise Refusal(
-            f"schema {target.shape.schema} has no events, but projections that have seen some ({told}): "
+            f"schema {target.shape.schema} has no events, but projections that have seen some ({reported}): "
             f"they would leave imported ones out. Nothing was written. "
             f"Delete these rows of {PROGRESSION} and the projections' documents, then run again"
         )
@@ -109,7 +109,7 @@ def _copy_side_by_side(target: Target, parts: Sequence[Part]) -> None:
         except BaseException as error:
             trouble.append(error)
 
-    threads = [threading.Thread(target=one) for _number in range(max(1, min(target.wish.parallel, len(parts))))]
+    threads = [threading.Thread(target=one) for _number in range(max(1, min(target.desired.parallel, len(parts))))]
     for thread in threads:
         thread.start()
     for thread in threads:

@@ -7,30 +7,20 @@ import datetime
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import clock, logical
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import context as contexts
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.context import Context, Result
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.jobs import Job
-from ansible_collections.holdfast.persistence.plugins.module_utils.events import (
-    akka,
-    akka_export,
-    akka_follow,
-    akka_load,
-    encryption,
-    export,
-    load,
-    ranges,
-    target,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.events import archive as archives
-from ansible_collections.holdfast.persistence.plugins.module_utils.events.export import Made, Order, Place
-from ansible_collections.holdfast.persistence.plugins.module_utils.events.psql import Reach, Session, SqlError
-from ansible_collections.holdfast.persistence.plugins.module_utils.own_users import RESTORER
-from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.cluster import Member
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ..backup import clock, logical
+from ..backup import context as contexts
+from ..backup.context import Context, Result
+from ..backup.jobs import Job
+from ..own_users import RESTORER
+from ..patroni.cluster import Member
+from ..refusal import Refusal
+from . import akka, akka_export, akka_follow, akka_load, encryption, export, load, ranges, target
+from . import archive as archives
+from .export import Made, Order, Place
+from .psql import Reach, Session, SqlError
 
 ENGINE = export.ENGINE
-told = export.told
+reported = export.reported
 _SELECTION = ("since", "until", "tenants", "types", "archived")
 
 
@@ -49,29 +39,31 @@ def run(context: Context, job: Job) -> Result:
     return Result(f"{number} events of {made.archive.source['database']}", {ENGINE: [made.label]}, made.bytes)
 
 
-def order_of(wish: Mapping[str, Any]) -> tuple[str, Order]:
+def order_of(desired: Mapping[str, Any]) -> tuple[str, Order]:
     """Return kind and order of what an operator wrote. Raises Refusal."""
-    kind = wish.get("kind") or archives.MARTEN
-    name = archives.check_name(wish.get("archive") or "")
-    parallel, rate = int(wish.get("parallel") or 0), int(wish.get("rate") or 0)
-    recipients = encryption.recipients(wish.get("recipients") or ())
+    kind = desired.get("kind") or archives.MARTEN
+    name = archives.check_name(desired.get("archive") or "")
+    parallel, rate = int(desired.get("parallel") or 0), int(desired.get("rate") or 0)
+    recipients = encryption.recipients(desired.get("recipients") or ())
     if kind == archives.AKKA:
-        mapping = wish.get("mapping") or "default"
-        schema, snapshot_schema = akka.schemas(mapping, wish.get("schema") or "", wish.get("snapshot_schema") or "")
+        mapping = desired.get("mapping") or "default"
+        schema, snapshot_schema = akka.schemas(
+            mapping, desired.get("schema") or "", desired.get("snapshot_schema") or ""
+        )
         more = {"mapping": mapping, "snapshot_schema": snapshot_schema}
         return kind, Order(name, schema, parallel=parallel, rate=rate, recipients=recipients, more=more)
     if kind != archives.MARTEN:
         raise Refusal(f"kind is {kind!r}; allowed are {archives.MARTEN}, {archives.AKKA}")
-    form = wish.get("format") or "archive"
+    form = desired.get("format") or "archive"
     if form not in archives.ENCODINGS:
         raise Refusal(f"format is {form!r}; allowed are {', '.join(archives.ENCODINGS)}")
     return kind, Order(
         name,
-        wish.get("schema") or "events",
-        ranges.selection(**{name: wish[name] for name in _SELECTION if wish.get(name)}),
+        desired.get("schema") or "events",
+        ranges.selection(**{name: desired[name] for name in _SELECTION if desired.get(name)}),
         format=form,
-        documents=wish.get("documents", True),
-        carry=tuple(wish.get("carry") or ()),
+        documents=desired.get("documents", True),
+        carry=tuple(desired.get("carry") or ()),
         parallel=parallel,
         rate=rate,
         recipients=recipients,
@@ -79,32 +71,34 @@ def order_of(wish: Mapping[str, Any]) -> tuple[str, Order]:
 
 
 def make(
-    context: Context, wish: Mapping[str, Any], *, check: bool = False, again: bool = False
+    context: Context, desired: Mapping[str, Any], *, check: bool = False, again: bool = False
 ) -> Made | dict[str, Any]:
     """Export what is wished from the member that suits it best; with again, beside an archive of that name. Raises Refusal."""
-    if not wish.get("database"):
+    if not desired.get("database"):
         raise Refusal("the database of the store is not named")
-    kind, order = order_of(wish)
+    kind, order = order_of(desired)
     cluster = contexts.wait_for_leader(context, 60)
     errors = []
-    for member in contexts.sources(cluster, wish.get("source") or "replica"):
+    for member in contexts.sources(cluster, desired.get("source") or "replica"):
         try:
             place = Place(context.backup_dir, context.cluster, context.set, again)
             writer = akka_export.export if kind == archives.AKKA else export.export
-            return writer(_reach(context, member, wish["database"]), place, order, check=check)
+            return writer(_reach(context, member, desired["database"]), place, order, check=check)
         except SqlError as error:
             # A replica may cancel a long read, or fall over: the next member continues with what is written.
             errors.append(f"{member.name}: {error}")
-    raise Refusal(f"the export of {wish['database']} failed on every member: {'; '.join(errors) or 'none is healthy'}")
+    raise Refusal(
+        f"the export of {desired['database']} failed on every member: {'; '.join(errors) or 'none is healthy'}"
+    )
 
 
-def known(context: Context, wish: Mapping[str, Any]) -> dict[str, Any]:
+def known(context: Context, desired: Mapping[str, Any]) -> dict[str, Any]:
     """Return what the primary's journal has of each actor: last numbers of events, times of snapshots. Raises Refusal."""
     leader = contexts.wait_for_leader(context, 30).leader
     if leader is None:
         raise Refusal("the cluster lost its leader at this moment", "Run it again")
-    chosen = (wish.get("mapping") or "default", wish.get("schema") or "", wish.get("snapshot_schema") or "")
-    with Session(_reach(context, leader, wish["database"]), target.PROGRAM) as session:
+    chosen = (desired.get("mapping") or "default", desired.get("schema") or "", desired.get("snapshot_schema") or "")
+    with Session(_reach(context, leader, desired["database"]), target.PROGRAM) as session:
         return session.data(akka_follow.known_query(akka_export.read(session, *chosen)))
 
 
@@ -120,24 +114,24 @@ def _reach(context: Context, member: Member, database: str, user: str = "", pass
     )
 
 
-def bring(context: Context, wish: Mapping[str, Any], *, check: bool = False) -> dict[str, Any]:
+def bring(context: Context, desired: Mapping[str, Any], *, check: bool = False) -> dict[str, Any]:
     """Import an archive into a database of the primary; return what was done. Raises Refusal.
 
     The archive lies beside the backups, or in the folder that the wish names.
     """
-    if not wish.get("database"):
+    if not desired.get("database"):
         raise Refusal("the database of the store is not named")
     leader = contexts.wait_for_leader(context, 30).leader
     if leader is None:
         raise Refusal("the cluster lost its leader at this moment", "Run it again")
-    name = wish.get("archive") or ""
+    name = desired.get("archive") or ""
     with export.in_words(f"archive {name}"):
-        place = wish.get("folder") or context.backup_dir
+        place = desired.get("folder") or context.backup_dir
         label = export.require(place, name)
         archive, folder = export.load(place, label)
-    password = wish.get("password") or ""
-    reach = _reach(context, leader, wish["database"], RESTORER if password else "", password)
-    if (wish.get("kind") or archives.MARTEN) == archives.AKKA:
+    password = desired.get("password") or ""
+    reach = _reach(context, leader, desired["database"], RESTORER if password else "", password)
+    if (desired.get("kind") or archives.MARTEN) == archives.AKKA:
         names: tuple[str, ...] = (
             "mapping",
             "schema",
@@ -147,23 +141,23 @@ def bring(context: Context, wish: Mapping[str, Any], *, check: bool = False) -> 
             "offsets",
             "identity",
         )
-        chosen = akka_load.Wish(**_given(wish, names, {"mapping": "default"}))
+        chosen = akka_load.DesiredState(**_given(desired, names, {"mapping": "default"}))
         journal = akka_load.load(reach, archive, folder, chosen, check=check)
         return {"label": label, "primary": leader.name, "changed": journal.changed, **journal.__dict__}
     names = ("schema", "mode", "on_conflict", "rebuild_keys", "documents", "identity")
-    locks = tuple(int(lock) for lock in wish.get("accept_locks") or ())
-    store = target.Wish(**_given(wish, names, {"schema": "events"}), accept_locks=locks)
+    locks = tuple(int(lock) for lock in desired.get("accept_locks") or ())
+    store = target.DesiredState(**_given(desired, names, {"schema": "events"}), accept_locks=locks)
     outcome = load.load(reach, archive, folder, store, check=check)
     return {"label": label, "primary": leader.name, "changed": outcome.changed, **outcome.__dict__}
 
 
-def _given(wish: Mapping[str, Any], names: Sequence[str], usual: Mapping[str, Any]) -> dict[str, Any]:
+def _given(desired: Mapping[str, Any], names: Sequence[str], usual: Mapping[str, Any]) -> dict[str, Any]:
     allowed = {
         "mode": (target.PRESERVE, target.APPEND),
         "on_conflict": (target.REFUSE, target.SKIP),
         "ordering": (akka.DENSE, akka.KEEP),
     }
-    found = {**usual, **{name: wish[name] for name in names if wish.get(name) not in (None, "")}}
+    found = {**usual, **{name: desired[name] for name in names if desired.get(name) not in (None, "")}}
     for name, values in allowed.items():
         if found.get(name, values[0]) not in values:
             raise Refusal(f"{name} is {found[name]!r}; allowed are {', '.join(values)}")

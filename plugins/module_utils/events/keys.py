@@ -9,10 +9,10 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Iterator
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.events.psql import Session, SqlError
-from ansible_collections.holdfast.persistence.plugins.module_utils.events.shape import Shape
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.sql import literal
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ..postgresql.sql import literal
+from ..refusal import Refusal
+from .psql import Session, SqlError
+from .shape import Shape
 
 
 def _definitions(shape: Shape) -> str:

@@ -6,43 +6,43 @@ What exists already is known by tenant, stream, version and id, so that a second
 
 from __future__ import annotations
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.events import archive as archives
-from ansible_collections.holdfast.persistence.plugins.module_utils.events import encryption, fill, merge, references
-from ansible_collections.holdfast.persistence.plugins.module_utils.events.archive import Archive
-from ansible_collections.holdfast.persistence.plugins.module_utils.events.export import read_shape
-from ansible_collections.holdfast.persistence.plugins.module_utils.events.psql import Reach, Session
-from ansible_collections.holdfast.persistence.plugins.module_utils.events.target import (
+from ..refusal import Refusal
+from . import archive as archives
+from . import encryption, fill, merge, references
+from .archive import Archive
+from .export import read_shape
+from .psql import Reach, Session
+from .target import (
     PRESERVE,
     PROGRAM,
+    DesiredState,
     Outcome,
     Target,
-    Wish,
-    judge,
+    evaluate,
     require_alone,
     require_quiet,
     require_wide,
 )
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 
 
-def load(reach: Reach, archive: Archive, folder: str, wish: Wish, *, check: bool = False) -> Outcome:
+def load(reach: Reach, archive: Archive, folder: str, desired: DesiredState, *, check: bool = False) -> Outcome:
     """Import an archive whose files were compared with their digests; with check only tell what would happen. Raises Refusal."""
     archives.require_importable(archive, archives.MARTEN)
-    encryption.require_identity(archive, folder, wish.identity)
+    encryption.require_identity(archive, folder, desired.identity)
     with Session(reach, PROGRAM) as session:
-        require_alone(session, wish.schema)
-        shape = read_shape(session, wish.schema)
-        columns = judge(shape, archive)
-        require_wide(session, shape, archive, wish)
-        require_quiet(session, shape, wish)
+        require_alone(session, desired.schema)
+        shape = read_shape(session, desired.schema)
+        columns = evaluate(shape, archive)
+        require_wide(session, shape, archive, desired)
+        require_quiet(session, shape, desired)
         together = session.ask(references.possible_query(shape)) == "t"
-        target = Target(reach, session, shape, archive, folder, wish, columns, together)
+        target = Target(reach, session, shape, archive, folder, desired, columns, together)
         events, streams = shape.qualified(shape.events.name), shape.qualified(shape.streams.name)
         empty = session.ask(f"SELECT NOT EXISTS (SELECT 1 FROM {events}) AND NOT EXISTS (SELECT 1 FROM {streams})")
-        if wish.rebuild_keys and empty != "t":
+        if desired.rebuild_keys and empty != "t":
             raise Refusal(
-                f"keys are rebuilt in empty stores only, but {wish.schema}.mt_events or mt_streams has rows: leave rebuild_keys out"
+                f"keys are rebuilt in empty stores only, but {desired.schema}.mt_events or mt_streams has rows: leave rebuild_keys out"
             )
-        if empty == "t" and wish.mode == PRESERVE:
+        if empty == "t" and desired.mode == PRESERVE:
             return fill.fill(target, check)
         return merge.merge(target, check)

@@ -11,17 +11,10 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.events import ranges, references
-from ansible_collections.holdfast.persistence.plugins.module_utils.events.ranges import Range, Selection
-from ansible_collections.holdfast.persistence.plugins.module_utils.events.shape import (
-    IDENTITY,
-    PROGRESSION,
-    TAG_VERSIONS,
-    Lane,
-    Shape,
-    Table,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.sql import identifier, literal
+from ..postgresql.sql import identifier, literal
+from . import ranges, references
+from .ranges import Range, Selection
+from .shape import IDENTITY, PROGRESSION, TAG_VERSIONS, Lane, Shape, Table
 
 # A failed append in rich mode leaves such an event, to fill the number that it had drawn.
 TOMBSTONE = "tombstone"
@@ -167,11 +160,11 @@ def _streams(shape: Shape, chosen: Selection, within: Sequence[str], lines: bool
         for name in shape.stream_key
     )
     # A stream whose end lies outside is as it was then: its version is that of its last event in the archive.
-    told = {
+    reported = {
         "version": "CASE WHEN s.version > c.last_version THEN c.last_version ELSE s.version END",
         "timestamp": 'CASE WHEN s.version > c.last_version THEN c.last_time ELSE s."timestamp" END',
     }
-    values = {name: told.get(name, f"s.{identifier(name)}") for name in shape.streams.names}
+    values = {name: reported.get(name, f"s.{identifier(name)}") for name in shape.streams.names}
     if lines:
         listed = "json_build_object(" + ", ".join(f"{literal(name)}, {value}" for name, value in values.items()) + ")"
     else:
@@ -520,7 +513,7 @@ def batch_statements(
         f"max(timestamp) {real} AS moment FROM {FRESH} WHERE {within} GROUP BY {own}",
         f"INSERT INTO {streams} ({', '.join(map(identifier, named))}) SELECT {values} FROM {STAGE_STREAMS} s JOIN {TOUCHED} b "
         f"ON {of_stream} ON CONFLICT ({', '.join(shape.stream_key)}) DO NOTHING",
-        *([references.judge(shape, TOUCHED), written, references.ASKED] if together else [written]),
+        *([references.evaluate(shape, TOUCHED), written, references.ASKED] if together else [written]),
         f"UPDATE {streams} s SET version = b.version, timestamp = greatest(s.timestamp, b.moment) FROM {TOUCHED} b "
         f"WHERE {of_stream} AND s.version < b.version",
         _ended(shape, named, of_stream),
@@ -560,8 +553,8 @@ def _side(shape: Shape, table: Table, names: Sequence[str], within: str, append:
         # New numbers are known by what an event keeps: its stream and version.
         same = " AND ".join(f"e.{name} = f.{name}" for name in (*shape.event_key, "version"))
         written = f" JOIN {shape.qualified(shape.events.name)} e ON {same}" if append else ""
-        told = {"seq_id": "e.seq_id"} if append else {}
-        values = ", ".join(told.get(name, f"t.{identifier(name)}") for name in names)
+        reported = {"seq_id": "e.seq_id"} if append else {}
+        values = ", ".join(reported.get(name, f"t.{identifier(name)}") for name in names)
         on = " AND ".join(["t.seq_id = f.seq_id", *["t.tenant_id = f.tenant_id"] * ("tenant_id" in names)])
         return f"{into} SELECT {values} FROM {stage} t JOIN {FRESH} f ON {on}{written} WHERE {within} ON CONFLICT DO NOTHING"
     stream = "id" if table.name == IDENTITY else next(name for name in names if name in ("stream_id", "stream_key"))

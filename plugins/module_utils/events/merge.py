@@ -3,17 +3,17 @@
 
 from __future__ import annotations
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.events import marten, settle, stage
-from ansible_collections.holdfast.persistence.plugins.module_utils.events.psql import SqlError
-from ansible_collections.holdfast.persistence.plugins.module_utils.events.shape import TAG_VERSIONS
-from ansible_collections.holdfast.persistence.plugins.module_utils.events.target import APPEND, Outcome, Target
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ..refusal import Refusal
+from . import marten, settle, stage
+from .psql import SqlError
+from .shape import TAG_VERSIONS
+from .target import APPEND, Outcome, Target
 
 
 def merge(target: Target, check: bool) -> Outcome:
     """Add what a store lacks of an archive."""
     session, shape = target.session, target.shape
-    append = target.wish.mode == APPEND
+    append = target.desired.mode == APPEND
     stage.copy(target)
     for statement in marten.known_statements(shape, append):
         session.ask(statement)
@@ -26,14 +26,14 @@ def merge(target: Target, check: bool) -> Outcome:
     empty = session.count(marten.empty_streams_query(shape))
     outcome.streams = session.count(marten.new_streams_query(shape)) + empty
     outcome.rebuild = [] if append else stage.passed_by(target)
-    outcome.documents = settle.documents_wish(target, outcome)
+    outcome.documents = settle.desired_documents(target, outcome)
     rests = stage.rests(target, outcome, append)
     outcome.completed = [each.table for each in rests] + ([] if append else settle.lagging(target))
     if check:
         outcome.sequences = settle.numbers(target) if not append else {}
         return outcome
     if outcome.inserted:
-        _write(target, append, range(first, last + 1, target.wish.batch))
+        _write(target, append, range(first, last + 1, target.desired.batch))
     if empty:
         session.ask("BEGIN")
         for statement in marten.empty_statements(shape, target.columns):

@@ -22,10 +22,10 @@ from dataclasses import dataclass, field, replace
 from types import TracebackType
 from typing import IO, Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.events import encryption
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.sql import conninfo, literal
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from ansible_collections.holdfast.persistence.plugins.module_utils.running import Process
+from ..postgresql.sql import conninfo, literal
+from ..refusal import Refusal
+from ..running import Process
+from . import encryption
 
 _BLOCK = 1 << 18
 # The largest pipe that Linux gives anybody by default (pipe(7)).
@@ -138,12 +138,12 @@ class Session:
 
     def ask(self, sql: str) -> str:
         """Run SQL and return what it prints: rows by lines, columns by the unit separator (\\x1f). Raises SqlError."""
-        return self._told(f"{sql.strip().rstrip(';')};")
+        return self._reported(f"{sql.strip().rstrip(';')};")
 
     def rows(self, sql: str) -> list[list[str]]:
         """Return the rows of a query, as texts. No value may hold a line break."""
-        told = self.ask(sql)
-        return [line.split("\x1f") for line in told.split("\n")] if told else []
+        reported = self.ask(sql)
+        return [line.split("\x1f") for line in reported.split("\n")] if reported else []
 
     def data(self, sql: str) -> Any:
         """Return the JSON that a query answers."""
@@ -153,7 +153,7 @@ class Session:
         """Return the whole number that a query answers."""
         return int(self.ask(sql) or 0)
 
-    def _told(self, text: str) -> str:
+    def _reported(self, text: str) -> str:
         self._turn += 1
         mark = f"\x1e{self._turn}\x1e"
         try:
@@ -194,7 +194,7 @@ class Session:
 
     def _copied(self, command: str, descriptor: int, options: str = "") -> int:
         with _path_of(descriptor) as path:
-            return int(self._told(f"{command} '{path}' {options}\n\\echo :ROW_COUNT"))
+            return int(self._reported(f"{command} '{path}' {options}\n\\echo :ROW_COUNT"))
 
 
 @contextlib.contextmanager

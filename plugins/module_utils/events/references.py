@@ -8,8 +8,8 @@ under a lock that lets nobody take a stream away.
 
 from __future__ import annotations
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.events.shape import Shape
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.sql import literal
+from ..postgresql.sql import literal
+from .shape import Shape
 
 UNASKED = "SET LOCAL session_replication_role = replica"
 ASKED = "SET LOCAL session_replication_role TO DEFAULT"
@@ -38,7 +38,7 @@ def orphans(shape: Shape, table: str, condition: str = "true") -> str:
     return f"SELECT e.stream_id FROM {table} e WHERE {condition} AND NOT EXISTS ({there})"
 
 
-def judge(shape: Shape, table: str) -> str:
+def evaluate(shape: Shape, table: str) -> str:
     """Return the SQL that leaves out the check of each row if all events of a table have their streams; else PostgreSQL names the first."""
     role = f"CASE WHEN EXISTS ({orphans(shape, table)}) THEN 'origin' ELSE 'replica' END"
     return f"SELECT set_config('session_replication_role', {role}, true)"

@@ -10,14 +10,9 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.events import marten
-from ansible_collections.holdfast.persistence.plugins.module_utils.events.shape import (
-    IDENTITY,
-    TAG_VERSIONS,
-    Shape,
-    Table,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.sql import identifier
+from ..postgresql.sql import identifier
+from . import marten
+from .shape import IDENTITY, TAG_VERSIONS, Shape, Table
 
 
 @dataclass(frozen=True)
@@ -45,8 +40,8 @@ def _of_side(shape: Shape, table: Table, names: Sequence[str]) -> Rest:
 
 def _tags(shape: Shape, table: Table, names: Sequence[str]) -> str:
     """Return the SQL for the tags of events that the store has, under the numbers that the events have there."""
-    told = {"seq_id": "k.number", "is_archived": "k.is_archived"}
-    values = ", ".join(f"{told.get(name, f'a.{identifier(name)}')} AS {identifier(name)}" for name in names)
+    reported = {"seq_id": "k.number", "is_archived": "k.is_archived"}
+    values = ", ".join(f"{reported.get(name, f'a.{identifier(name)}')} AS {identifier(name)}" for name in names)
     tenant = ["a.tenant_id = k.tenant_id"] * ("tenant_id" in names and shape.tenancy == "conjoined")
     on = " AND ".join(["a.seq_id = k.seq_id", *tenant])
     taken = f"({marten.stream_columns(shape, 'k')}) IN (SELECT {marten.stream_ids(shape, 's')} FROM {marten.STAGE_STREAMS} s)"

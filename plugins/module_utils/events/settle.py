@@ -3,14 +3,9 @@
 
 from __future__ import annotations
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.events import marten
-from ansible_collections.holdfast.persistence.plugins.module_utils.events.shape import DEAD_LETTERS, missing_columns
-from ansible_collections.holdfast.persistence.plugins.module_utils.events.target import (
-    APPEND,
-    PRESERVE,
-    Outcome,
-    Target,
-)
+from . import marten
+from .shape import DEAD_LETTERS, missing_columns
+from .target import APPEND, PRESERVE, Outcome, Target
 
 
 def numbers(target: Target) -> dict[str, int]:
@@ -42,7 +37,7 @@ def lagging(target: Target) -> list[str]:
 def finish(target: Target, outcome: Outcome) -> None:
     """Set sequences and HighWaterMark, and carry documents. Last of all, so that no daemon sees a store that is half full."""
     session, shape = target.session, target.shape
-    if target.wish.mode == PRESERVE:
+    if target.desired.mode == PRESERVE:
         outcome.sequences = numbers(target)
     session.ask("BEGIN")
     if outcome.documents == "carried":
@@ -52,7 +47,7 @@ def finish(target: Target, outcome: Outcome) -> None:
                 if part.role == "daemon":
                     session.ask(f"DELETE FROM {shape.qualified(part.table)}")
                 target.copy(session, part)
-    if target.wish.mode == PRESERVE:
+    if target.desired.mode == PRESERVE:
         for lane in shape.lanes:
             number = outcome.sequences.get(lane.tenant, 0)
             if not number:
@@ -64,11 +59,11 @@ def finish(target: Target, outcome: Outcome) -> None:
     session.ask("COMMIT")
 
 
-def documents_wish(target: Target, outcome: Outcome) -> str:
+def desired_documents(target: Target, outcome: Outcome) -> str:
     """Return what becomes of documents and the daemon's rows, in words: `carried`, or why not. Asked before anything is written."""
     if not target.archive.of("documents", "daemon"):
         return "none in the archive"
-    if not target.wish.documents or target.wish.mode == APPEND:
+    if not target.desired.documents or target.desired.mode == APPEND:
         return "left out: projections are built anew by the daemon"
     if reason := _unfit_archive(target):
         return f"left out: {reason}; projections are built anew by the daemon"
@@ -96,8 +91,8 @@ def _unfit_store(target: Target, outcome: Outcome) -> str:
     for table in shape.documents:
         if session.ask(f"SELECT EXISTS (SELECT 1 FROM {shape.qualified(table.name)})") == "t":
             return f"the store has documents ({table.name})"
-    if told := target.progress():
-        return f"the store has projections that have seen events ({told})"
+    if reported := target.progress():
+        return f"the store has projections that have seen events ({reported})"
     if outcome.skipped:
         return "streams were skipped"
     if session.count(f"SELECT count(*) FROM {shape.qualified(shape.events.name)}") > outcome.present:

@@ -12,8 +12,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.sql import identifier, literal
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ..postgresql.sql import identifier, literal
+from ..refusal import Refusal
 
 EVENTS = "mt_events"
 STREAMS = "mt_streams"
@@ -321,11 +321,11 @@ def differences(archived: Mapping[str, Any], target: Shape) -> list[str]:
         },
     }
     found = []
-    for name, told in words.items():
+    for name, reported in words.items():
         here = getattr(target, name)
         if archived[name] != here:
             found.append(
-                f"{name}: the archive has {told.get(archived[name], archived[name])}, the store has {told[here]}"
+                f"{name}: the archive has {reported.get(archived[name], archived[name])}, the store has {reported[here]}"
             )
     if not found and target.partitions == "tenants":
         absent = sorted(set(archived["tenants"]) - {lane.tenant for lane in target.lanes})

@@ -3,11 +3,11 @@
 
 from __future__ import annotations
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.events import marten, rest
-from ansible_collections.holdfast.persistence.plugins.module_utils.events.rest import Rest
-from ansible_collections.holdfast.persistence.plugins.module_utils.events.shape import PROGRESSION, Table
-from ansible_collections.holdfast.persistence.plugins.module_utils.events.target import NAMED, REFUSE, Outcome, Target
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ..refusal import Refusal
+from . import marten, rest
+from .rest import Rest
+from .shape import PROGRESSION, Table
+from .target import NAMED, REFUSE, Outcome, Target
 
 
 def copy(target: Target) -> None:
@@ -56,7 +56,7 @@ def resolve(target: Target, outcome: Outcome, append: bool) -> None:
         found = [" ".join(row) for row in session.rows(f"SELECT * FROM ({query}) q ORDER BY 1 LIMIT 1000")]
         if not found:
             continue
-        if target.wish.on_conflict == REFUSE:
+        if target.desired.on_conflict == REFUSE:
             more = f" and {len(found) - NAMED} more" if len(found) > NAMED else ""
             raise Refusal(
                 f"archive {target.archive.name} does not go with the store: {reason}: stream {', '.join(found[:NAMED])}{more}. "
@@ -66,9 +66,9 @@ def resolve(target: Target, outcome: Outcome, append: bool) -> None:
         outcome.skipped += [f"{name}: {reason}" for name in found]
     taken = [] if append else session.rows(marten.taken_query(shape))
     if taken:
-        told = ", ".join(row[0] for row in taken)
+        reported = ", ".join(row[0] for row in taken)
         raise Refusal(
-            f"the store has other events under sequence numbers of archive {target.archive.name} ({told}). Nothing was written. "
+            f"the store has other events under sequence numbers of archive {target.archive.name} ({reported}). Nothing was written. "
             "Import with the mode append, which draws new numbers"
         )
 
@@ -91,7 +91,7 @@ def _conflict(target: Target, table: Table, append: bool) -> str:
     """Return why a carried table is to be skipped, empty if it can be taken. Raises Refusal unless conflicts are skipped."""
     queries = rest.carried_conflicts(target.shape, table, target.columns[table.name], append)
     reason = next((reason for reason, query in queries.items() if _finds(target, query)), "")
-    if reason and target.wish.on_conflict == REFUSE:
+    if reason and target.desired.on_conflict == REFUSE:
         raise Refusal(
             f"archive {target.archive.name} does not go with the store: table {table.name}: {reason}. Nothing was written",
             "Import with on_conflict skip to leave that table as it is",

@@ -7,19 +7,12 @@ import os
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.events import marten, psql
-from ansible_collections.holdfast.persistence.plugins.module_utils.events.archive import Archive, Part
-from ansible_collections.holdfast.persistence.plugins.module_utils.events.psql import Reach, Session, SqlError
-from ansible_collections.holdfast.persistence.plugins.module_utils.events.shape import (
-    PROGRESSION,
-    Shape,
-    Table,
-    differences,
-    missing_columns,
-    written_columns,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.sql import identifier, literal
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ..postgresql.sql import identifier, literal
+from ..refusal import Refusal
+from . import marten, psql
+from .archive import Archive, Part
+from .psql import Reach, Session, SqlError
+from .shape import PROGRESSION, Shape, Table, differences, missing_columns, written_columns
 
 PROGRAM = "holdfast-import"
 PRESERVE, APPEND = "preserve", "append"
@@ -32,7 +25,7 @@ _WIDER = "stage_wider"
 
 
 @dataclass(frozen=True)
-class Wish:
+class DesiredState:
     """How to import.
 
     schema: of the store. mode: `preserve` keeps sequence numbers, `append` draws new ones. on_conflict: `refuse` or `skip` streams
@@ -87,7 +80,7 @@ class Target:
     shape: Shape
     archive: Archive
     folder: str
-    wish: Wish
+    desired: DesiredState
     columns: Mapping[str, tuple[str, ...]]
     together: bool = False
 
@@ -118,7 +111,7 @@ class Target:
         session.ask(f"DROP TABLE {_WIDER}")
 
     def _read(self, session: Session, part: Part, table: str) -> None:
-        with psql.decompressed(os.path.join(self.folder, part.file), self.wish.identity) as descriptor:
+        with psql.decompressed(os.path.join(self.folder, part.file), self.desired.identity) as descriptor:
             rows = session.copy_in(table, ", ".join(map(identifier, part.columns)), descriptor)
         if rows != part.rows:
             raise Refusal(f"{part.file} gave {rows} rows, not {part.rows}: take another copy of the archive")
@@ -165,7 +158,7 @@ class Target:
         return found
 
 
-def judge(shape: Shape, archive: Archive) -> dict[str, tuple[str, ...]]:
+def evaluate(shape: Shape, archive: Archive) -> dict[str, tuple[str, ...]]:
     """Return the columns to write by table. Raises Refusal where the store can't take the archive."""
     found = differences(archive.shape, shape)
     if found:
@@ -208,11 +201,11 @@ def require_alone(session: Session, schema: str) -> None:
     session.ask("SET lock_timeout = 0")
 
 
-def require_wide(session: Session, shape: Shape, archive: Archive, wish: Wish) -> None:
+def require_wide(session: Session, shape: Shape, archive: Archive, desired: DesiredState) -> None:
     """Raise Refusal where the store's functions can't count as far as the archive does."""
     highest = max((part.last for part in archive.of("events")), default=0)
     if (
-        wish.mode == PRESERVE
+        desired.mode == PRESERVE
         and highest > marten.INT_MAX
         and session.count(marten.narrow_functions_query(shape.schema))
     ):
@@ -222,21 +215,21 @@ def require_wide(session: Session, shape: Shape, archive: Archive, wish: Wish) -
         )
 
 
-def require_quiet(session: Session, shape: Shape, wish: Wish) -> None:
+def require_quiet(session: Session, shape: Shape, desired: DesiredState) -> None:
     """Raise Refusal where a daemon leads, or an application writes into a store whose numbers are to be kept."""
     found = session.rows(marten.who_works_query(shape.schema))
-    daemons = [row for row in found if row[0] == "daemon" and int(row[5]) not in wish.accept_locks]
+    daemons = [row for row in found if row[0] == "daemon" and int(row[5]) not in desired.accept_locks]
     writers = [row for row in found if row[0] == "writer"]
-    if wish.mode == APPEND:
+    if desired.mode == APPEND:
         # Numbers are drawn last and under a lock there: daemons see no hole, writers wait for a batch.
         return
     if daemons:
-        told = "; ".join(
+        reported = "; ".join(
             f"process {row[1]} ({row[2]}, {row[3] or 'no application name'}, since {row[4]}, lock {row[5]})"
             for row in daemons[:NAMED]
         )
         raise Refusal(
-            f"a daemon seems to lead in this database: advisory locks are held by {told}. "
+            f"a daemon seems to lead in this database: advisory locks are held by {reported}. "
             "It would treat the numbers that are still missing as holes and never project them. Nothing was written. "
             "Stop the applications' daemons, or name a lock that is none of theirs in accept_locks"
         )
@@ -248,9 +241,9 @@ def require_quiet(session: Session, shape: Shape, wish: Wish) -> None:
             "Nothing was written. Stop the daemons first"
         )
     if writers:
-        told = "; ".join(
+        reported = "; ".join(
             f"process {row[1]} ({row[2]}, {row[3] or 'no application name'}, since {row[4]})" for row in writers[:NAMED]
         )
         raise Refusal(
-            f"an application writes events now: {told}. Nothing was written. Stop it, or import with the mode append"
+            f"an application writes events now: {reported}. Nothing was written. Stop it, or import with the mode append"
         )

@@ -19,7 +19,7 @@ def read_text(path: str) -> str:
 
 
 def replace_file(
-    path: str, content: str, *, mode: int, uid: int = -1, gid: int = -1, judge: Callable[[str], None] | None = None
+    path: str, content: str, *, mode: int, uid: int = -1, gid: int = -1, evaluate: Callable[[str], None] | None = None
 ) -> None:
     """Make or replace a file; readers, a killed run and a power loss find the old content or the new one.
 
@@ -35,8 +35,8 @@ def replace_file(
             stream.write(content)
             stream.flush()
             os.fsync(handle)
-        if judge is not None:
-            judge(beside)
+        if evaluate is not None:
+            evaluate(beside)
         os.replace(beside, path)
         sync(os.path.dirname(path))
     except BaseException:

@@ -9,7 +9,7 @@ import pwd
 import stat
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.files.state import Found
+from .state import Found
 
 
 def read(path: str) -> Found:

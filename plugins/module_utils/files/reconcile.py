@@ -10,20 +10,11 @@ from collections.abc import Callable
 from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible_collections.holdfast.persistence.plugins.module_utils.files.content import (
-    give,
-    make_folders,
-    replace_file,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.files.disk import read
-from ansible_collections.holdfast.persistence.plugins.module_utils.files.state import (
-    Difference,
-    FileWish,
-    compare,
-    parse_mode,
-    show,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+
+from ..refusal import Refusal
+from .content import give, make_folders, replace_file
+from .disk import read
+from .state import DesiredFile, Difference, compare, parse_mode, show
 
 FILE = {
     "path": {"type": "path", "required": True},
@@ -36,7 +27,7 @@ FILE = {
 }
 
 
-def to_wish(params: dict) -> FileWish:
+def to_desired(params: dict) -> DesiredFile:
     """Return the wish of one element of the option files. Raises Refusal for a mode that is not octal."""
     is_folder = params["content"] is None
     try:
@@ -44,47 +35,47 @@ def to_wish(params: dict) -> FileWish:
     except ValueError as error:
         raise Refusal(f"{params['path']}: {error}", "Correct the option mode") from error
     owner = params["owner"]
-    return FileWish(params["path"], params["content"], owner, params["group"] or owner, mode, params["sensitive"])
+    return DesiredFile(params["path"], params["content"], owner, params["group"] or owner, mode, params["sensitive"])
 
 
-def ids(wish: FileWish) -> tuple[int, int]:
+def ids(desired: DesiredFile) -> tuple[int, int]:
     """Return the numbers of owner and group. Raises Refusal where the host does not know them."""
     try:
-        return pwd.getpwnam(wish.owner).pw_uid, grp.getgrnam(wish.group).gr_gid
+        return pwd.getpwnam(desired.owner).pw_uid, grp.getgrnam(desired.group).gr_gid
     except KeyError as error:
         raise Refusal(
-            f"{wish.path}: its owner should be {wish.owner}:{wish.group}, which this host does not know",
+            f"{desired.path}: its owner should be {desired.owner}:{desired.group}, which this host does not know",
             "Install the package that brings this user first",
         ) from error
 
 
-def write(wish: FileWish, difference: Difference, judge: Callable[[str], None]) -> None:
+def write(desired: DesiredFile, difference: Difference, evaluate: Callable[[str], None]) -> None:
     """Bring one path to its wish. judge raises Refusal where the file at a path may not be used.
 
     Raises Refusal or OSError.
     """
     if difference.blocker:
-        raise Refusal(f"{wish.path}: {difference.blocker}", "Move it away and run again")
-    user, group = ids(wish)
-    make_folders(os.path.dirname(wish.path))
-    if wish.content is None:
-        _make_folder(wish, user, group)
+        raise Refusal(f"{desired.path}: {difference.blocker}", "Move it away and run again")
+    user, group = ids(desired)
+    make_folders(os.path.dirname(desired.path))
+    if desired.content is None:
+        _make_folder(desired, user, group)
     elif difference.rewrite:
-        replace_file(wish.path, wish.content, mode=wish.mode, uid=user, gid=group, judge=judge)
+        replace_file(desired.path, desired.content, mode=desired.mode, uid=user, gid=group, evaluate=evaluate)
     else:
-        give(wish.path, mode=wish.mode, uid=user, gid=group)
+        give(desired.path, mode=desired.mode, uid=user, gid=group)
 
 
-def _make_folder(wish: FileWish, user: int, group: int) -> None:
-    if not os.path.isdir(wish.path):
-        os.mkdir(wish.path, 0o700)
-    give(wish.path, mode=wish.mode, uid=user, gid=group)
+def _make_folder(desired: DesiredFile, user: int, group: int) -> None:
+    if not os.path.isdir(desired.path):
+        os.mkdir(desired.path, 0o700)
+    give(desired.path, mode=desired.mode, uid=user, gid=group)
 
 
-def judge_of(module: AnsibleModule, path: str, command: list[str] | None) -> Callable[[str], None]:
+def evaluator_of(module: AnsibleModule, path: str, command: list[str] | None) -> Callable[[str], None]:
     """Return what runs the command of the option validate, if any, for a temporary file that is to become path."""
 
-    def judge(temporary: str) -> None:
+    def evaluate(temporary: str) -> None:
         if not command:
             return
         code, output, errors = module.run_command([argument.replace("%s", temporary) for argument in command])
@@ -92,7 +83,7 @@ def judge_of(module: AnsibleModule, path: str, command: list[str] | None) -> Cal
             found = f"{command[0]} refuses the new content: {(errors or output).strip()}"
             raise Refusal(f"{path}: {found}", "The file stays as it was")
 
-    return judge
+    return evaluate
 
 
 def keep_files(module: AnsibleModule, elements: list[dict[str, Any]]) -> dict[str, Any]:
@@ -100,21 +91,21 @@ def keep_files(module: AnsibleModule, elements: list[dict[str, Any]]) -> dict[st
 
     Parameters: elements, each with the options of FILE. Returns what the module `files` does.
     """
-    wishes = [to_wish(element) for element in elements]
-    judges = {
-        wish.path: judge_of(module, wish.path, element["validate"])
-        for wish, element in zip(wishes, elements, strict=True)
+    desired_items = [to_desired(element) for element in elements]
+    evaluators = {
+        desired.path: evaluator_of(module, desired.path, element["validate"])
+        for desired, element in zip(desired_items, elements, strict=True)
     }
-    before = {wish.path: read(wish.path) for wish in wishes}
-    differences = {wish.path: compare(wish, before[wish.path]) for wish in wishes}
-    changing = [wish for wish in wishes if differences[wish.path]]
+    before = {desired.path: read(desired.path) for desired in desired_items}
+    differences = {desired.path: compare(desired, before[desired.path]) for desired in desired_items}
+    changing = [desired for desired in desired_items if differences[desired.path]]
     if not module.check_mode:
-        for wish in changing:
-            write(wish, differences[wish.path], judges[wish.path])
-    texts = [show(wish, before[wish.path], differences[wish.path]) for wish in changing]
+        for desired in changing:
+            write(desired, differences[desired.path], evaluators[desired.path])
+    texts = [show(desired, before[desired.path], differences[desired.path]) for desired in changing]
     return {
         "changed": bool(changing),
-        "changed_paths": [wish.path for wish in changing],
-        "reasons": {wish.path: list(differences[wish.path].reasons) for wish in changing},
+        "changed_paths": [desired.path for desired in changing],
+        "reasons": {desired.path: list(differences[desired.path].reasons) for desired in changing},
         "diff": [{"prepared": text} for text in texts],
     }

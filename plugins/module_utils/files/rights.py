@@ -9,7 +9,7 @@ import pwd
 import stat
 from collections.abc import Iterator
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ..refusal import Refusal
 
 
 def decider(folder: str) -> int:

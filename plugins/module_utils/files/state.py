@@ -8,7 +8,7 @@ from dataclasses import dataclass
 
 
 @dataclass(frozen=True)
-class FileWish:
+class DesiredFile:
     """A file as it should be. content is None for a folder. sensitive: its content never shows in a diff."""
 
     path: str
@@ -53,32 +53,32 @@ def parse_mode(text: str) -> int:
     return mode
 
 
-def compare(wish: FileWish, found: Found) -> Difference:
+def compare(desired: DesiredFile, found: Found) -> Difference:
     """Return what of found differs from wish."""
-    expected = "folder" if wish.content is None else "file"
+    expected = "folder" if desired.content is None else "file"
     if found.kind == "missing":
         return Difference(("is missing",), rewrite=True)
     if found.kind != expected and not (expected == "file" and found.kind == "other"):
         return Difference((f"is a {found.kind}",), blocker=f"it is a {found.kind}, a {expected} is wanted")
     reasons = []
-    rewrite = found.kind == "other" or (wish.content is not None and found.content != wish.content.encode())
+    rewrite = found.kind == "other" or (desired.content is not None and found.content != desired.content.encode())
     if rewrite:
         reasons.append("content differs")
-    if (found.owner, found.group) != (wish.owner, wish.group):
-        reasons.append(f"belongs to {found.owner}:{found.group}, not {wish.owner}:{wish.group}")
-    if found.mode != wish.mode:
-        reasons.append(f"has mode {found.mode:04o}, not {wish.mode:04o}")
+    if (found.owner, found.group) != (desired.owner, desired.group):
+        reasons.append(f"belongs to {found.owner}:{found.group}, not {desired.owner}:{desired.group}")
+    if found.mode != desired.mode:
+        reasons.append(f"has mode {found.mode:04o}, not {desired.mode:04o}")
     return Difference(tuple(reasons), rewrite)
 
 
-def show(wish: FileWish, found: Found, difference: Difference) -> str:
+def show(desired: DesiredFile, found: Found, difference: Difference) -> str:
     """Return a unified diff of the content and of what else changes; for a sensitive file only that it changes."""
-    lines = [f"# {wish.path} {reason}\n" for reason in difference.reasons]
-    if wish.content is not None and difference.rewrite and not wish.sensitive:
+    lines = [f"# {desired.path} {reason}\n" for reason in difference.reasons]
+    if desired.content is not None and difference.rewrite and not desired.sensitive:
         before = found.content.decode(errors="replace").splitlines(keepends=True)
-        after = wish.content.splitlines(keepends=True)
-        name = wish.path if found.kind == "file" else "/dev/null"
-        lines += [_whole(line) for line in difflib.unified_diff(before, after, name, wish.path)]
+        after = desired.content.splitlines(keepends=True)
+        name = desired.path if found.kind == "file" else "/dev/null"
+        lines += [_whole(line) for line in difflib.unified_diff(before, after, name, desired.path)]
     return "".join(lines)
 
 

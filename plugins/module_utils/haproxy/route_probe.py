@@ -12,7 +12,7 @@ from contextlib import contextmanager
 from threading import Event, Timer
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.reader import find_driver
+from ..postgresql.reader import find_driver
 
 WHO = "SELECT host(inet_server_addr()), pg_is_in_recovery()"
 SHOW = "SELECT name, current_setting(name) FROM unnest(%s::text[]) AS name"

@@ -10,7 +10,7 @@ import csv
 import io
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ..refusal import Refusal
 
 
 def parse_stats(text: str) -> dict[str, Any]:

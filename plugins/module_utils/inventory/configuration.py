@@ -12,7 +12,7 @@ import shlex
 from collections.abc import Iterable
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.inventory import secrets
+from . import secrets
 
 _SECTIONS = ("global", "defaults", "frontend", "backend", "listen")
 

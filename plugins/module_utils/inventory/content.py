@@ -6,9 +6,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils import own_users
-from ansible_collections.holdfast.persistence.plugins.module_utils.inventory import secrets
-from ansible_collections.holdfast.persistence.plugins.module_utils.inventory.model import Note, Part, listing
+from .. import own_users
+from . import secrets
+from .model import Note, Part, listing
 
 AREA = "postgresql"
 # Attribute of pg_authid, and the flag that a user gets who has it.

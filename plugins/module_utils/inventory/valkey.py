@@ -7,30 +7,13 @@ from collections import Counter
 from collections.abc import Mapping
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils import own_users
-from ansible_collections.holdfast.persistence.plugins.module_utils.inventory.configuration import rules_key
-from ansible_collections.holdfast.persistence.plugins.module_utils.inventory.model import (
-    Host,
-    Note,
-    Part,
-    common,
-    listing,
-    unlike_default,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey import ranges
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.host.config import (
-    BUS_PORT_OFFSET,
-    parse_size,
-    same,
-    share_memory,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.topology import (
-    Node,
-    View,
-    endpoint_text,
-    parse_nodes,
-)
+from .. import own_users
+from ..refusal import Refusal
+from ..valkey import ranges
+from ..valkey.host.config import BUS_PORT_OFFSET, parse_size, same, share_memory
+from ..valkey.topology import Node, View, endpoint_text, parse_nodes
+from .configuration import rules_key
+from .model import Host, Note, Part, common, listing, unlike_default
 
 AREA = "valkey"
 _MIB = 1 << 20
@@ -127,13 +110,13 @@ def plan(hosts: Mapping[str, Host], defaults: Mapping[str, Any]) -> Part:
     view = _view(servers, hosts)
     settings = {f"{name}:{server['port']}": _settings(server, defaults) for name, server in servers}
     shared, single = common(settings)
-    variables, told = _shape(view, servers)
-    notes += told
+    variables, reported = _shape(view, servers)
+    notes += reported
     notes += _server_notes(servers)
-    users, told = _users(servers, defaults)
+    users, reported = _users(servers, defaults)
     variables |= {**shared, **users}
-    per_host, told_memory = _instances(hosts, view, single, defaults)
-    notes += [*told, *told_memory]
+    per_host, reported_memory = _instances(hosts, view, single, defaults)
+    notes += [*reported, *reported_memory]
     own, rest = common(per_host)
     return Part(unlike_default({**variables, **own}, defaults), rest, tuple(dict.fromkeys(notes)))
 

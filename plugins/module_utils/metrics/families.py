@@ -3,7 +3,7 @@
 
 from __future__ import annotations
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.metrics.exposition import Family
+from .exposition import Family
 
 # Written by holdfast-metrics, on every host.
 HOST = {

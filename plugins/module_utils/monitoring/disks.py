@@ -12,8 +12,8 @@ import stat
 from collections.abc import Iterator
 from pathlib import PurePath
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.files import mounts
-from ansible_collections.holdfast.persistence.plugins.module_utils.metrics.exposition import Sample
+from ..files import mounts
+from ..metrics.exposition import Sample
 
 # Local ones: a server that does not answer would hold up all other metrics.
 KINDS = ("ext4", "xfs", "btrfs", "zfs", "tmpfs")

@@ -5,8 +5,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.cluster import Cluster
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.topology import View
+from ..patroni.cluster import Cluster
+from ..valkey.topology import View
 
 
 def speaks_for_postgresql(cluster: Cluster | None, member: str) -> bool:

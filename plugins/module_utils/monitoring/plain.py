@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.findings import Finding, by_severity
+from ..findings import Finding, by_severity
 
 OK, WARNING, CRITICAL, UNKNOWN = range(4)
 WORDS = ("OK", "WARNING", "CRITICAL", "UNKNOWN")
@@ -25,14 +25,14 @@ def line_of(findings: Sequence[Finding], errors: Mapping[str, str]) -> tuple[int
         severity: sum(finding.severity == severity for finding in findings) for severity in ("critical", "warning")
     }
     status = CRITICAL if counts["critical"] else UNKNOWN if errors else WARNING if counts["warning"] else OK
-    told = [
+    reported = [
         f"{finding.rule}: {finding.where}: {finding.found}"
         for finding in by_severity(findings)
         if finding.severity != "info"
     ]
-    told += [f"{name} could not be read: {error}" for name, error in errors.items()]
-    more = f"; {len(told) - MOST} more" if len(told) > MOST else ""
-    text = " ".join("; ".join(told[:MOST]).split()).replace("|", "/") or "every rule holds"
+    reported += [f"{name} could not be read: {error}" for name, error in errors.items()]
+    more = f"; {len(reported) - MOST} more" if len(reported) > MOST else ""
+    text = " ".join("; ".join(reported[:MOST]).split()).replace("|", "/") or "every rule holds"
     return (
         status,
         f"HOLDFAST {WORDS[status]} - {text}{more} | critical={counts['critical']} warning={counts['warning']}",

@@ -6,9 +6,9 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.findings import Finding
-from ansible_collections.holdfast.persistence.plugins.module_utils.metrics.exposition import Sample
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.replication import REMEDIES
+from ..findings import Finding
+from ..metrics.exposition import Sample
+from ..postgresql.replication import REMEDIES
 
 # By engine. Those of host and balancer are judged on each host, those of the others on the one that speaks for the engine.
 RULES: dict[str, frozenset[str]] = {
@@ -120,13 +120,13 @@ def engine_of(finding: Finding) -> str:
     return next((engine for engine, rules in RULES.items() if finding.rule in rules), "")
 
 
-def samples(findings: Sequence[Finding], judged: Iterable[str]) -> Iterator[Sample]:
+def samples(findings: Sequence[Finding], evaluated: Iterable[str]) -> Iterator[Sample]:
     """Yield how many findings each rule has, 0 for one that holds, and where they are.
 
     Parameters: judged, engines of RULES that this host has looked at: of the others it says nothing.
     """
     counts = Counter((finding.rule, finding.severity) for finding in findings)
-    for engine in judged:
+    for engine in evaluated:
         for rule in sorted(RULES[engine]):
             for severity in SEVERITIES:
                 labels = {"engine": engine, "rule": rule, "severity": severity}

@@ -7,11 +7,11 @@ import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.metrics.exposition import Sample
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.state import Server, parse_standby_names
-from ansible_collections.holdfast.persistence.plugins.module_utils.progress.work import Work
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey import ranges
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.topology import View
+from ..metrics.exposition import Sample
+from ..postgresql.state import Server, parse_standby_names
+from ..progress.work import Work
+from ..valkey import ranges
+from ..valkey.topology import View
 
 DAY = 86400
 # Slots, databases and pools have names that others choose; more than these of a kind would be a flood of series.

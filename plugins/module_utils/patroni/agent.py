@@ -8,15 +8,12 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.etcd.client import Client as EtcdClient
-from ansible_collections.holdfast.persistence.plugins.module_utils.etcd.client import Connection
-from ansible_collections.holdfast.persistence.plugins.module_utils.etcd.keys import Keys
-from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.cluster import (
-    Cluster,
-    parse_cluster,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.rest import Client, PatroniError
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ..etcd.client import Client as EtcdClient
+from ..etcd.client import Connection
+from ..etcd.keys import Keys
+from ..refusal import Refusal
+from .cluster import Cluster, parse_cluster
+from .rest import Client, PatroniError
 
 CONFIG = "/etc/patroni/config.yml"
 LEADER = "leader"

@@ -14,7 +14,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ..refusal import Refusal
 
 LEADER_ROLES = frozenset({"leader", "standby_leader"})
 SYNCHRONOUS_ROLES = frozenset({"sync_standby", "quorum_standby"})
@@ -196,20 +196,20 @@ class Expectation:
     leader: bool = True
 
 
-def unmet(cluster: Cluster, wish: Expectation) -> tuple[str, ...]:
+def unmet(cluster: Cluster, desired: Expectation) -> tuple[str, ...]:
     """Return what of the wish is not so, one sentence each; nothing means that all is well."""
     lines: list[str] = []
-    if wish.leader and cluster.leader is None:
+    if desired.leader and cluster.leader is None:
         lines.append("there is no leader")
-    elif wish.leader and cluster.leader is not None and not cluster.leader.is_healthy:
+    elif desired.leader and cluster.leader is not None and not cluster.leader.is_healthy:
         lines.append(f"the leader {cluster.leader.name} is in state '{cluster.leader.state}'")
-    for name in wish.members:
-        lines.extend(_unmet_of_member(cluster, name, wish.maximum_lag))
+    for name in desired.members:
+        lines.extend(_unmet_of_member(cluster, name, desired.maximum_lag))
     synchronous = [member for member in cluster.synchronous if member.is_healthy]
     # No commit waits for anybody in a standby cluster, as it makes none.
-    if len(synchronous) < wish.minimum_synchronous and not cluster.is_standby:
+    if len(synchronous) < desired.minimum_synchronous and not cluster.is_standby:
         names = ", ".join(member.name for member in synchronous) or "none"
-        lines.append(f"synchronous standbys: {names}; at least {wish.minimum_synchronous} wanted")
+        lines.append(f"synchronous standbys: {names}; at least {desired.minimum_synchronous} wanted")
     return tuple(lines)
 
 

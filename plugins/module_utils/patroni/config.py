@@ -11,7 +11,7 @@ import difflib
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusals
+from ..refusal import Refusals
 
 TIMING_DEFAULTS = {"ttl": 30, "loop_wait": 10, "retry_timeout": 10}
 TIMING_MINIMA = {"ttl": 20, "loop_wait": 1, "retry_timeout": 3}
@@ -93,34 +93,34 @@ KEPT_KEYS = frozenset({"pause", "standby_cluster"})
 COPY_SLOTS = {"type": "logical", "plugin": "pgoutput"}
 
 
-def with_copy(current: Mapping[str, Any], wish: Mapping[str, Any]) -> Mapping[str, Any]:
+def with_copy(current: Mapping[str, Any], desired: Mapping[str, Any]) -> Mapping[str, Any]:
     """Return a wish that leaves a copy what it needs, where one follows. Only ignore_slots as null ends that.
 
     With a lower wal_level PostgreSQL would not start while the copy's slots are there.
     """
-    ends = "ignore_slots" in wish and wish["ignore_slots"] is None
+    ends = "ignore_slots" in desired and desired["ignore_slots"] is None
     if ends or COPY_SLOTS not in (current.get("ignore_slots") or []):
-        return wish
-    others = [slot for slot in wish.get("ignore_slots") or [] if slot != COPY_SLOTS]
-    postgresql = wish.get("postgresql") or {}
+        return desired
+    others = [slot for slot in desired.get("ignore_slots") or [] if slot != COPY_SLOTS]
+    postgresql = desired.get("postgresql") or {}
     parameters = {**(postgresql.get("parameters") or {}), "wal_level": "logical"}
-    return {**wish, "ignore_slots": [*others, COPY_SLOTS], "postgresql": {**postgresql, "parameters": parameters}}
+    return {**desired, "ignore_slots": [*others, COPY_SLOTS], "postgresql": {**postgresql, "parameters": parameters}}
 
 
-def patch_for(current: Mapping[str, Any], wish: Mapping[str, Any], *, purge: bool = False) -> dict[str, Any]:
+def patch_for(current: Mapping[str, Any], desired: Mapping[str, Any], *, purge: bool = False) -> dict[str, Any]:
     """Return the smallest body of PATCH /config that leads from current to wish; empty if all is as wished.
 
     A null in wish removes the key. With purge every key that wish does not have is removed, except KEPT_KEYS.
     """
-    patch = _patch(current, wish, purge)
+    patch = _patch(current, desired, purge)
     if purge:
-        patch = {key: value for key, value in patch.items() if key not in KEPT_KEYS or key in wish}
+        patch = {key: value for key, value in patch.items() if key not in KEPT_KEYS or key in desired}
     return patch
 
 
-def _patch(current: Mapping[str, Any], wish: Mapping[str, Any], purge: bool) -> dict[str, Any]:
+def _patch(current: Mapping[str, Any], desired: Mapping[str, Any], purge: bool) -> dict[str, Any]:
     patch: dict[str, Any] = {}
-    for key, value in wish.items():
+    for key, value in desired.items():
         # A stored null counts as missing: Patroni's PATCH can't tell the two apart.
         there = current.get(key)
         if value is None:
@@ -132,18 +132,18 @@ def _patch(current: Mapping[str, Any], wish: Mapping[str, Any], purge: bool) -> 
         elif there is None or not _same(there, value):
             patch[key] = _without_nulls(value)
     if purge:
-        patch.update({key: None for key, value in current.items() if key not in wish and value is not None})
+        patch.update({key: None for key, value in current.items() if key not in desired and value is not None})
     return patch
 
 
-def _same(there: Any, wished: Any) -> bool:
+def _same(there: Any, requested: Any) -> bool:
     """Patroni compares by the text of values: it ignores a patch from 5 to "5", so that is no difference here either.
 
     A mapping and a scalar always differ.
     """
-    if isinstance(there, Mapping) or isinstance(wished, Mapping):
+    if isinstance(there, Mapping) or isinstance(requested, Mapping):
         return False
-    return str(there) == str(wished)
+    return str(there) == str(requested)
 
 
 def _without_nulls(value: Any) -> Any:
@@ -166,24 +166,24 @@ def apply_patch(current: Mapping[str, Any], patch: Mapping[str, Any]) -> dict[st
     return result
 
 
-def check(wish: Mapping[str, Any], result: Mapping[str, Any]) -> None:
+def check(desired: Mapping[str, Any], result: Mapping[str, Any]) -> None:
     """Refuse a wish with keys that Patroni doesn't know, and a result with timings that Patroni would silently change.
 
     Raises Refusals with every problem.
     """
-    problems = (*_unknown_keys(wish), *timing_problems(result))
+    problems = (*_unknown_keys(desired), *timing_problems(result))
     if problems:
         raise Refusals(problems)
 
 
-def _unknown_keys(wish: Mapping[str, Any]) -> Iterator[str]:
-    yield from _unknown_in(wish, TOP_KEYS, "")
-    postgresql = wish.get("postgresql")
+def _unknown_keys(desired: Mapping[str, Any]) -> Iterator[str]:
+    yield from _unknown_in(desired, TOP_KEYS, "")
+    postgresql = desired.get("postgresql")
     if isinstance(postgresql, Mapping):
         # Each method to make a replica has a section of its own name.
         methods = postgresql.get("create_replica_methods") or ()
         yield from _unknown_in(postgresql, POSTGRESQL_KEYS | frozenset(methods), "postgresql.")
-    standby_cluster = wish.get("standby_cluster")
+    standby_cluster = desired.get("standby_cluster")
     if isinstance(standby_cluster, Mapping):
         yield from _unknown_in(standby_cluster, STANDBY_CLUSTER_KEYS, "standby_cluster.")
 

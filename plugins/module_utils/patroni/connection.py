@@ -7,7 +7,8 @@ from collections.abc import Mapping
 from typing import Any
 
 from ansible.module_utils.common.yaml import HAS_YAML, yaml_load
-from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.rest import Client, PatroniError, login_of
+
+from .rest import Client, PatroniError, login_of
 
 # Longer than the longest loop_wait of the profiles.
 PATIENCE_SECONDS = 15

@@ -12,7 +12,7 @@ import re
 import sys
 from dataclasses import dataclass
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ..refusal import Refusal
 
 
 @dataclass(frozen=True)
@@ -42,7 +42,7 @@ class DataDirectory:
         return match.group(1) if match else ""
 
 
-def judge(directory: DataDirectory, cluster_name: str, version: str, system_identifier: str | None) -> str:
+def evaluate(directory: DataDirectory, cluster_name: str, version: str, system_identifier: str | None) -> str:
     """Return 'empty' or 'ours'.
 
     Parameters: directory; cluster_name, Patroni's scope; version, the major version such as 17; system_identifier, that of the

@@ -10,8 +10,8 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.cluster import Cluster
-from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.switchover import Wish, unfitness
+from .cluster import Cluster
+from .switchover import DesiredState, unfitness
 
 # Keys below Patroni's in etcd: who finds the leader's host silent, by member; and by lease who powers a host off.
 VOTES = "fencing/silent/"
@@ -67,7 +67,7 @@ def obstacle(cluster: Cluster, name: str, leader: Leader, synchronous: bool, vot
         return f"{len(silent)} of {len(others)} other members find {leader.name} silent, a majority of them is needed"
     old = cluster.leader
     reasons = {
-        member.name: unfitness(member, old, Wish(synchronous=synchronous))
+        member.name: unfitness(member, old, DesiredState(synchronous=synchronous))
         for member in cluster.replicas
         # A silent replica would win nothing.
         if member.name in silent

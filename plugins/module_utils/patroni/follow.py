@@ -5,7 +5,7 @@ from __future__ import annotations
 
 import re
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ..refusal import Refusal
 
 # Patroni writes one line of keyword=value pairs; host and port are plain there, and the password file has a line for them
 # (ConfigHandler.format_dsn and _write_passfile of Patroni 3.0 to 4.1).

@@ -10,8 +10,8 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.cluster import Cluster
-from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.switchover import Wish, unfitness
+from .cluster import Cluster
+from .switchover import DesiredState, unfitness
 
 # How far back leaving counts for the length of the next rest, and the longest one, in seconds.
 HOUR = 3600.0
@@ -83,9 +83,9 @@ def obstacle(cluster: Cluster, name: str, synchronous: bool, sick: Collection[st
         return f"it does not lead, {leader.name if leader else 'nobody'} does"
     if cluster.paused:
         return "Patroni is paused (maintenance mode)"
-    wish = Wish(synchronous=synchronous)
+    desired = DesiredState(synchronous=synchronous)
     reasons = {
-        member.name: "is sick itself" if member.name in sick else unfitness(member, leader, wish)
+        member.name: "is sick itself" if member.name in sick else unfitness(member, leader, desired)
         for member in cluster.replicas
     }
     if any(not reason for reason in reasons.values()):

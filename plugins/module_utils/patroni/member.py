@@ -13,7 +13,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.cluster import unknown
+from .cluster import unknown
 
 LEADERS = frozenset({"primary", "master", "standby_leader"})
 # 3.0 does not say whether a replica streams.

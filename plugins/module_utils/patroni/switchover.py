@@ -10,12 +10,12 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field, replace
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.cluster import Cluster, Member
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusals
+from ..refusal import Refusals
+from .cluster import Cluster, Member
 
 
 @dataclass(frozen=True)
-class Wish:
+class DesiredState:
     """What is asked for.
 
     candidate, the member that shall lead, empty to choose; maximum_lag in bytes; synchronous, whether the cluster commits
@@ -44,16 +44,16 @@ class Plan:
         return self.candidate != self.leader
 
 
-def plan(cluster: Cluster, wish: Wish) -> Plan:
+def plan(cluster: Cluster, desired: DesiredState) -> Plan:
     """Return who takes over. Raises Refusals where nobody may, or not the wished one, or not now."""
     leader = _leader_of(cluster)
-    if wish.candidate and wish.candidate == leader.name:
+    if desired.candidate and desired.candidate == leader.name:
         return Plan(leader.name, leader.name)
     if problems := tuple(_untimely(cluster, leader)):
         raise Refusals(problems)
-    unfit = {member.name: reason for member in cluster.replicas if (reason := unfitness(member, leader, wish))}
-    if wish.candidate:
-        return Plan(leader.name, _wished(cluster, wish, unfit), unfit)
+    unfit = {member.name: reason for member in cluster.replicas if (reason := unfitness(member, leader, desired))}
+    if desired.candidate:
+        return Plan(leader.name, _requested(cluster, desired, unfit), unfit)
     fit = [member for member in cluster.replicas if member.name not in unfit]
     if not fit:
         found = tuple(f"{name} {reason}" for name, reason in sorted(unfit.items())) or ("there is no replica",)
@@ -61,7 +61,7 @@ def plan(cluster: Cluster, wish: Wish) -> Plan:
     return Plan(leader.name, min(fit, key=_preference).name, unfit)
 
 
-def may_pass(cluster: Cluster, wish: Wish) -> bool:
+def may_pass(cluster: Cluster, desired: DesiredState) -> bool:
     """Return whether the wish could be met once every replica has caught up, so that waiting may help."""
     members = tuple(
         member
@@ -76,7 +76,7 @@ def may_pass(cluster: Cluster, wish: Wish) -> bool:
         for member in cluster.members
     )
     try:
-        plan(replace(cluster, members=members), wish)
+        plan(replace(cluster, members=members), desired)
     except Refusals:
         return False
     return True
@@ -103,45 +103,45 @@ def _untimely(cluster: Cluster, leader: Member) -> Iterator[str]:
         yield f"another switchover is scheduled for {when}: wait for it, or remove it (patronictl flush {cluster.scope} switchover)"
 
 
-def _wished(cluster: Cluster, wish: Wish, unfit: Mapping[str, str]) -> str:
-    if cluster.member(wish.candidate) is None:
+def _requested(cluster: Cluster, desired: DesiredState, unfit: Mapping[str, str]) -> str:
+    if cluster.member(desired.candidate) is None:
         names = ", ".join(member.name for member in cluster.replicas) or "none"
-        raise Refusals((f"{wish.candidate} is not a member, replicas are: {names}",))
-    if wish.candidate in unfit:
-        raise Refusals((f"{wish.candidate} {unfit[wish.candidate]}",))
-    return wish.candidate
+        raise Refusals((f"{desired.candidate} is not a member, replicas are: {names}",))
+    if desired.candidate in unfit:
+        raise Refusals((f"{desired.candidate} {unfit[desired.candidate]}",))
+    return desired.candidate
 
 
-def unfitness(member: Member, leader: Member, wish: Wish) -> str:
+def unfitness(member: Member, leader: Member, desired: DesiredState) -> str:
     """Return why a member may not take over, empty where it may."""
-    return next(_defects(member, leader, wish), "")
+    return next(_defects(member, leader, desired), "")
 
 
-def _defects(member: Member, leader: Member, wish: Wish) -> Iterator[str]:
+def _defects(member: Member, leader: Member, desired: DesiredState) -> Iterator[str]:
     if not member.is_healthy:
         yield f"is in state '{member.state}', wanted is 'streaming'"
     if _says(member, "nofailover"):
         yield "has the tag nofailover"
     if member.tags.get("failover_priority") in (0, "0"):
         yield "has the tag failover_priority 0"
-    if wish.synchronous and not member.is_synchronous:
+    if desired.synchronous and not member.is_synchronous:
         yield "is not a synchronous standby, so it may miss acknowledged commits"
     if None not in (member.timeline, leader.timeline) and member.timeline != leader.timeline:
         yield f"is on timeline {member.timeline}, the leader on {leader.timeline}"
     if member.lag is None:
         yield "has an unknown lag"
-    elif member.lag > wish.maximum_lag:
-        yield f"lags {member.lag} bytes, allowed are {wish.maximum_lag}"
-    if wish.other_zone and _zone(member, wish) in ("", _zone(leader, wish)):
-        yield f"is in zone '{_zone(member, wish)}', wanted is another than '{_zone(leader, wish)}' of {leader.name}"
+    elif member.lag > desired.maximum_lag:
+        yield f"lags {member.lag} bytes, allowed are {desired.maximum_lag}"
+    if desired.other_zone and _zone(member, desired) in ("", _zone(leader, desired)):
+        yield f"is in zone '{_zone(member, desired)}', wanted is another than '{_zone(leader, desired)}' of {leader.name}"
 
 
 def _says(member: Member, tag: str) -> bool:
     return str(member.tags.get(tag, "")).lower() in ("true", "yes", "on", "1")
 
 
-def _zone(member: Member, wish: Wish) -> str:
-    return wish.zones.get(member.name, "")
+def _zone(member: Member, desired: DesiredState) -> str:
+    return desired.zones.get(member.name, "")
 
 
 def _preference(member: Member) -> tuple[bool, int, int, str]:

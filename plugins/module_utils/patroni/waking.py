@@ -11,7 +11,7 @@ import threading
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.rest import Client, PatroniError
+from .rest import Client, PatroniError
 
 
 def call_of(config: Mapping[str, Any]) -> dict[str, Any]:

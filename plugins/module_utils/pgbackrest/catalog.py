@@ -8,9 +8,9 @@ from collections import defaultdict
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest import repository, timelines
-from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest.repository import Backup, Stanza
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ..refusal import Refusal
+from . import repository, timelines
+from .repository import Backup, Stanza
 
 # Runs pgBackRest for the stanza with these arguments and returns its output. Raises Refusal.
 Run = Callable[[Sequence[str]], str]

@@ -14,33 +14,18 @@ import time
 from collections.abc import Mapping, Sequence
 from dataclasses import asdict, dataclass
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.files.content import (
-    make_folders,
-    read_text,
-    replace_file,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.files.rights import rights_of_user
-from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest import (
-    recovery,
-    repository,
-    steps,
-    timelines,
-    wal_place,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest.locations import Directories, linked
-from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest.steps import State
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql import scram
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.sql import (
-    PSQL_OPTIONS,
-    conninfo,
-    identifier,
-    literal,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.progress.note import Note
-from ansible_collections.holdfast.persistence.plugins.module_utils.progress.program import follow
-from ansible_collections.holdfast.persistence.plugins.module_utils.progress.work import BYTES, TELLING
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from ansible_collections.holdfast.persistence.plugins.module_utils.running import finished
+from ..files.content import make_folders, read_text, replace_file
+from ..files.rights import rights_of_user
+from ..postgresql import scram
+from ..postgresql.sql import PSQL_OPTIONS, conninfo, identifier, literal
+from ..progress.note import Note
+from ..progress.program import follow
+from ..progress.work import BYTES, SELF_EXPLANATORY
+from ..refusal import Refusal
+from ..running import finished
+from . import recovery, repository, steps, timelines, wal_place
+from .locations import Directories, linked
+from .steps import State
 
 USER = "postgres"
 PATRONI_CONFIG = "/etc/patroni/config.yml"
@@ -195,7 +180,7 @@ class Trial:
                         f"Recovery did not finish within restore_timeout ({self._settings.timeout} s)",
                         "Run the playbook again to continue, or roll back with restore_action=back",
                     )
-                note.tell(max(0, recovery.replayed(self._read_log(8192)) - start))
+                note.publish(max(0, recovery.replayed(self._read_log(8192)) - start))
                 time.sleep(0.3)
         # PostgreSQL takes a failed restore_command for the end of the archive.
         if state.request["type"] == "latest" and (reached := recovery.replayed(self._read_log())) < end:
@@ -348,7 +333,7 @@ class LocalHost:
 
     def restore(self, state: State) -> None:
         Trial(self.settings).reset()
-        options = [TELLING, *state.plan["arguments"], *(["--delta"] if state.delta else [])]
+        options = [SELF_EXPLANATORY, *state.plan["arguments"], *(["--delta"] if state.delta else [])]
         command = [*_AS_USER, "pgbackrest", f"--stanza={self.settings.stanza}", *options, "restore"]
         status, output = follow(command, f"Restoring {state.plan['backup']}", stdin=subprocess.DEVNULL)
         if status:

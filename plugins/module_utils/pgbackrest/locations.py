@@ -17,11 +17,11 @@ import shutil
 from collections import Counter
 from collections.abc import Mapping
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.files import mounts
-from ansible_collections.holdfast.persistence.plugins.module_utils.files.content import sync
-from ansible_collections.holdfast.persistence.plugins.module_utils.files.rights import rights_of, rights_of_user
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from ansible_collections.holdfast.persistence.plugins.module_utils.running import finished
+from ..files import mounts
+from ..files.content import sync
+from ..files.rights import rights_of, rights_of_user
+from ..refusal import Refusal
+from ..running import finished
 
 Locations = Mapping[str, str]
 # Recovery needs space for a few WAL segments in addition to the backup.

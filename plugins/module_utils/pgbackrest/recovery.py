@@ -12,16 +12,11 @@ import re
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest import timelines
-from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest.catalog import UNREADABLE, Catalog
-from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest.repository import (
-    Backup,
-    end_of,
-    format_lsn,
-    parse_lsn,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest.timelines import SEGMENT_BYTES, Replay
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ..refusal import Refusal
+from . import timelines
+from .catalog import UNREADABLE, Catalog
+from .repository import Backup, end_of, format_lsn, parse_lsn
+from .timelines import SEGMENT_BYTES, Replay
 
 KINDS = ("latest", "time", "lsn", "xid", "name", "backup")
 

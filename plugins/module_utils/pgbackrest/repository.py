@@ -7,7 +7,7 @@ import json
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ..refusal import Refusal
 
 # Status codes of a repository in which the stanza isn't yet: no folder, no archive.info, no backup.info.
 _MISSING = frozenset({1, 3})

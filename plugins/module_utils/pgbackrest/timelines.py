@@ -14,7 +14,7 @@ from collections import defaultdict
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest.repository import Backup, parse_lsn
+from .repository import Backup, parse_lsn
 
 SEGMENT_BYTES = 16 * 1024**2
 _PER_LOG = 2**32 // SEGMENT_BYTES

@@ -9,8 +9,8 @@ from __future__ import annotations
 import os
 import shutil
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.files.rights import rights_of
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ..files.rights import rights_of
+from ..refusal import Refusal
 
 # What PostgreSQL (17: summaries) and pgBackRest make in a pg_wal that holds no WAL yet.
 _EMPTY_FOLDERS = frozenset(("archive_status", "summaries"))

@@ -12,7 +12,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.findings import Finding
+from ..findings import Finding
 
 SESSION = "or connect to the session pool (NAME_session)"
 # How a driver names what it prepares or declares, who it is, and its setting for a shared connection.
@@ -72,15 +72,15 @@ def complaint_of(line: str) -> Complaint | None:
     found = _PGBOUNCER.search(line) or _POSTGRESQL.search(line)
     if not found:
         return None
-    told = found.groupdict()
+    reported = found.groupdict()
     for pattern, remedy in KINDS:
-        match = re.match(pattern, told["text"])
+        match = re.match(pattern, reported["text"])
         if match:
-            application = told.get("application") or ""
+            application = reported.get("application") or ""
             driver, own = _driver_of(match[1] if match.re.groups else "")
             return Complaint(
-                told["database"] or "",
-                told["user"] or "",
+                reported["database"] or "",
+                reported["user"] or "",
                 driver or application.replace("[unknown]", ""),
                 # Names of statements are counted up: one kind of error is told once.
                 re.sub(r"\d+", "N", match[0]) if own else match[0],

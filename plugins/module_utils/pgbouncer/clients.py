@@ -10,15 +10,15 @@ import socket
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.findings import Finding
-from ansible_collections.holdfast.persistence.plugins.module_utils.pgbouncer import client_errors, leftovers
-from ansible_collections.holdfast.persistence.plugins.module_utils.pgbouncer.local import connect
-from ansible_collections.holdfast.persistence.plugins.module_utils.pgbouncer.pools import parse_pools
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql import projections
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.reader import find_driver
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.sql import identifier
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from ansible_collections.holdfast.persistence.plugins.module_utils.running import Run
+from ..findings import Finding
+from ..postgresql import projections
+from ..postgresql.reader import find_driver
+from ..postgresql.sql import identifier
+from ..refusal import Refusal
+from ..running import Run
+from . import client_errors, leftovers
+from .local import connect
+from .pools import parse_pools
 
 CONNECT_SECONDS = 5
 ARGUMENTS: dict[str, Any] = {
@@ -46,7 +46,7 @@ ARGUMENTS: dict[str, Any] = {
 }
 
 
-def look(run: Run, options: Mapping[str, Any]) -> list[Finding]:
+def inspect(run: Run, options: Mapping[str, Any]) -> list[Finding]:
     """Return which errors of shared connections the journal has, and what clients have left on connections that rest.
 
     Each pool's resting connections are taken for the moment of one query, as the next client would get them.

@@ -12,7 +12,7 @@ import socket
 import struct
 from types import TracebackType
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ..refusal import Refusal
 
 PROTOCOL = 3 << 16
 

@@ -8,13 +8,9 @@ import os
 import pwd
 from collections.abc import Iterator
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.pgbouncer.console import Console
-from ansible_collections.holdfast.persistence.plugins.module_utils.pgbouncer.pools import (
-    parse_databases,
-    parse_pools,
-    parse_servers,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ..refusal import Refusal
+from .console import Console
+from .pools import parse_databases, parse_pools, parse_servers
 
 
 @contextlib.contextmanager

@@ -12,12 +12,8 @@ from collections.abc import Mapping
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.pgbouncer.pause import (
-    pause_all,
-    paused,
-    resume_single,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ..refusal import Refusal
+from .pause import pause_all, paused, resume_single
 
 # The option `pools` of modules that pause them.
 OPTION = {
@@ -32,19 +28,19 @@ OPTION = {
 }
 
 
-def open_pools(driver: Any, wish: Mapping[str, Any], ca_cert: str, client_cert: str, timeout: float) -> Pools:
+def open_pools(driver: Any, desired: Mapping[str, Any], ca_cert: str, client_cert: str, timeout: float) -> Pools:
     """Return the pools that OPTION names. Raises Refusal."""
     access = {
-        "port": wish["port"],
-        "user": wish["user"],
-        "password": wish["password"],
+        "port": desired["port"],
+        "user": desired["user"],
+        "password": desired["password"],
         "connect_timeout": max(2, int(timeout)),
         "sslmode": "verify-full",
         "sslrootcert": ca_cert,
         "sslcert": client_cert,
         "sslkey": client_cert,
     }
-    return Pools(driver, wish["hosts"], access)
+    return Pools(driver, desired["hosts"], access)
 
 
 class Pools:

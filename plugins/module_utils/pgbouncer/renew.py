@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any, TypeAlias
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.pgbouncer.pause import Ask, kinds, quoted
+from .pause import Ask, kinds, quoted
 
 Row: TypeAlias = Mapping[str, Any]
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.sql import identifier, literal
+from .sql import identifier, literal
 
 # By kind of object and what people do: each also has the rights of those before.
 _RIGHTS = {
@@ -38,7 +38,9 @@ def statements(access: Mapping[str, Any], owner: str, tables: str = "") -> list[
     found += _grants(access, schema, master)
     if tables:
         found.append(_tables(access["schema"], master, tables))
-    found += [_parameters(access["schema"], table, wished) for table, wished in (access.get("tables") or {}).items()]
+    found += [
+        _parameters(access["schema"], table, requested) for table, requested in (access.get("tables") or {}).items()
+    ]
     if access.get("publication"):
         found.append(_publication(access["publication"], schema))
     return found
@@ -84,10 +86,10 @@ def _tables(schema: str, owner: str, sql: str) -> str:
       END $holdfast$"""
 
 
-def _parameters(schema: str, table: str, wished: Mapping[str, Any]) -> str:
+def _parameters(schema: str, table: str, requested: Mapping[str, Any]) -> str:
     """Return a block that sets what differs on a table, or on its partitions, which alone can have parameters."""
-    texts = [f"{name}={value}" for name, value in wished.items()]
-    clause = ", ".join(f"{name} = {value}" for name, value in wished.items())
+    texts = [f"{name}={value}" for name, value in requested.items()]
+    clause = ", ".join(f"{name} = {value}" for name, value in requested.items())
     return f"""DO $holdfast$ DECLARE part regclass; BEGIN
         FOR part IN SELECT c.oid FROM pg_catalog.pg_class c
           WHERE c.relkind = 'r' AND NOT coalesce(c.reloptions, '{{}}') @> ARRAY[{", ".join(map(literal, texts))}]

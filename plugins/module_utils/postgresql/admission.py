@@ -10,9 +10,9 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils import own_users
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.access import people_of
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.sql import literal
+from .. import own_users
+from .access import people_of
+from .sql import literal
 
 BUILT_IN = ("postgres", "template1")
 # One text, which differs if any statement of this file has changed something.

@@ -6,22 +6,11 @@ from __future__ import annotations
 import time
 from dataclasses import asdict
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.findings import to_dict, worst
-from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.rest import Client, PatroniError
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.reader import Target, read_servers
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.replication import (
-    Declared,
-    Limits,
-    check,
-    find_primary,
-    patroni_silent,
-    summarize,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.state import (
-    mark_stalled,
-    patroni_from_rest,
-    waits_for_replay,
-)
+from ..findings import to_dict, worst
+from ..patroni.rest import Client, PatroniError
+from .reader import Target, read_servers
+from .replication import Declared, Limits, check, find_primary, patroni_silent, summarize
+from .state import mark_stalled, patroni_from_rest, waits_for_replay
 
 # Thresholds that come as two parameters, NAME_warning and NAME_critical.
 PAIRS = {

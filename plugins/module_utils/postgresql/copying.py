@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.reader import Target
+from .reader import Target
 
 QUERY = """
 SELECT host(client_addr), sum(backup_streamed)::bigint, coalesce(sum(backup_total), 0)::bigint

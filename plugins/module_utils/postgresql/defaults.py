@@ -59,7 +59,7 @@ def values_of(name: str, value: Any) -> tuple[str, ...] | None:
     return (str(value),)
 
 
-def wished(databases: Iterable[Mapping[str, Any]], roles: Iterable[Mapping[str, Any]]) -> list[Default]:
+def requested(databases: Iterable[Mapping[str, Any]], roles: Iterable[Mapping[str, Any]]) -> list[Default]:
     """Return all defaults that are declared.
 
     Parameters: databases, with name and settings; roles, with name, settings, and database_settings by database.
@@ -84,13 +84,13 @@ def stored(values: tuple[str, ...]) -> str:
     return ", ".join(values)
 
 
-def differing(wish: Iterable[Default], have: Mapping[tuple[str, str], Mapping[str, str]]) -> list[Default]:
+def differing(desired: Iterable[Default], have: Mapping[tuple[str, str], Mapping[str, str]]) -> list[Default]:
     """Return the defaults that may have to be set; have is what is stored, by (database, role) and name.
 
     PostgreSQL may write a value in another way than the inventory: such a default is in the result, and setting it changes nothing.
     """
     changes = []
-    for default in wish:
+    for default in desired:
         now = have.get((default.database, default.role), {})
         found = {name.lower(): value for name, value in now.items()}.get(default.name.lower())
         if found != (None if default.values is None else stored(default.values)):

@@ -15,9 +15,9 @@ import time
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, TypeAlias
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql import reader
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.reader import CONNECT_SECONDS, find_driver
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ..refusal import Refusal
+from . import reader
+from .reader import CONNECT_SECONDS, find_driver
 
 # By database: each lock as its one key of 64 bits, or its two of 32.
 Locks: TypeAlias = Mapping[str, Sequence[Sequence[int]]]

@@ -10,9 +10,9 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql import scram
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.sql import identifier, literal
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ..refusal import Refusal
+from . import scram
+from .sql import identifier, literal
 
 Entry = Mapping[str, Any]
 
@@ -44,7 +44,7 @@ def role_changes(desired: Sequence[Entry], actual: Mapping[str, Entry]) -> Itera
     for role in desired:
         name, row = role["name"], actual.get(role["name"])
         options = _options(role, row)
-        password = role.get("password")
+        password = role.get("password") or ""
         is_new_password = password and not (row and scram.matches(row["rolpassword"], password))
         if options or is_new_password or not row:
             # A verifier keeps the password out of the server's log.

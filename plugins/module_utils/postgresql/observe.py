@@ -7,18 +7,10 @@ from collections.abc import Mapping
 from dataclasses import asdict
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.cluster import (
-    Cluster,
-    describe,
-    parse_history,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.rest import Client
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql import copying
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.reader import (
-    CONNECT_SECONDS,
-    Target,
-    find_driver,
-)
+from ..patroni.cluster import Cluster, describe, parse_history
+from ..patroni.rest import Client
+from . import copying
+from .reader import CONNECT_SECONDS, Target, find_driver
 
 # Who may ask the leader's PostgreSQL for its copies.
 MONITOR: dict[str, Any] = {
@@ -27,7 +19,7 @@ MONITOR: dict[str, Any] = {
 }
 
 
-def tell(client: Client, cluster: Cluster, params: Mapping[str, Any]) -> dict[str, Any]:
+def publish(client: Client, cluster: Cluster, params: Mapping[str, Any]) -> dict[str, Any]:
     """Return what patroni_cluster_info returns of a cluster. Raises PatroniError, Refusal."""
     history = [asdict(promotion) for promotion in parse_history(client.get("/history"))]
     config, copies = client.get("/config"), read_copies(cluster, params)

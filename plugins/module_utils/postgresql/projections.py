@@ -9,8 +9,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.figures import span
-from ansible_collections.holdfast.persistence.plugins.module_utils.findings import Finding
+from ..figures import span
+from ..findings import Finding
 
 PATIENCE_SECONDS = 300
 # Schemas with a store that the user may read.

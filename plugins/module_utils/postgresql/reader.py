@@ -12,10 +12,10 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.settings import QUERY as SETTINGS_QUERY
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.settings import Setting, from_rows
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.state import Server, server_from_row
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ..refusal import Refusal
+from .settings import QUERY as SETTINGS_QUERY
+from .settings import Setting, from_rows
+from .state import Server, server_from_row
 
 # By statements, which programs on hosts are put together from.
 driver_library: Any = None

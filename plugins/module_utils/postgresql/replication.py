@@ -10,14 +10,8 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.findings import Finding, by_severity
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.state import (
-    PatroniView,
-    Server,
-    StandbyNames,
-    WalSender,
-    parse_standby_names,
-)
+from ..findings import Finding, by_severity
+from .state import PatroniView, Server, StandbyNames, WalSender, parse_standby_names
 
 MEBIBYTE = 1024 * 1024
 RUNNING_STATES = ("running", "streaming")
@@ -216,7 +210,7 @@ def _members(patroni: PatroniView, declared: Declared, servers: list[Server]) ->
     for name in declared.members:
         if name not in known:
             yield _broken("member_known", "critical", name, "not in Patroni's cluster", "every declared member")
-    told = {server.name for server in servers if _waiting_for_restart(server)}
+    reported = {server.name for server in servers if _waiting_for_restart(server)}
     for member in patroni.cluster.members:
         if declared.members and member.name not in declared.members:
             found = "in Patroni's cluster, not in the inventory"
@@ -224,7 +218,7 @@ def _members(patroni: PatroniView, declared: Declared, servers: list[Server]) ->
         if member.state not in RUNNING_STATES:
             severity = "warning" if member.state in PASSING_STATES else "critical"
             yield _broken("member_state", severity, member.name, member.state, " or ".join(RUNNING_STATES))
-        if member.pending_restart and member.name not in told:
+        if member.pending_restart and member.name not in reported:
             yield _broken("pending_restart", "warning", member.name, "a changed setting waits for it", "none pending")
     if patroni.cluster.paused:
         yield _broken("automatic_failover", "warning", "Patroni", "paused (maintenance mode)", "not paused")

@@ -10,7 +10,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.findings import Finding
+from ..findings import Finding
 
 # As long as switchover.yml waits for transactions by default.
 PATIENCE_SECONDS = 5

@@ -13,9 +13,9 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.cluster import Cluster, parse_cluster
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.sessions import Session
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ..patroni.cluster import Cluster, parse_cluster
+from ..refusal import Refusal
+from .sessions import Session
 
 
 @dataclass(frozen=True)

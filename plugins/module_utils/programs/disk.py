@@ -5,10 +5,10 @@ from __future__ import annotations
 
 import os
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.files.disk import read
-from ansible_collections.holdfast.persistence.plugins.module_utils.files.state import Found
-from ansible_collections.holdfast.persistence.plugins.module_utils.programs.folder import Build
-from ansible_collections.holdfast.persistence.plugins.module_utils.programs.layout import FOLDER, path_of
+from ..files.disk import read
+from ..files.state import Found
+from .folder import Build
+from .layout import FOLDER, path_of
 
 COMPILED = "__pycache__"
 

@@ -8,11 +8,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.files.state import FileWish, Found, compare, show
-from ansible_collections.holdfast.persistence.plugins.module_utils.programs.layout import (
-    VERSION,
-    version_text,
-)
+from ..files.state import DesiredFile, Found, compare, show
+from .layout import VERSION, version_text
 
 FILE_MODE = 0o644
 
@@ -46,22 +43,22 @@ class State:
     found: str
 
 
-def wish_of(path: str, relative: str, content: str) -> FileWish:
+def desired_of(path: str, relative: str, content: str) -> DesiredFile:
     """Return the wish of one file of a program: everybody may read it, root alone may write it."""
-    return FileWish(f"{path}/{relative}", content, "root", "root", FILE_MODE)
+    return DesiredFile(f"{path}/{relative}", content, "root", "root", FILE_MODE)
 
 
-def differences(path: str, wished: Mapping[str, str], build: Build) -> dict[str, tuple[str, ...]]:
+def differences(path: str, requested: Mapping[str, str], build: Build) -> dict[str, tuple[str, ...]]:
     """Return why each file differs, by relative path; a file that does not belong there differs too."""
     found = {
-        relative: compare(wish_of(path, relative, content), build.files.get(relative, Found())).reasons
-        for relative, content in wished.items()
+        relative: compare(desired_of(path, relative, content), build.files.get(relative, Found())).reasons
+        for relative, content in requested.items()
     }
-    found |= {relative: ("does not belong there",) for relative in build.files if relative not in wished}
+    found |= {relative: ("does not belong there",) for relative in build.files if relative not in requested}
     return {relative: reasons for relative, reasons in sorted(found.items()) if reasons}
 
 
-def told(build: Build) -> dict[str, Any]:
+def reported(build: Build) -> dict[str, Any]:
     """Return what a host tells of a build without its code, for state_of.
 
     version: what VERSION says; whole: whether that names exactly these files, and they are as installed; files: else the digest, owner,
@@ -79,14 +76,14 @@ def _digest(content: bytes) -> str:
     return hashlib.sha256(content).hexdigest()
 
 
-def state_of(name: str, path: str, wished: Mapping[str, str], seen: Mapping[str, Any]) -> State:
+def state_of(name: str, path: str, requested: Mapping[str, str], seen: Mapping[str, Any]) -> State:
     """Return how the program of a host compares with what the collection would install. Parameters: seen, of `told`."""
-    wanted, said = wished[VERSION].strip(), seen["version"]
+    wanted, said = requested[VERSION].strip(), seen["version"]
     if not seen["exists"]:
         return State(name, "missing", "", wanted, f"{path} is missing")
     if seen["whole"]:
         return State(name, "current" if said == wanted else "outdated", said, wanted, f"version {said}")
-    digests = {relative: _digest(content.encode()) for relative, content in wished.items()}
+    digests = {relative: _digest(content.encode()) for relative, content in requested.items()}
     build = Build(
         files={each: Found("file", digest.encode(), *more) for each, (digest, *more) in seen["files"].items()}
     )
@@ -95,13 +92,13 @@ def state_of(name: str, path: str, wished: Mapping[str, str], seen: Mapping[str,
     return State(name, "altered", said, wanted, f"{path}: {named}")
 
 
-def diff_of(path: str, wished: Mapping[str, str], build: Build) -> str:
+def diff_of(path: str, requested: Mapping[str, str], build: Build) -> str:
     """Return what installing the program changes, as a unified diff."""
     lines = []
-    for relative, reasons in differences(path, wished, build).items():
-        if relative in wished:
-            wish, found = wish_of(path, relative, wished[relative]), build.files.get(relative, Found())
-            lines.append(show(wish, found, compare(wish, found)))
+    for relative, reasons in differences(path, requested, build).items():
+        if relative in requested:
+            desired, found = desired_of(path, relative, requested[relative]), build.files.get(relative, Found())
+            lines.append(show(desired, found, compare(desired, found)))
         else:
             lines.append(f"# {path}/{relative} {reasons[0]}: deleted\n")
     lines += [f"# {name} beside {path} is of no build in use: deleted\n" for name in build.others]

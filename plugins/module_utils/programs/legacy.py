@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.programs.layout import LIBRARY
+from .layout import LIBRARY
 
 CODE = "ansible_collections"
 OWN_FOLDERS = (f"{LIBRARY}/patroni", f"{LIBRARY}/pgbouncer")

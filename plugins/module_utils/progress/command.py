@@ -9,9 +9,9 @@ import subprocess
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.progress.program import follow
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from ansible_collections.holdfast.persistence.plugins.module_utils.running import finished
+from ..refusal import Refusal
+from ..running import finished
+from .program import follow
 
 # Errors of programs are shown from their end: there stands what went wrong.
 _LONGEST_ERROR = 1500
@@ -44,15 +44,15 @@ def run_program(
     whole = ["setpriv", "--pdeathsig=KILL", "--", *command]
     try:
         if progress:
-            status, told = follow(whole, progress, seconds=seconds, stdin=subprocess.DEVNULL, **options)
+            status, reported = follow(whole, progress, seconds=seconds, stdin=subprocess.DEVNULL, **options)
         else:
             done = finished(whole, given, seconds, cwd="/", **options)
             status = done.returncode
-            told = done.stderr if status and done.stderr.strip() else done.stdout
+            reported = done.stderr if status and done.stderr.strip() else done.stdout
     except subprocess.TimeoutExpired as error:
         raise TooLong(f"{name} was stopped after {seconds:.0f} s") from error
     except (OSError, subprocess.SubprocessError) as error:
         raise Refusal(f"{name} can't be started: {error}") from error
     if status:
-        raise Refusal(f"{name} failed (status {status}): {told.strip()[-_LONGEST_ERROR:] or 'without a message'}")
-    return told
+        raise Refusal(f"{name} failed (status {status}): {reported.strip()[-_LONGEST_ERROR:] or 'without a message'}")
+    return reported

@@ -13,9 +13,9 @@ import json
 import os
 import time
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.files.content import make_folders
-from ansible_collections.holdfast.persistence.plugins.module_utils.files.lock import locked
-from ansible_collections.holdfast.persistence.plugins.module_utils.progress.work import Work, from_dict
+from ..files.content import make_folders
+from ..files.lock import locked
+from .work import Work, from_dict
 
 # Root's, that of backup jobs, and that of programs which Patroni calls.
 FOLDERS = ("/run/holdfast/progress", "/run/holdfast/backup", "/run/postgresql")
@@ -58,7 +58,7 @@ class Note:
                 os.unlink(self._path)
             os.close(self._descriptor)
 
-    def tell(self, done: float, total: float | None = None, note: str = "") -> None:
+    def publish(self, done: float, total: float | None = None, note: str = "") -> None:
         """Note a new figure. It is written once a second at most."""
         self._content.update(done=done, note=note, **({} if total is None else {"total": total}))
         if time.time() - self._written >= WRITE_SECONDS:
@@ -73,7 +73,7 @@ class Note:
                 os.pwrite(self._descriptor, text.encode(), 0)
 
 
-def look() -> list[Work]:
+def inspect() -> list[Work]:
     """Return the work under way on this host, the oldest first. Root sees all of it, others their own."""
     found = [work for folder in FOLDERS for path in glob.glob(f"{folder}/{PREFIX}*") if (work := _read(path))]
     return sorted(found, key=lambda work: -work.seconds)

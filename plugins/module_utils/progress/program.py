@@ -9,9 +9,9 @@ from collections.abc import Sequence
 from threading import Timer
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.progress.note import Note
-from ansible_collections.holdfast.persistence.plugins.module_utils.progress.work import PERCENT, matters, percent
-from ansible_collections.holdfast.persistence.plugins.module_utils.running import Process
+from ..running import Process
+from .note import Note
+from .work import PERCENT, matters, percent
 
 # Of what a program says beside its figures, the end is kept.
 KEPT_LINES = 200
@@ -23,7 +23,7 @@ def follow(command: Sequence[str], operation: str, *, seconds: float | None = No
     Parameters: operation, as Work has it; seconds that it may take; options of Process.
     Raises OSError, subprocess.SubprocessError.
     """
-    told: deque[str] = deque(maxlen=KEPT_LINES)
+    reported: deque[str] = deque(maxlen=KEPT_LINES)
     with (
         Note(operation, unit=PERCENT, total=100) as note,
         Process(
@@ -38,13 +38,13 @@ def follow(command: Sequence[str], operation: str, *, seconds: float | None = No
             for line in process.stdout or ():
                 done = percent(line)
                 if done is not None:
-                    note.tell(done)
+                    note.publish(done)
                 elif matters(line):
-                    told.append(line)
+                    reported.append(line)
             status = process.wait()
         finally:
             stopped = seconds is not None and not over.is_alive()
             over.cancel()
         if stopped and status:
             raise subprocess.TimeoutExpired(list(command), seconds or 0)
-    return status, "".join(told)
+    return status, "".join(reported)

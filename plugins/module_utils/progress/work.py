@@ -9,11 +9,11 @@ from collections.abc import Mapping
 from dataclasses import asdict, dataclass
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.figures import size, span
+from ..figures import size, span
 
 BYTES, PERCENT = "bytes", "%"
 # With this pgBackRest says how far it is.
-TELLING = "--log-level-console=detail"
+SELF_EXPLANATORY = "--log-level-console=detail"
 # After so many seconds without a new figure the line says so.
 QUIET_SECONDS = 30
 # pgBackRest, for each file: `backup file /base/1/2 (8KB, 12.34%) checksum …` (log level detail; backupJobResult and

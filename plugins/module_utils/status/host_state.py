@@ -7,10 +7,10 @@ import os
 from collections.abc import Mapping
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.progress import note
-from ansible_collections.holdfast.persistence.plugins.module_utils.progress.work import to_dict
-from ansible_collections.holdfast.persistence.plugins.module_utils.running import Run
-from ansible_collections.holdfast.persistence.plugins.module_utils.status import reading
+from ..progress import note
+from ..progress.work import to_dict
+from ..running import Run
+from . import reading
 
 ARGUMENTS: dict[str, Any] = {
     "units": {"type": "list", "elements": "str", "default": []},
@@ -19,7 +19,7 @@ ARGUMENTS: dict[str, Any] = {
 }
 
 
-def look(run: Run, options: Mapping[str, Any]) -> dict[str, Any]:
+def inspect(run: Run, options: Mapping[str, Any]) -> dict[str, Any]:
     """Return the host's units, addresses, certificates and running operations. options are those of ARGUMENTS."""
     units, folder = options["units"], options["certificates"]
     return {
@@ -29,5 +29,5 @@ def look(run: Run, options: Mapping[str, Any]) -> dict[str, Any]:
         "restarted_by": reading.restarters(run, units) if options["held"] else [],
         "authorities": reading.authorities(os.path.join(folder, "ca.crt")),
         "client_authorities": reading.authorities(os.path.join(folder, "both-ca.crt")),
-        "work": [to_dict(work) for work in note.look()],
+        "work": [to_dict(work) for work in note.inspect()],
     }

@@ -6,14 +6,9 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping, Sequence
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.haproxy.stats import routes
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.state import normalize_mode
-from ansible_collections.holdfast.persistence.plugins.module_utils.status.targets import (
-    OWN,
-    OWN_RULES,
-    WHOLE,
-    WHOLE_RULES,
-)
+from ..haproxy.stats import routes
+from ..postgresql.state import normalize_mode
+from .targets import OWN, OWN_RULES, WHOLE, WHOLE_RULES
 
 ENGINES = ("patroni", "etcd", "valkey")
 FRONTENDS = ("read_write", "read_only", "synchronous")
@@ -26,15 +21,15 @@ SILENT: dict[str, dict[str, Any]] = {
 Answer = Mapping[str, Any]
 
 
-def by_question(told: Sequence[Answer], again: Sequence[Answer]) -> dict[str, list[Answer]]:
+def by_question(reported: Sequence[Answer], again: Sequence[Answer]) -> dict[str, list[Answer]]:
     """Return the answers of hosts as build and verdict.judge take them.
 
     Parameters: told, results of the module status, one for each host, empty where it was not asked; again, those of the second time.
     """
-    hosts = [{**one.get("answers", {}), **two.get("answers", {})} for one, two in zip(told, again, strict=True)]
+    hosts = [{**one.get("answers", {}), **two.get("answers", {})} for one, two in zip(reported, again, strict=True)]
     found = {name: [host.get(name, {}) for host in hosts] for name in (*OWN, *OWN_RULES, *WHOLE, *WHOLE_RULES)}
     # Why a host is away, it tells of itself alone.
-    away = [{"errors": result["errors"]} if result.get("errors") else {} for result in told]
+    away = [{"errors": result["errors"]} if result.get("errors") else {} for result in reported]
     found["host"] = [answer or error for answer, error in zip(found["host"], away, strict=True)]
     for service, empty in SILENT.items():
         found[service] = [
@@ -73,7 +68,9 @@ def build(
             addresses.items(), answers["host"], served, programs, strict=True
         )
     ]
-    told = {engine: next(filter(None, answers[engine]), NO_HOST) if engine in engines else None for engine in ENGINES}
+    reported = {
+        engine: next(filter(None, answers[engine]), NO_HOST) if engine in engines else None for engine in ENGINES
+    }
     return {
         "cluster": cluster,
         "time": time,
@@ -82,12 +79,12 @@ def build(
         "authorities": list(authorities),
         "vip": {"address": vip, "holders": [host["name"] for host in hosts if vip and vip in host["addresses"]]},
         "hosts": hosts,
-        "patroni": _patroni(told["patroni"]),
-        "etcd": _etcd(told["etcd"]),
+        "patroni": _patroni(reported["patroni"]),
+        "etcd": _etcd(reported["etcd"]),
         "routing": [_routing(*item) for item in zip(addresses, answers["haproxy"], strict=True) if item[1]],
         "asked": _asked(next(filter(None, answers.get("asked") or []), None)),
         "pools": [_pools(*item) for item in zip(addresses, answers["pgbouncer"], strict=True) if item[1]],
-        "valkey": _valkey(told["valkey"], addresses),
+        "valkey": _valkey(reported["valkey"], addresses),
         "trends": _trends(next(filter(None, answers.get("trends") or []), {})),
         "clients": {
             name: answer

@@ -10,34 +10,30 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import context, overview
-from ansible_collections.holdfast.persistence.plugins.module_utils.etcd import observe as etcd
-from ansible_collections.holdfast.persistence.plugins.module_utils.findings import Finding, to_dict
-from ansible_collections.holdfast.persistence.plugins.module_utils.haproxy import route_probe, runtime
-from ansible_collections.holdfast.persistence.plugins.module_utils.haproxy.stats import parse_stats
-from ansible_collections.holdfast.persistence.plugins.module_utils.patroni import cluster, connection
-from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.rest import PatroniError
-from ansible_collections.holdfast.persistence.plugins.module_utils.pgbouncer import clients, local
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql import checking as replication
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql import observe
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.reader import find_driver
-from ansible_collections.holdfast.persistence.plugins.module_utils.programs import disk, folder
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from ansible_collections.holdfast.persistence.plugins.module_utils.running import Run
-from ansible_collections.holdfast.persistence.plugins.module_utils.status import host_state, trends
-from ansible_collections.holdfast.persistence.plugins.module_utils.tls import tls_probe
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey import checking, members
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.connection import (
-    ValkeyError,
-    argument_spec,
-    need_library,
-    server_argument_spec,
-)
+
+from ..backup import context, overview
+from ..etcd import observe as etcd
+from ..findings import Finding, to_dict
+from ..haproxy import route_probe, runtime
+from ..haproxy.stats import parse_stats
+from ..patroni import cluster, connection
+from ..patroni.rest import PatroniError
+from ..pgbouncer import clients, local
+from ..postgresql import checking as replication
+from ..postgresql import observe
+from ..postgresql.reader import find_driver
+from ..programs import disk, folder
+from ..refusal import Refusal
+from ..running import Run
+from ..tls import tls_probe
+from ..valkey import checking, members
+from ..valkey.connection import ValkeyError, argument_spec, need_library, server_argument_spec
+from . import host_state, trends
 
 Options = dict[str, Any]
 Answer = dict[str, Any]
 # Whose text alone tells what is wrong.
-TELLING = (Refusal, PatroniError, ValkeyError, OSError)
+SELF_EXPLANATORY = (Refusal, PatroniError, ValkeyError, OSError)
 
 
 @dataclass(frozen=True)
@@ -53,7 +49,7 @@ class Question:
     is_alone: bool = False
 
 
-def _told(findings: list[Finding]) -> Answer:
+def _reported(findings: list[Finding]) -> Answer:
     return {"findings": [to_dict(finding) for finding in findings]}
 
 
@@ -77,39 +73,39 @@ def _backup(_run: Run, options: Options) -> Answer:
 
 
 def _etcd(_run: Run, options: Options) -> Answer:
-    return {**(found := etcd.examine(options)), **_told(found["findings"])}
+    return {**(found := etcd.examine(options)), **_reported(found["findings"])}
 
 
 def _patroni(_run: Run, options: Options) -> Answer:
     client = connection.client_of(options)
-    return observe.tell(client, cluster.parse_cluster(client.get("/cluster")), options)
+    return observe.publish(client, cluster.parse_cluster(client.get("/cluster")), options)
 
 
 def _valkey(_run: Run, options: Options) -> Answer:
     need_library()
-    return members.look(options)
+    return members.inspect(options)
 
 
 def _shards(_run: Run, options: Options) -> Answer:
     need_library()
-    return _told(checking.look(options))
+    return _reported(checking.inspect(options))
 
 
 def _replication(_run: Run, options: Options) -> Answer:
     release = platform.freedesktop_os_release().get("VERSION_CODENAME", "")
     lesser = options["synchronous_mode"] == "quorum" and release in options["without_quorum"]
-    wish = {**options, "synchronous_mode": "on"} if lesser else options
-    return replication.run(wish, find_driver())[1]
+    desired = {**options, "synchronous_mode": "on"} if lesser else options
+    return replication.run(desired, find_driver())[1]
 
 
 def _programs(_run: Run, options: Options) -> Answer:
-    return {name: folder.told(disk.read_build(name)) for name in options["names"]}
+    return {name: folder.reported(disk.read_build(name)) for name in options["names"]}
 
 
 TIMEOUT = {"type": "float", "default": 5}
 # By name; the options are those of the modules that ask the same alone.
 QUESTIONS = {
-    "host": Question(host_state.look, host_state.ARGUMENTS),
+    "host": Question(host_state.inspect, host_state.ARGUMENTS),
     "served": Question(
         _served,
         {
@@ -131,7 +127,9 @@ QUESTIONS = {
     ),
     "backup": Question(_backup, {"config": {"type": "path", "default": context.CONFIG}}),
     "programs": Question(_programs, {"names": {"type": "list", "elements": "str", "required": True}}),
-    "clients": Question(lambda run, options: _told(clients.look(run, options)), clients.ARGUMENTS, is_alone=True),
+    "clients": Question(
+        lambda run, options: _reported(clients.inspect(run, options)), clients.ARGUMENTS, is_alone=True
+    ),
     "etcd": Question(_etcd, etcd.ARGUMENTS),
     "patroni": Question(_patroni, connection.argument_spec(**observe.MONITOR)),
     "valkey": Question(_valkey, {**server_argument_spec(), **argument_spec()}),
@@ -153,16 +151,13 @@ def ask(run: Run, asked: Mapping[str, Mapping[str, Any]]) -> dict[str, Answer]:
     that answers is enough, and is named in `answered_by`. Raises ValueError for what can't be meant.
     """
     spec = {name: {"type": "list", "elements": "dict", "options": QUESTIONS[name].arguments} for name in asked}
-    whole = {
-        name: [{**each["options"], **host_state} for host_state in each["candidates"]] for name, each in asked.items()
-    }
+    whole = {name: [{**each["options"], **own} for own in each["candidates"]] for name, each in asked.items()}
     checked = ArgumentSpecValidator(spec).validate(whole)
     if checked.error_messages:
         raise ValueError("; ".join(checked.error_messages))
     tries = {
         name: {
-            ":".join(map(str, host_state.values())): each
-            for host_state, each in zip(asked[name]["candidates"], options, strict=True)
+            ":".join(map(str, own.values())): each for own, each in zip(asked[name]["candidates"], options, strict=True)
         }
         for name, options in checked.validated_parameters.items()
     }
@@ -180,7 +175,7 @@ def _ask(run: Run, name: str, tries: Mapping[str, Options]) -> Answer:
             return {"answered_by": server, "errors": errors, "result": QUESTIONS[name].answer(run, options)}
         except Exception as error:
             # It hides no other answer.
-            said = str(error) if isinstance(error, TELLING) else f"{type(error).__name__}: {error}"
+            said = str(error) if isinstance(error, SELF_EXPLANATORY) else f"{type(error).__name__}: {error}"
             text = " ".join(said.split())
             errors.append(text if server in text else f"{server}: {text}")
     return {"answered_by": "", "errors": errors, "result": {}}

@@ -7,14 +7,9 @@ import os
 import time
 from collections.abc import Sequence
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.running import Run
-from ansible_collections.holdfast.persistence.plugins.module_utils.status.host import (
-    days_left,
-    parse_addresses,
-    parse_units,
-    split_certificates,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.tls.ca import digests
+from ..running import Run
+from ..tls.ca import digests
+from .host import days_left, parse_addresses, parse_units, split_certificates
 
 POLICY = "/usr/sbin/policy-rc.d"
 # Answer of the policy that forbids what it was asked for (invoke-rc.d(8)).

@@ -16,8 +16,8 @@ from collections.abc import Mapping
 from contextlib import closing
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.figures import DAY, MINUTE
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ..figures import DAY, MINUTE
+from ..refusal import Refusal
 
 ARGUMENTS = {
     "host": {"type": "str", "required": True},

@@ -7,12 +7,12 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 from urllib.parse import urlsplit
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.findings import Finding, by_severity
+from ..findings import Finding, by_severity
 
 Model = Mapping[str, Any]
 
 
-def judge(
+def evaluate(
     model: Model, checks: Mapping[str, Model | None], certificate_days: tuple[int, int] = (30, 7)
 ) -> list[Finding]:
     """Return all findings, the gravest first.
@@ -23,7 +23,7 @@ def judge(
     findings = [*_hosts(model["hosts"], certificate_days), *_authorities(model), *_one_authority(model["hosts"])]
     findings += [*_address(model["vip"]), *_moved(model)]
     findings += [*_routing(model), *_asked(model), *_pools(model["pools"]), *_timing(model)]
-    findings += _told(model["etcd"]["findings"]) if model["etcd"] else []
+    findings += _reported(model["etcd"]["findings"]) if model["etcd"] else []
     for engine, answer in {**checks, "etcd": _etcd_answer(model["etcd"])}.items():
         if answer is not None:
             findings += _check(engine, answer)
@@ -44,7 +44,7 @@ def _backup(answers: Iterable[Model]) -> Iterator[Finding]:
                 "the host reports its backups",
                 f"Run site.yml, then holdfast-backup catalogue on {answer['host']}.",
             )
-        yield from _told(answer["findings"])
+        yield from _reported(answer["findings"])
 
 
 def _hosts(hosts: Iterable[Model], certificate_days: tuple[int, int]) -> Iterator[Finding]:
@@ -286,14 +286,14 @@ def _asked(model: Model) -> Iterator[Finding]:
 
 def _timing(model: Model) -> Iterator[Finding]:
     found = (model["patroni"] or {}).get("timing") or {}
-    for name, wished in model["declared"].items():
-        if found.get(name) is not None and found[name] != wished:
+    for name, requested in model["declared"].items():
+        if found.get(name) is not None and found[name] != requested:
             yield Finding(
                 "timing_in_force",
                 "warning",
                 f"Patroni, {name}",
                 f"{found[name]} s",
-                f"{wished} s, of the profile {model['timing']}",
+                f"{requested} s, of the profile {model['timing']}",
                 "Run site.yml: it declares the dynamic configuration.",
             )
 
@@ -334,7 +334,7 @@ def _etcd_answer(etcd: Model | None) -> Model | None:
 def _check(engine: str, answer: Model) -> Iterator[Finding]:
     """The findings of an engine's check module; that it could not run is a finding too."""
     result = answer.get("result") or {}
-    yield from _told(result.get("findings", []))
+    yield from _reported(result.get("findings", []))
     if "findings" not in result:
         yield Finding(
             "check_ran",
@@ -346,7 +346,7 @@ def _check(engine: str, answer: Model) -> Iterator[Finding]:
         )
 
 
-def _told(findings: Iterable[Model]) -> list[Finding]:
+def _reported(findings: Iterable[Model]) -> list[Finding]:
     return [Finding(**finding) for finding in findings]
 
 

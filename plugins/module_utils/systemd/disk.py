@@ -8,15 +8,8 @@ import hashlib
 import os
 from dataclasses import replace
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.files.content import replace_file
-from ansible_collections.holdfast.persistence.plugins.module_utils.systemd.unit import (
-    SEARCH_PATH,
-    FileState,
-    Record,
-    Status,
-    has_unloaded_files,
-    unit_names,
-)
+from ..files.content import replace_file
+from .unit import SEARCH_PATH, FileState, Record, Status, has_unloaded_files, unit_names
 
 RECORDS = "/run/holdfast/units"
 

@@ -9,24 +9,11 @@ from dataclasses import replace
 from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from ansible_collections.holdfast.persistence.plugins.module_utils.systemd import journal
-from ansible_collections.holdfast.persistence.plugins.module_utils.systemd.disk import (
-    is_unloaded,
-    read_file_state,
-    read_record,
-    resolved,
-    write_record,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.systemd.unit import (
-    PROPERTIES,
-    Plan,
-    Status,
-    Wish,
-    make_plan,
-    make_record,
-    parse_status,
-)
+
+from ..refusal import Refusal
+from . import journal
+from .disk import is_unloaded, read_file_state, read_record, resolved, write_record
+from .unit import PROPERTIES, DesiredState, Plan, Status, make_plan, make_record, parse_status
 
 # A process of Type=simple counts as started before it has read its configuration.
 SETTLE_SECONDS = 0.5
@@ -84,8 +71,8 @@ class Systemd:
         """Return an error that carries the last lines of the unit's journal."""
         journalctl = self._module.get_bin_path("journalctl", required=True)
         code, out, err = self._run([journalctl, *journal.command(self._name)])
-        told = journal.excerpt(out) if code == 0 else f"(journalctl failed: {err.strip()})"
-        return Refusal(f"{self._name}: {found}", f"The last lines of its journal:\n{told or '(empty)'}")
+        reported = journal.excerpt(out) if code == 0 else f"(journalctl failed: {err.strip()})"
+        return Refusal(f"{self._name}: {found}", f"The last lines of its journal:\n{reported or '(empty)'}")
 
     def _run(self, command: list[str]) -> tuple[int, str, str]:
         return self._module.run_command(command, environ_update={"LC_ALL": "C", "SYSTEMD_COLORS": "0"})
@@ -99,10 +86,10 @@ def reload_manager_for_new_unit(systemd: Systemd, status: Status, check_mode: bo
     return systemd.show()
 
 
-def refuse_missing(wish: Wish, status: Status, check_mode: bool) -> None:
+def refuse_missing(desired: DesiredState, status: Status, check_mode: bool) -> None:
     """Raise Refusal for a unit that is not there, except in check mode, where its package may be missing only yet."""
-    if status.load_state == "not-found" and not check_mode and (wish.state == "started" or wish.enabled):
-        raise Refusal(f"{wish.name}: systemd does not find the unit", "Install its package, or correct the name")
+    if status.load_state == "not-found" and not check_mode and (desired.state == "started" or desired.enabled):
+        raise Refusal(f"{desired.name}: systemd does not find the unit", "Install its package, or correct the name")
 
 
 def carry_out(systemd: Systemd, plan: Plan, status: Status, no_block: bool, restart_by: list[str]) -> Status:
@@ -176,7 +163,7 @@ def keep_unit(module: AnsibleModule, options: Mapping[str, Any], defer: Collecti
     If the plan has one of the actions in defer, nothing is done and the result has `deferred`.
     """
     params = {**{name: option.get("default") for name, option in UNIT.items()}, **options}
-    wish = Wish(
+    desired = DesiredState(
         name=params["name"],
         state=params["state"],
         enabled=params["enabled"],
@@ -184,25 +171,25 @@ def keep_unit(module: AnsibleModule, options: Mapping[str, Any], defer: Collecti
         reload_on=tuple(params["reload_on"]),
         pending=tuple(params["pending"]) if module.check_mode else (),
     )
-    systemd = Systemd(module, wish.name)
+    systemd = Systemd(module, desired.name)
     before = reload_manager_for_new_unit(systemd, systemd.show(), module.check_mode)
-    refuse_missing(wish, before, module.check_mode)
-    if is_unloaded(before, wish.name) or any(
+    refuse_missing(desired, before, module.check_mode)
+    if is_unloaded(before, desired.name) or any(
         is_unloaded(Systemd(module, name).show(), name) for name in params["starts"]
     ):
         before = replace(before, need_daemon_reload=True)
-    files = {path: read_file_state(path) for path in (*wish.restart_on, *wish.reload_on)}
-    record = read_record(wish.name)
-    plan = make_plan(wish, before, files, record)
+    files = {path: read_file_state(path) for path in (*desired.restart_on, *desired.reload_on)}
+    record = read_record(desired.name)
+    plan = make_plan(desired, before, files, record)
     after = before
     if not module.check_mode and set(defer) & set(plan.actions):
         return {**result(Plan(), before, after, takes_over=False), "deferred": True}
     if not module.check_mode:
         if "restart" in plan.actions and params["guard"]:
-            wait_for_guard(module, wish.name, params["guard"], params["guard_timeout"])
+            wait_for_guard(module, desired.name, params["guard"], params["guard_timeout"])
         after = carry_out(systemd, plan, before, params["no_block"], params["restart_by"])
         if not (params["no_block"] and is_queued(plan, before, after)):
-            write_record(wish.name, make_record(wish, after, files, record))
+            write_record(desired.name, make_record(desired, after, files, record))
     return result(plan, before, after, takes_over=bool(params["restart_by"]))
 
 

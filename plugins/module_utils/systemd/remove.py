@@ -8,13 +8,9 @@ import shutil
 from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible_collections.holdfast.persistence.plugins.module_utils.files import mounts
-from ansible_collections.holdfast.persistence.plugins.module_utils.teardown import (
-    Unit,
-    check_paths,
-    describe,
-    parse_units,
-)
+
+from ..files import mounts
+from ..teardown import Unit, check_paths, describe, parse_units
 
 PROPERTIES = "Id,LoadState,ActiveState,UnitFileState"
 

@@ -12,7 +12,7 @@ import json
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ..refusal import Refusal
 
 # systemctl(1) show: the properties that parse_status() needs, read by one call.
 PROPERTIES = (
@@ -111,7 +111,7 @@ class Record:
 
 
 @dataclass(frozen=True)
-class Wish:
+class DesiredState:
     """What the user asked for. pending: paths of files that will change (check mode only)."""
 
     name: str
@@ -218,43 +218,44 @@ def _differs(file: FileState, loaded: str | None, started_at: float | None) -> b
     return started_at is None or file.changed_at > started_at - CLOCK_GRAIN
 
 
-def make_plan(wish: Wish, status: Status, files: Mapping[str, FileState], record: Record | None) -> Plan:
+def make_plan(desired: DesiredState, status: Status, files: Mapping[str, FileState], record: Record | None) -> Plan:
     """Return what to do to bring the unit from status to wish. Raises Refusal where that is impossible."""
-    _refuse_impossible(wish, status)
-    unit_files, unit_reasons = _plan_unit_files(wish, status)
+    _refuse_impossible(desired, status)
+    unit_files, unit_reasons = _plan_unit_files(desired, status)
     running, running_reasons = (
-        _plan_stopped(status) if wish.state == "stopped" else _plan_started(wish, status, files, record)
+        _plan_stopped(status) if desired.state == "stopped" else _plan_started(desired, status, files, record)
     )
     return Plan(unit_files + running, unit_reasons + running_reasons)
 
 
-def _refuse_impossible(wish: Wish, status: Status) -> None:
-    if status.load_state == "masked" and (wish.state == "started" or wish.enabled):
+def _refuse_impossible(desired: DesiredState, status: Status) -> None:
+    if status.load_state == "masked" and (desired.state == "started" or desired.enabled):
         raise Refusal(
-            f"{wish.name}: the unit is masked", f"Somebody masked it on purpose; run `systemctl unmask {wish.name}`"
+            f"{desired.name}: the unit is masked",
+            f"Somebody masked it on purpose; run `systemctl unmask {desired.name}`",
         )
     if status.load_state in {"error", "bad-setting"}:
         raise Refusal(
-            f"{wish.name}: systemd cannot load the unit ({status.load_error or status.load_state})",
-            f"See `systemctl status {wish.name}` and `systemd-analyze verify {wish.name}`",
+            f"{desired.name}: systemd cannot load the unit ({status.load_error or status.load_state})",
+            f"See `systemctl status {desired.name}` and `systemd-analyze verify {desired.name}`",
         )
-    if wish.enabled and status.unit_file_state == "static":
+    if desired.enabled and status.unit_file_state == "static":
         raise Refusal(
-            f"{wish.name}: the unit has no [Install] section, so it cannot be enabled",
+            f"{desired.name}: the unit has no [Install] section, so it cannot be enabled",
             "Leave `enabled` out, or enable the unit that starts it",
         )
 
 
-def _plan_unit_files(wish: Wish, status: Status) -> tuple[tuple[str, ...], tuple[str, ...]]:
+def _plan_unit_files(desired: DesiredState, status: Status) -> tuple[tuple[str, ...], tuple[str, ...]]:
     actions: list[str] = []
     reasons: list[str] = []
     if status.need_daemon_reload:
         actions.append("daemon_reload")
         reasons.append("the unit's file or a drop-in changed on disk")
-    if wish.enabled is True and status.unit_file_state not in ENABLED:
+    if desired.enabled is True and status.unit_file_state not in ENABLED:
         actions.append("enable")
         reasons.append(f"the unit is {status.unit_file_state or 'not enabled'}")
-    if wish.enabled is False and status.unit_file_state not in DISABLED | {"static", "masked"}:
+    if desired.enabled is False and status.unit_file_state not in DISABLED | {"static", "masked"}:
         actions.append("disable")
         reasons.append(f"the unit is {status.unit_file_state}")
     return tuple(actions), tuple(reasons)
@@ -267,18 +268,18 @@ def _plan_stopped(status: Status) -> tuple[tuple[str, ...], tuple[str, ...]]:
 
 
 def _plan_started(
-    wish: Wish, status: Status, files: Mapping[str, FileState], record: Record | None
+    desired: DesiredState, status: Status, files: Mapping[str, FileState], record: Record | None
 ) -> tuple[tuple[str, ...], tuple[str, ...]]:
     if not status.is_up and not status.is_starting:
         prepare = ("reset_failed",) if status.active_state == "failed" else ()
         return (*prepare, "start"), (f"the unit is {status.active_state or 'not there'}",)
-    stale_restart = differing(wish.restart_on, files, status, record)
-    stale_reload = differing(wish.reload_on, files, status, record)
-    action = _refresh_action(wish, status, bool(stale_restart), bool(stale_reload))
+    stale_restart = differing(desired.restart_on, files, status, record)
+    stale_reload = differing(desired.reload_on, files, status, record)
+    action = _refresh_action(desired, status, bool(stale_restart), bool(stale_reload))
     reasons = [f"{path} is not as the running unit loaded it" for path in (*stale_restart, *stale_reload)]
     if action and not reasons:
-        loads = (*wish.restart_on, *wish.reload_on)
-        reasons = [f"{path} would change" for path in wish.pending if path in loads]
+        loads = (*desired.restart_on, *desired.reload_on)
+        reasons = [f"{path} would change" for path in desired.pending if path in loads]
     if action == "restart" and status.sub_state.startswith("auto-restart"):
         return ("reset_failed", action), tuple(reasons)
     if action:
@@ -286,17 +287,17 @@ def _plan_started(
     return (("wait",), ()) if status.is_starting else ((), ())
 
 
-def _refresh_action(wish: Wish, status: Status, stale_restart: bool, stale_reload: bool) -> str:
+def _refresh_action(desired: DesiredState, status: Status, stale_restart: bool, stale_reload: bool) -> str:
     """Return restart, reload or nothing; a unit that cannot reload, or is only starting, is restarted."""
-    if stale_restart or set(wish.pending) & set(wish.restart_on):
+    if stale_restart or set(desired.pending) & set(desired.restart_on):
         return "restart"
-    if stale_reload or set(wish.pending) & set(wish.reload_on):
+    if stale_reload or set(desired.pending) & set(desired.reload_on):
         return "reload" if status.can_reload and status.is_up else "restart"
     return ""
 
 
 def make_record(
-    wish: Wish, status: Status, files: Mapping[str, FileState], former: Record | None = None
+    desired: DesiredState, status: Status, files: Mapping[str, FileState], former: Record | None = None
 ) -> Record | None:
     """Return what to remember after the plan was carried out, or None where no invocation is there to remember.
 
@@ -306,5 +307,5 @@ def make_record(
     if not status.invocation_id or not (status.is_up or status.is_starting):
         return None
     known = dict(former.digests) if former is not None and former.invocation_id == status.invocation_id else {}
-    paths = (*wish.restart_on, *wish.reload_on)
+    paths = (*desired.restart_on, *desired.reload_on)
     return Record(status.invocation_id, known | {path: files.get(path, FileState()).digest for path in paths})

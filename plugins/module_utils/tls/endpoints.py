@@ -24,7 +24,7 @@ class Endpoint:
 
 
 @dataclass(frozen=True)
-class Knock:
+class Handshake:
     """What came of one connection. error: why there is none; shown: digest of the server's certificate; taken: the client's was."""
 
     error: str = ""
@@ -36,19 +36,19 @@ class Knock:
 class Seen:
     """All knocks at one endpoint. trusted and distrusted are None where there was no such certificate to try."""
 
-    own: Knock
-    trusted: Knock | None = None
-    distrusted: Knock | None = None
+    own: Handshake
+    trusted: Handshake | None = None
+    distrusted: Handshake | None = None
 
 
-def problem(endpoint: Endpoint, wished: str, seen: Seen) -> str:
+def problem(endpoint: Endpoint, requested: str, seen: Seen) -> str:
     """Return what is wrong, or nothing.
 
     Parameters: wished, digest of the certificate that it is to show.
     """
     if seen.own.error:
         return f"a client of the cluster cannot connect: {seen.own.error}"
-    if seen.own.shown != wished:
+    if seen.own.shown != requested:
         return f"it shows another certificate than the one in {endpoint.certificate}"
     if not seen.own.taken:
         return "it refuses the cluster's own certificate"

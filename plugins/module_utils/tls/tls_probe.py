@@ -12,7 +12,7 @@ from collections.abc import Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.tls.endpoints import Endpoint, Knock, Seen, problem
+from .endpoints import Endpoint, Handshake, Seen, problem
 
 CONNECT_SECONDS = 5
 # A server that refuses a certificate says so at once; one that takes it waits for a request. The second one is for the proof that a server
@@ -45,7 +45,7 @@ def problems(
     deadline = time.monotonic() + patience
     with ThreadPoolExecutor(max_workers=max(1, len(endpoints))) as workers:
         while True:
-            found = list(workers.map(lambda endpoint: look(endpoint, ca_cert, strangers), endpoints))
+            found = list(workers.map(lambda endpoint: inspect(endpoint, ca_cert, strangers), endpoints))
             if not any(found) or time.monotonic() >= deadline:
                 break
             time.sleep(PAUSE_SECONDS)
@@ -53,7 +53,7 @@ def problems(
     return {name: text for name, text in named.items() if text}
 
 
-def knock(endpoint: Endpoint, ca_cert: str, client: str, seconds: float = REFUSAL_SECONDS) -> Knock:
+def handshake(endpoint: Endpoint, ca_cert: str, client: str, seconds: float = REFUSAL_SECONDS) -> Handshake:
     """Connect with the client's PEM and see what the server shows, and whether it hangs up within seconds."""
     try:
         context = ssl.create_default_context(cafile=ca_cert)
@@ -64,12 +64,12 @@ def knock(endpoint: Endpoint, ca_cert: str, client: str, seconds: float = REFUSA
             if endpoint.protocol == "postgresql":
                 plain.sendall(SSL_REQUEST)
                 if plain.recv(1) != b"S":
-                    return Knock("it does not speak TLS")
+                    return Handshake("it does not speak TLS")
             with context.wrap_socket(plain) as secure:
                 certificate = secure.getpeercert(binary_form=True) or b""
-                return Knock("", hashlib.sha256(certificate).hexdigest(), stays(secure, seconds))
+                return Handshake("", hashlib.sha256(certificate).hexdigest(), stays(secure, seconds))
     except (OSError, ValueError) as error:
-        return Knock(" ".join(str(error).split()) or type(error).__name__)
+        return Handshake(" ".join(str(error).split()) or type(error).__name__)
 
 
 def stays(secure: ssl.SSLSocket, seconds: float) -> bool:
@@ -91,21 +91,21 @@ def digest_of(path: str) -> str:
     return hashlib.sha256(ssl.PEM_cert_to_DER_cert(text[begin:end])).hexdigest()
 
 
-def look(endpoint: Endpoint, ca_cert: str, strangers: Mapping[str, str]) -> str:
+def inspect(endpoint: Endpoint, ca_cert: str, strangers: Mapping[str, str]) -> str:
     """Return what is wrong with a server, or nothing.
 
     Parameters: strangers, paths of PEMs by the names of the module's options.
     """
     try:
-        wished = digest_of(endpoint.certificate)
+        requested = digest_of(endpoint.certificate)
     except (OSError, ValueError) as error:
         return f"{endpoint.certificate} cannot be read ({error}): run the role tls"
-    own = knock(endpoint, ca_cert, endpoint.certificate)
+    own = handshake(endpoint, ca_cert, endpoint.certificate)
     prefix = "clients_" if endpoint.clients else ""
     trusted, distrusted = (
-        knock(endpoint, ca_cert, strangers[prefix + kind], seconds)
+        handshake(endpoint, ca_cert, strangers[prefix + kind], seconds)
         if prefix + kind in strangers and not own.error
         else None
         for kind, seconds in (("trusted", PROOF_SECONDS), ("distrusted", REFUSAL_SECONDS))
     )
-    return problem(endpoint, wished, Seen(own, trusted, distrusted))
+    return problem(endpoint, requested, Seen(own, trusted, distrusted))

@@ -7,12 +7,12 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from fractions import Fraction
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey import ranges, shape, slots
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.connection import Endpoint
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.ranges import Ranges
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.shape import Plan, States
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.slots import Wish
+from ..refusal import Refusal
+from . import ranges, shape, slots
+from .connection import Endpoint
+from .ranges import Ranges
+from .shape import Plan, States
+from .slots import DesiredState
 
 
 @dataclass(frozen=True)
@@ -48,20 +48,20 @@ class Assigner:
 
     def plan(self) -> Plan:
         """Return the plan. Raises Refusal when there can't be one."""
-        wish = self._wish()
+        desired = self._desired()
         owned = shape.owners(self.states.values())
         healed = shape.heal(self.by_id, owned, self.names)
         if not healed.empty:
             return Plan(settle=healed.settle, heal=shape.joined(healed.moves), assign=healed.assign)
         balanced = bool(self.request.layout or self.request.weights)
-        found = (slots.plan if balanced else slots.keep)(owned, wish)
+        found = (slots.plan if balanced else slots.keep)(owned, desired)
         return Plan(assign=found.assignments, move=found.moves)
 
     def staying(self, _plan: Plan) -> list[Endpoint]:
         """Return the servers that are members after the plan: all."""
         return list(self.states)
 
-    def _wish(self) -> Wish:
+    def _desired(self) -> DesiredState:
         weights = {node: Fraction(1) for node in self._primaries()}
         weights.update({self._primary(name): weight for name, weight in self.request.weights.items()})
         # What is a replica now has nothing to give: a drained primary may have turned into one.
@@ -75,9 +75,9 @@ class Assigner:
                     "Drain it or pin slots to it",
                 )
         if not self.request.layout:
-            return Wish(weights, pins)
+            return DesiredState(weights, pins)
         self._check_complete(pins)
-        return Wish(dict.fromkeys(weights, Fraction(0)), pins)
+        return DesiredState(dict.fromkeys(weights, Fraction(0)), pins)
 
     def _primaries(self) -> list[str]:
         primaries = [node for node, state in self.by_id.items() if state.view.myself.is_primary]

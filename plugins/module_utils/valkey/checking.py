@@ -7,11 +7,11 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.findings import Finding
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey import connection, functions, rules, shape
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.cluster import Cluster
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.connection import Fleet, Options
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.nodes import NODE_OPTIONS, declared_node
+from ..findings import Finding
+from . import connection, functions, rules, shape
+from .cluster import Cluster
+from .connection import Fleet, Options
+from .nodes import NODE_OPTIONS, declared_node
 
 ARGUMENTS: dict[str, Any] = {
     "nodes": {"type": "list", "elements": "dict", "required": True, "options": NODE_OPTIONS},
@@ -23,7 +23,7 @@ ARGUMENTS: dict[str, Any] = {
 }
 
 
-def look(params: Mapping[str, Any]) -> list[Finding]:
+def inspect(params: Mapping[str, Any]) -> list[Finding]:
     """Return the findings. Parameters: params, as ARGUMENTS have them. Raises Refusal, ValkeyError."""
     limits = rules.Limits(**{name: params[name] for name in ("replicas", "lag_warning", "lag_critical", "silence")})
     return check([declared_node(item) for item in params["nodes"]], connection.options_from(params), limits)

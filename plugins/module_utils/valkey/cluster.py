@@ -7,24 +7,14 @@ from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey import databases, pace, ranges, slot_repair
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.connection import (
-    Endpoint,
-    Fleet,
-    checked,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.consensus import Agreement
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.forming import Forming
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.migration import Member
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.shape import State, States
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.slots import Move
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.topology import (
-    parse_info,
-    parse_nodes,
-    parse_server,
-    parse_spaces,
-    version_of,
-)
+from . import databases, pace, ranges, slot_repair
+from .connection import Endpoint, Fleet, checked
+from .consensus import Agreement
+from .forming import Forming
+from .migration import Member
+from .shape import State, States
+from .slots import Move
+from .topology import parse_info, parse_nodes, parse_server, parse_spaces, version_of
 
 
 class Cluster:

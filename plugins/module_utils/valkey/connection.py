@@ -14,8 +14,8 @@ from dataclasses import dataclass, field
 from functools import partial
 from typing import Any, NamedTuple
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.topology import endpoint_text
+from ..refusal import Refusal
+from .topology import endpoint_text
 
 library: Any = None
 LIBRARY_ERROR: str | None = None

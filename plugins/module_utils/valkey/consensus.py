@@ -8,19 +8,10 @@ from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey import ranges
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.connection import (
-    Endpoint,
-    Fleet,
-    ReplyError,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.topology import (
-    Sight,
-    parse_info,
-    parse_nodes,
-    parse_sight,
-)
+from ..refusal import Refusal
+from . import ranges
+from .connection import Endpoint, Fleet, ReplyError
+from .topology import Sight, parse_info, parse_nodes, parse_sight
 
 POLL = 0.03
 NOT_YET = ("LOADING", "MASTERDOWN", "BUSY")

@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping, Sequence
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.connection import Command, checked
+from .connection import Command, checked
 
 SETTING = "cluster-databases"
 

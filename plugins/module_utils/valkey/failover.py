@@ -6,9 +6,9 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey import ranges
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.topology import Node, Server, View
+from ..refusal import Refusal
+from . import ranges
+from .topology import Node, Server, View
 
 PLANNED = "planned"
 FORCE = "force"

@@ -5,10 +5,10 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey import ranges
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.connection import Endpoint
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.topology import Node, View
+from ..refusal import Refusal
+from . import ranges
+from .connection import Endpoint
+from .topology import Node, View
 
 
 def plan(views: Sequence[View], gone: Sequence[Endpoint], answering: Mapping[Endpoint, str]) -> dict[str, str]:

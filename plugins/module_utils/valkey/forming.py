@@ -7,22 +7,11 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey import pace, ranges
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.connection import (
-    Endpoint,
-    Fleet,
-    ReplyError,
-    ValkeyError,
-    checked,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.consensus import (
-    POLL,
-    Agreement,
-    Disagreement,
-    unsettled,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.shape import Plan, States
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.topology import parse_info
+from . import pace, ranges
+from .connection import Endpoint, Fleet, ReplyError, ValkeyError, checked
+from .consensus import POLL, Agreement, Disagreement, unsettled
+from .shape import Plan, States
+from .topology import parse_info
 
 # For which servers may have a brief node timeout.
 HURRIED_SECONDS = 2.0
@@ -110,8 +99,8 @@ class Gossip:
             self._agreement.sleep(POLL)
         self._set_pace({e: (t.interval, t.lasting) for e, t in hurried.items()})
 
-    def _set_pace(self, wish: Mapping[Endpoint, tuple[int, int | None]]) -> None:
-        do(self._fleet, {e: [("CONFIG", "SET", pace.SETTING, i, pace.TIMEOUT, t)] for e, (i, t) in wish.items()})
+    def _set_pace(self, desired: Mapping[Endpoint, tuple[int, int | None]]) -> None:
+        do(self._fleet, {e: [("CONFIG", "SET", pace.SETTING, i, pace.TIMEOUT, t)] for e, (i, t) in desired.items()})
 
     def _timeouts(self, endpoints: Iterable[Endpoint]) -> dict[Endpoint, pace.Timeouts]:
         """Return the timeouts of the servers that are at our pace."""

@@ -13,11 +13,7 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.connection import (
-    Endpoint,
-    Fleet,
-    checked,
-)
+from .connection import Endpoint, Fleet, checked
 
 LIST = ("FUNCTION", "LIST", "WITHCODE")
 
@@ -52,11 +48,11 @@ def plan(libraries: Mapping[str, Libraries], owners: Collection[str], targets: C
     Parameters: libraries, by node, of owners and targets; owners, primaries that own slots; targets, who is to get some. A target
     that owns none gets what the owners have, in the code that most of them have; one that owns slots gets only what it has not at all.
     """
-    wished = _common(libraries[owner] for owner in sorted(owners))
+    requested = _common(libraries[owner] for owner in sorted(owners))
     found = []
     for node in sorted(targets):
         has = libraries[node]
-        for name, code in wished.items():
+        for name, code in requested.items():
             if name not in has or (node not in owners and has[name] != code):
                 found.append(Load(node, name, code, replace=name in has))
     return tuple(found)

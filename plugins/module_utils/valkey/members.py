@@ -6,19 +6,11 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey import connection, ranges
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.cluster import Cluster
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.connection import (
-    Endpoint,
-    Fleet,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.shape import State
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.topology import (
-    Node,
-    View,
-    parse_info,
-    parse_nodes,
-)
+from . import connection, ranges
+from .cluster import Cluster
+from .connection import Endpoint, Fleet
+from .shape import State
+from .topology import Node, View, parse_info, parse_nodes
 
 
 def ordered(view: View) -> list[Node]:
@@ -62,7 +54,7 @@ def described(node: Node, state: State | None, error: str, states: Mapping[str, 
     }
 
 
-def look(params: Mapping[str, Any]) -> dict[str, Any]:
+def inspect(params: Mapping[str, Any]) -> dict[str, Any]:
     """Ask the servers and return what valkey_cluster_info returns. Raises ValkeyError, Refusal."""
     seed = Endpoint(params["host"], params["port"])
     with Fleet(connection.options_from(params)) as fleet:

@@ -11,8 +11,8 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Protocol
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.connection import Endpoint, Fleet
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.slots import Move
+from .connection import Endpoint, Fleet
+from .slots import Move
 
 
 @dataclass(frozen=True)

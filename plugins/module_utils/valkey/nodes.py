@@ -9,10 +9,10 @@ from collections.abc import Iterable, Mapping
 from fractions import Fraction
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey import ranges
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.connection import Endpoint
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.shape import Declared
+from ..refusal import Refusal
+from . import ranges
+from .connection import Endpoint
+from .shape import Declared
 
 NODE_OPTIONS: dict[str, Any] = {
     "address": {"type": "str", "required": True},

@@ -12,8 +12,8 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.primaries import wished
+from ..refusal import Refusal
+from .primaries import requested
 
 PRIMARY = "primary"
 REPLICA = "replica"
@@ -96,7 +96,7 @@ def place(seats: Sequence[Seat], replicas: int, primaries: int | None = None) ->
 def _number(seats: Sequence[Seat], replicas: int) -> int:
     """Return how many lead: the safe number, or as many as are declared to where the instances suffice for them."""
     declared = min(sum(seat.hint == PRIMARY for seat in seats), len(seats) // (replicas + 1))
-    return max(wished(Counter(seat.host for seat in seats), replicas), declared)
+    return max(requested(Counter(seat.host for seat in seats), replicas), declared)
 
 
 def _standing(seat: Seat, promotions: Mapping[str, str]) -> str:
@@ -225,7 +225,7 @@ def _promotions(
         if wanted and leader.hint != PRIMARY:
             current[leader.id] = wanted[0]
     for place_of in (_host_of, _zone_of):
-        _mend(current, members, number, place_of)
+        _repair(current, members, number, place_of)
     return {old: seat.id for old, seat in current.items() if seat.id != old}
 
 
@@ -237,7 +237,7 @@ def _zone_of(seat: Seat) -> str:
     return seat.zone
 
 
-def _mend(current: dict[str, Seat], members: Mapping[str, list[Seat]], number: int, place_of: PlaceOf) -> None:
+def _repair(current: dict[str, Seat], members: Mapping[str, list[Seat]], number: int, place_of: PlaceOf) -> None:
     """Move leadership off crowded places along the shortest chain of takeovers that ends at a place with room."""
     cap = survivable(number)
     while True:

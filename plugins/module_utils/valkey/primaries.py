@@ -9,7 +9,7 @@ from collections.abc import Mapping
 FEWEST = 3
 
 
-def wished(instances: Mapping[str, int], replicas: int) -> int:
+def requested(instances: Mapping[str, int], replicas: int) -> int:
     """Return the number of primaries: as many as have their replicas, and of these as many as survive the loss of any host.
 
     Parameters: instances, their number by host; replicas, the least number for each primary. Nine instances on three hosts with one

@@ -6,13 +6,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey import digest
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.connection import (
-    Client,
-    Command,
-    ReplyError,
-    checked,
-)
+from . import digest
+from .connection import Client, Command, ReplyError, checked
 
 # Digest, and when it ends: milliseconds since 1970, -1 for never.
 Value = tuple[str, int]

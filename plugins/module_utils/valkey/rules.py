@@ -7,11 +7,11 @@ from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.findings import Finding, by_severity
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey import databases, functions, ranges
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.connection import Endpoint
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.placement import crowded, survivable
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.shape import Declared, State, States, names_of
+from ..findings import Finding, by_severity
+from . import databases, functions, ranges
+from .connection import Endpoint
+from .placement import crowded, survivable
+from .shape import Declared, State, States, names_of
 
 CONVERGE = "Run site.yml (or valkey_cluster), which repairs it"
 LOAD = "Load the right code there: FUNCTION LOAD REPLACE, see the runbook valkey-functions"

@@ -8,14 +8,14 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from fractions import Fraction
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey import placement, ranges, slot_repair, slots
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.connection import Endpoint
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.functions import Load
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.placement import Placement, Seat
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.ranges import Ranges, SlotRange
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.slots import Move, Wish
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.topology import Server, View
+from ..refusal import Refusal
+from . import placement, ranges, slot_repair, slots
+from .connection import Endpoint
+from .functions import Load
+from .placement import Placement, Seat
+from .ranges import Ranges, SlotRange
+from .slots import DesiredState, Move
+from .topology import Server, View
 
 
 class TwoOwnersError(Refusal):
@@ -264,24 +264,24 @@ class Planner:
         dead = self._nodes.check_foreign(forget_failed=self._forget_failed)
         self._nodes.check_clusters()
         owned = owners(self._nodes.in_cluster())
-        wished = placement.place(self._seats(owned), self._replicas)
+        requested = placement.place(self._seats(owned), self._replicas)
         healed = heal(self._nodes.by_id, owned, self._nodes.names)
         if not healed.empty:
-            healing_moves = joined(healed.moves)
+            repair_moves = joined(healed.moves)
             return Plan(
-                calm=self._calm(), meet=self._meet(), settle=healed.settle, heal=healing_moves, assign=healed.assign
+                calm=self._calm(), meet=self._meet(), settle=healed.settle, heal=repair_moves, assign=healed.assign
             )
-        reset = self._reset(wished)
+        reset = self._reset(requested)
         if reset:
             return Plan(calm=self._calm(), reset=reset)
-        distribution = self._distribution(owned, wished)
+        distribution = self._distribution(owned, requested)
         busy = {move.source for move in distribution.moves}
         return Plan(
             calm=self._calm(),
             meet=self._meet(),
-            promote=wished.promotions,
+            promote=requested.promotions,
             assign=distribution.assignments,
-            replicate=self._replicate(wished, busy),
+            replicate=self._replicate(requested, busy),
             move=distribution.moves,
             forget=(*dead, *self._leaving(busy)),
             forming=not owned,
@@ -314,37 +314,39 @@ class Planner:
     def _newer(self, node: str, other: str) -> bool:
         return self._nodes.by_id[node].server.version[:1] > self._nodes.by_id[other].server.version[:1]
 
-    def _distribution(self, owned: Mapping[str, Ranges], wished: Placement) -> slots.SlotPlan:
+    def _distribution(self, owned: Mapping[str, Ranges], requested: Placement) -> slots.SlotPlan:
         """Plan slots as they lie after the promotions."""
-        after: dict[str, Ranges] = {wished.promotions.get(node, node): claimed for node, claimed in owned.items()}
-        weights = {node: self._nodes.node_of[node].weight for node in wished.primaries}
-        pins = {node: self._nodes.node_of[node].pinned for node in wished.primaries if self._nodes.node_of[node].pinned}
+        after: dict[str, Ranges] = {requested.promotions.get(node, node): claimed for node, claimed in owned.items()}
+        weights = {node: self._nodes.node_of[node].weight for node in requested.primaries}
+        pins = {
+            node: self._nodes.node_of[node].pinned for node in requested.primaries if self._nodes.node_of[node].pinned
+        }
         for node, declared in self._nodes.node_of.items():
-            if declared.pinned and node not in wished.primaries and declared.present:
+            if declared.pinned and node not in requested.primaries and declared.present:
                 raise Refusal(
                     f"slots {ranges.text(declared.pinned)} are pinned to {declared.name}, which is a replica",
                     "Declare its role as primary, or pin them to a primary",
                 )
         make = slots.plan if self._balance or not owned else slots.keep
-        return make(after, Wish(weights, pins))
+        return make(after, DesiredState(weights, pins))
 
-    def _reset(self, wished: Placement) -> tuple[str, ...]:
+    def _reset(self, requested: Placement) -> tuple[str, ...]:
         """Replicas that are to lead a shard of their own: a primary that was drained followed another by itself."""
-        leads = {*wished.primaries} - {*wished.promotions.values()}
+        leads = {*requested.primaries} - {*requested.promotions.values()}
         return tuple(
             node for node in self._nodes.present if node in leads and self._nodes.by_id[node].view.myself.is_replica
         )
 
-    def _replicate(self, wished: Placement, busy: Iterable[str]) -> dict[str, str]:
+    def _replicate(self, requested: Placement, busy: Iterable[str]) -> dict[str, str]:
         """Replicas that don't follow their primary yet; primaries that have slots to give must give them first."""
-        waiting = {*busy, *wished.promotions}
+        waiting = {*busy, *requested.promotions}
         return {
             replica: primary
-            for replica, primary in wished.follows.items()
+            for replica, primary in requested.follows.items()
             if self._nodes.by_id[replica].view.myself.primary_id != primary
             and replica not in waiting
             # After a promotion the old primary and the other replicas of its shard follow by themselves.
-            and wished.promotions.get(self._nodes.by_id[replica].view.myself.primary_id or "") != primary
+            and requested.promotions.get(self._nodes.by_id[replica].view.myself.primary_id or "") != primary
         }
 
     def _meet(self) -> tuple[str, ...]:
@@ -400,7 +402,7 @@ def owners(states: Iterable[State]) -> dict[str, Ranges]:
     return owned
 
 
-def heal(by_id: Mapping[str, State], owned: Mapping[str, Ranges], names: Mapping[str, str]) -> slot_repair.Healing:
+def heal(by_id: Mapping[str, State], owned: Mapping[str, Ranges], names: Mapping[str, str]) -> slot_repair.SlotRepair:
     """Read migrating and importing marks, and who has keys of slots without an owner. Raises Refusal."""
     owner_of = {slot: node for node, claimed in owned.items() for slot in ranges.expand(claimed)}
     members = {node: slot_repair.Member(state.view.myself, state.held) for node, state in by_id.items()}

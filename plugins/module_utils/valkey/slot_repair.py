@@ -10,11 +10,11 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey import ranges
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.ranges import Ranges
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.slots import Move
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.topology import IMPORTING, Node
+from ..refusal import Refusal
+from . import ranges
+from .ranges import Ranges
+from .slots import Move
+from .topology import IMPORTING, Node
 
 
 @dataclass(frozen=True)
@@ -26,7 +26,7 @@ class Member:
 
 
 @dataclass(frozen=True)
-class Healing:
+class SlotRepair:
     """settle: slots whose marks are cleared, by primary. moves: open slots to finish. assign: slots for the node that holds their keys."""
 
     settle: Mapping[str, Ranges]
@@ -65,7 +65,7 @@ class Healer:
         self._moves: list[Move] = []
         self._assign: dict[str, set[int]] = {}
 
-    def heal(self) -> Healing:
+    def heal(self) -> SlotRepair:
         """Return what is to be done. Raises Refusal."""
         importers, exporters = self._marks()
         orphans = {slot for member in self._members.values() for slot in member.held} - set(self._owner_of)
@@ -81,7 +81,7 @@ class Healer:
             for node, found in self._assign.items()
             for first, last in ranges.to_ranges(found)
         ]
-        return Healing(settle, tuple(self._moves), tuple(sorted(assign)))
+        return SlotRepair(settle, tuple(self._moves), tuple(sorted(assign)))
 
     def _marks(self) -> tuple[dict[int, list[str]], dict[int, dict[str, str]]]:
         """Importing primaries by slot, and by slot the migrating primaries with whom they migrate to."""

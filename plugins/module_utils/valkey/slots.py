@@ -11,9 +11,9 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from fractions import Fraction
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey import ranges
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.ranges import SLOT_COUNT, Ranges, SlotRange
+from ..refusal import Refusal
+from . import ranges
+from .ranges import SLOT_COUNT, Ranges, SlotRange
 
 NOBODY = ""
 
@@ -51,7 +51,7 @@ def describe(moves: Iterable[Move], names: Mapping[str, str]) -> list[str]:
 
 
 @dataclass(frozen=True)
-class Wish:
+class DesiredState:
     """The wished distribution.
 
     weights: share of each node by id, in the order that ties are broken in; 0 drains the node. Nodes that own slots and
@@ -79,16 +79,16 @@ class SlotPlan:
         return sum(move.count for move in self.moves)
 
 
-def plan(owned: Mapping[str, Ranges], wish: Wish) -> SlotPlan:
+def plan(owned: Mapping[str, Ranges], desired: DesiredState) -> SlotPlan:
     """Return the plan with the fewest moved slots that fulfils the wish.
 
     owned: ranges of each owner by id. Raises Refusal when the wish contradicts itself or has nobody to own slots.
     """
     before = _owner_list(owned)
-    pinned = _pinned(wish)
+    pinned = _pinned(desired)
     after = [pinned.get(slot, owner) for slot, owner in enumerate(before)]
     counts = _counts(after)
-    targets = _targets(wish, _counts_of(pinned.values()), counts)
+    targets = _targets(desired, _counts_of(pinned.values()), counts)
     surplus = {owner: counts[owner] - targets.get(owner, 0) for owner in sorted(counts)}
     deficit = {node: target - counts.get(node, 0) for node, target in targets.items()}
     _Distribution(after, surplus, deficit, frozenset(pinned)).run()
@@ -100,20 +100,20 @@ def plan(owned: Mapping[str, Ranges], wish: Wish) -> SlotPlan:
     )
 
 
-def keep(owned: Mapping[str, Ranges], wish: Wish) -> SlotPlan:
+def keep(owned: Mapping[str, Ranges], desired: DesiredState) -> SlotPlan:
     """Return the plan that only gives away what must go: slots without owner and slots of drained nodes.
 
     What nodes with a weight own stays, balanced or not; the rest is shared out so that the result comes as near to the
     wished balance as that allows. Raises Refusal as plan does.
     """
-    stays = {node: slots for node, slots in owned.items() if wish.weights.get(node, 0) > 0}
+    stays = {node: slots for node, slots in owned.items() if desired.weights.get(node, 0) > 0}
     pins = dict(stays)
-    for node, slots in wish.pins.items():
+    for node, slots in desired.pins.items():
         taken = set(ranges.expand(slots))
         pins = {n: ranges.to_ranges(set(ranges.expand(s)) - taken) for n, s in pins.items()}
         pins[node] = ranges.to_ranges({*ranges.expand(pins.get(node, ())), *taken})
-    _pinned(wish)
-    return plan(owned, Wish(wish.weights, pins))
+    _pinned(desired)
+    return plan(owned, DesiredState(desired.weights, pins))
 
 
 def minimum(owned: Mapping[str, Ranges], targets: Mapping[str, int]) -> int:
@@ -133,10 +133,10 @@ def _owner_list(owned: Mapping[str, Ranges]) -> list[str]:
     return owners
 
 
-def _pinned(wish: Wish) -> dict[int, str]:
+def _pinned(desired: DesiredState) -> dict[int, str]:
     pinned: dict[int, str] = {}
-    for node, slots in wish.pins.items():
-        if node not in wish.weights:
+    for node, slots in desired.pins.items():
+        if node not in desired.weights:
             raise Refusal(
                 f"slots {ranges.text(slots)} are pinned to {node}, which is not among the primaries",
                 "Pin them to a declared primary",
@@ -159,14 +159,14 @@ def _counts_of(owners: Iterable[str]) -> dict[str, int]:
     return counts
 
 
-def _targets(wish: Wish, pinned: Mapping[str, int], owned: Mapping[str, int]) -> dict[str, int]:
+def _targets(desired: DesiredState, pinned: Mapping[str, int], owned: Mapping[str, int]) -> dict[str, int]:
     """Share out all slots by weight; a node with more pinned slots than its share gets exactly those."""
-    for node, weight in wish.weights.items():
+    for node, weight in desired.weights.items():
         if weight < 0:
             raise Refusal(f"weight {weight} of {node} is negative", "Use 0 to drain a node")
-    fixed = {node: pinned.get(node, 0) for node, weight in wish.weights.items() if weight == 0}
+    fixed = {node: pinned.get(node, 0) for node, weight in desired.weights.items() if weight == 0}
     while True:
-        sharing = {node: Fraction(weight) for node, weight in wish.weights.items() if node not in fixed}
+        sharing = {node: Fraction(weight) for node, weight in desired.weights.items() if node not in fixed}
         rest = SLOT_COUNT - sum(fixed.values())
         total = sum(sharing.values())
         if rest and not total:
@@ -177,7 +177,7 @@ def _targets(wish: Wish, pinned: Mapping[str, int], owned: Mapping[str, int]) ->
             break
         fixed.update(over)
     rounded = _rounded(shares, rest, owned)
-    return {node: fixed[node] if node in fixed else rounded[node] for node in wish.weights}
+    return {node: fixed[node] if node in fixed else rounded[node] for node in desired.weights}
 
 
 def _rounded(shares: Mapping[str, Fraction], rest: int, owned: Mapping[str, int]) -> dict[str, int]:

@@ -6,11 +6,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.applications.model import Entry
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.applications.pool_names import (
-    READ_ONLY_SUFFIX,
-    SESSION_SUFFIX,
-)
+from .model import Entry
+from .pool_names import READ_ONLY_SUFFIX, SESSION_SUFFIX
 
 # Which pool the drivers of a language need in their defaults; docs/drivers.md has what was seen.
 SESSION_LANGUAGES = frozenset(("go", "perl", "php", "ruby"))

@@ -8,11 +8,8 @@ from __future__ import annotations
 
 import json
 
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.applications.access import Actors
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.applications.stores import (
-    journal_schema,
-    snapshot_schema,
-)
+from .access import Actors
+from .stores import journal_schema, snapshot_schema
 
 # The newest dialect that LinqToDB knows by name; it is right for later releases as well.
 PROVIDER = "PostgreSQL.15"

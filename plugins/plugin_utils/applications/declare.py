@@ -12,18 +12,9 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils import own_users
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.applications import stores
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.applications.model import (
-    APPLICATIONS,
-    LISTS,
-    RETIRED,
-    SOURCES,
-    Clash,
-    Entry,
-    Wish,
-    entries,
-)
+from ...module_utils import own_users
+from . import stores
+from .model import APPLICATIONS, LISTS, RETIRED, SOURCES, Clash, DesiredState, Entry, entries
 
 # A name becomes a role of PostgreSQL, a user of Valkey, a common name and a folder.
 _NAME = re.compile(r"[A-Za-z0-9_][A-Za-z0-9_.-]{0,40}\Z")
@@ -57,38 +48,40 @@ def declare(given: Mapping[str, Any]) -> Declared:
     lists: dict[str, list[Any]] = {}
     added: list[str] = []
     for name in LISTS:
-        wishes = _joined([wish for wish in _wishes(given) if wish.variable == name], clashes)
+        desired_items = _joined([desired for desired in _desired_items(given) if desired.variable == name], clashes)
         own = given.get(name) or []
-        lists[name] = _with_own(own, wishes, clashes) if isinstance(own, list) else own
+        lists[name] = _with_own(own, desired_items, clashes) if isinstance(own, list) else own
         listed = {str(entry.get("name")) for entry in entries(own)}
-        added += [f"{name} {wish.name}" for wish in wishes if name in RETIRED and wish.name not in listed]
+        added += [
+            f"{name} {desired.name}" for desired in desired_items if name in RETIRED and desired.name not in listed
+        ]
     names = [f"{name} {entry.get('name')}" for name in RETIRED for entry in entries(lists[name])]
     return Declared(lists, tuple(added), tuple(names), tuple(clashes))
 
 
-def _wishes(given: Mapping[str, Any]) -> Iterator[Wish]:
+def _desired_items(given: Mapping[str, Any]) -> Iterator[DesiredState]:
     for entry in entries(given.get(APPLICATIONS)):
         yield from _of_application(entry)
-    yield from stores.wishes(given)
+    yield from stores.desired_items(given)
 
 
-def _of_application(application: Entry) -> Iterator[Wish]:
+def _of_application(application: Entry) -> Iterator[DesiredState]:
     """Yield what an application asks for: a user where it has databases, each database as its owner, a user of Valkey, a certificate."""
     name = str(application.get("name"))
     who = f"the application {name}"
     databases = [str(database) for database in application.get("databases") or ()]
     if databases:
-        yield Wish("patroni_users", {"name": name}, who)
+        yield DesiredState("patroni_users", {"name": name}, who)
     for database in databases:
-        yield Wish("patroni_databases", {"name": database, "owner": name}, who)
+        yield DesiredState("patroni_databases", {"name": database, "owner": name}, who)
         if application.get("connections"):
             pool = {"name": database, "pool_size": int(application["connections"])}
-            yield Wish("pgbouncer_databases", pool, who)
+            yield DesiredState("pgbouncer_databases", pool, who)
     if application.get("valkey"):
         rules = {"rules": application["valkey_rules"]} if application.get("valkey_rules") else {}
-        yield Wish("valkey_users", {"name": name, **rules}, who)
+        yield DesiredState("valkey_users", {"name": name, **rules}, who)
     forms = _FORMS.get(str(application.get("language") or ""), [])
-    yield Wish("tls_clients", {"name": name, **({"forms": forms} if forms else {})}, who)
+    yield DesiredState("tls_clients", {"name": name, **({"forms": forms} if forms else {})}, who)
 
 
 def _names(given: Mapping[str, Any]) -> Iterator[Clash]:
@@ -118,16 +111,16 @@ def _strangers(given: Mapping[str, Any]) -> Iterator[Clash]:
             )
 
 
-def _joined(wishes: Iterable[Wish], clashes: list[Clash]) -> list[Wish]:
+def _joined(desired_items: Iterable[DesiredState], clashes: list[Clash]) -> list[DesiredState]:
     """Return one wish for each name, and note wishes that exclude each other."""
-    found: dict[str, Wish] = {}
-    for wish in wishes:
-        other = found.get(wish.name)
-        found[wish.name] = _join(other, wish, clashes) if other else wish
+    found: dict[str, DesiredState] = {}
+    for desired in desired_items:
+        other = found.get(desired.name)
+        found[desired.name] = _join(other, desired, clashes) if other else desired
     return list(found.values())
 
 
-def _join(first: Wish, second: Wish, clashes: list[Clash]) -> Wish:
+def _join(first: DesiredState, second: DesiredState, clashes: list[Clash]) -> DesiredState:
     for key in first.entry.keys() & second.entry.keys() - {"access", "database_settings"}:
         if first.entry[key] != second.entry[key]:
             found = f"{first.variable}: {first.name} with {key} {first.entry[key]} for {first.who}, {second.entry[key]} for {second.who}"
@@ -138,7 +131,7 @@ def _join(first: Wish, second: Wish, clashes: list[Clash]) -> Wish:
     if both:
         found = f"the schema {', '.join(both)} of {first.name} for {first.who} and for {second.who}"
         clashes.append(Clash(found, "give each a schema of its own"))
-    return Wish(first.variable, _over(first.entry, second.entry), first.who)
+    return DesiredState(first.variable, _over(first.entry, second.entry), first.who)
 
 
 def _schemas(entry: Entry) -> set[Any]:
@@ -156,24 +149,25 @@ def _over(derived: Entry, own: Entry) -> dict[str, Any]:
     return joined
 
 
-def _with_own(own: list[Any], wishes: list[Wish], clashes: list[Clash]) -> list[Any]:
+def _with_own(own: list[Any], desired_items: list[DesiredState], clashes: list[Clash]) -> list[Any]:
     """Return the operator's own entries, completed, and then the others."""
-    by_name = {wish.name: wish for wish in wishes}
+    by_name = {desired.name: desired for desired in desired_items}
     found = []
     for entry in own:
-        wish = by_name.pop(str(entry.get("name")), None) if isinstance(entry, Mapping) else None
-        if wish:
-            clashes.extend(_against_own(wish, entry))
-        found.append(_over(wish.entry, entry) if wish else entry)
-    return found + [wish.entry for wish in by_name.values()]
+        desired = by_name.pop(str(entry.get("name")), None) if isinstance(entry, Mapping) else None
+        if desired:
+            clashes.extend(_against_own(desired, entry))
+        found.append(_over(desired.entry, entry) if desired else entry)
+    return found + [desired.entry for desired in by_name.values()]
 
 
-def _against_own(wish: Wish, own: Entry) -> Iterator[Clash]:
-    for key in _FIXED.get(wish.variable, ()):
-        if key in wish.entry and own.get(key, wish.entry[key]) != wish.entry[key]:
-            found = f"{wish.variable}: {wish.name} with {key} {own[key]}, and {wish.who} needs {wish.entry[key]}"
+def _against_own(desired: DesiredState, own: Entry) -> Iterator[Clash]:
+    for key in _FIXED.get(desired.variable, ()):
+        if key in desired.entry and own.get(key, desired.entry[key]) != desired.entry[key]:
+            found = f"{desired.variable}: {desired.name} with {key} {own[key]}, and {desired.who} needs {desired.entry[key]}"
             yield Clash(found, "correct the entry, or rename it")
     if "NOLOGIN" in [str(flag).upper() for flag in own.get("flags") or ()]:
         yield Clash(
-            f"{wish.variable}: {wish.name} may not log in, and {wish.who} does", "take NOLOGIN out of its flags"
+            f"{desired.variable}: {desired.name} may not log in, and {desired.who} does",
+            "take NOLOGIN out of its flags",
         )

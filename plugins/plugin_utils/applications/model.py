@@ -24,7 +24,7 @@ Entry = Mapping[str, Any]
 
 
 @dataclass(frozen=True)
-class Wish:
+class DesiredState:
     """An entry that a variable gets. who: what asks for it, in an operator's words."""
 
     variable: str

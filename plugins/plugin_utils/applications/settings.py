@@ -13,14 +13,9 @@ from collections.abc import Callable, Mapping
 from typing import Any
 from urllib.parse import quote, urlencode
 
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.applications.access import (
-    Application,
-    Postgresql,
-    Valkey,
-    pools,
-)
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.applications.akka import hocon
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.applications.stores import DAEMON_CONNECTIONS
+from .access import Application, Postgresql, Valkey, pools
+from .akka import hocon
+from .stores import DAEMON_CONNECTIONS
 
 CA, CERTIFICATE, KEY, KEY_DER = "ca.crt", "client.crt", "client.key", "client.der"
 # Every name that files() may give.

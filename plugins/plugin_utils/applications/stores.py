@@ -10,15 +10,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.applications.model import (
-    EVENT_STORES,
-    JOURNALS,
-    Clash,
-    Entry,
-    Wish,
-    entries,
-)
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.applications.pool_names import SESSION_SUFFIX
+from .model import EVENT_STORES, JOURNALS, Clash, DesiredState, Entry, entries
+from .pool_names import SESSION_SUFFIX
 
 # Connections that a node with an async daemon of Marten takes: its lock, the high water mark, and projections.
 DAEMON_CONNECTIONS = 5
@@ -49,7 +42,7 @@ def snapshot_schema(journal: Entry) -> str:
     return str(journal.get("snapshot_schema") or "akka_snapshots")
 
 
-def wishes(given: Entry) -> Iterator[Wish]:
+def desired_items(given: Entry) -> Iterator[DesiredState]:
     """Yield what event stores and journals ask for."""
     wanted = [*_stores(given)]
     # An application may have both in one database, and finds all its tables there.
@@ -76,22 +69,22 @@ def _place(store: Entry) -> tuple[str, str]:
     return str(store.get("name")), str(store.get("database"))
 
 
-def _store(store: Entry, who: str, schemas: Schemas, path: list[str]) -> Iterator[Wish]:
+def _store(store: Entry, who: str, schemas: Schemas, path: list[str]) -> Iterator[DesiredState]:
     """Yield users with the rights that each needs, and the schemas in which they have them."""
     name, database = _place(store)
     owner, writers = _writers(name, store)
     readers = [f"{name}_export"]
     for user in dict.fromkeys([owner, *writers, f"{name}_import", *readers]):
-        yield Wish("patroni_users", {"name": user, "database_settings": {database: {"search_path": path}}}, who)
+        yield DesiredState("patroni_users", {"name": user, "database_settings": {database: {"search_path": path}}}, who)
     first = {"sql": store["sql"]} if store.get("sql") else {}
     if store.get("cdc"):
         first["publication"] = f"{name}_events"
         readers.append(f"{name}_cdc")
-        yield Wish("patroni_users", {"name": f"{name}_cdc", "flags": ["LOGIN", "REPLICATION"]}, who)
+        yield DesiredState("patroni_users", {"name": f"{name}_cdc", "flags": ["LOGIN", "REPLICATION"]}, who)
     people = {"owner": owner, "read": readers, "write": writers, "load": [f"{name}_import"]}
     access = [{"schema": schema, **people, "tables": dict(tables)} for schema, tables in schemas.items()]
     access[0].update(first)
-    yield Wish("patroni_databases", {"name": database, "access": access}, who)
+    yield DesiredState("patroni_databases", {"name": database, "access": access}, who)
 
 
 def _writers(name: str, store: Entry) -> tuple[str, list[str]]:
@@ -101,15 +94,15 @@ def _writers(name: str, store: Entry) -> tuple[str, list[str]]:
     return f"{name}_owner", [name, f"{name}_projections"]
 
 
-def _leaders(store: Entry) -> Iterator[Wish]:
+def _leaders(store: Entry) -> Iterator[DesiredState]:
     """Yield the users that run daemons. A daemon may lead by a transaction that stays open, which a timeout would end again and again."""
     name = str(store.get("name"))
     owner, writers = _writers(name, store)
     for user in writers or [owner]:
-        yield Wish("patroni_users", {"name": user, "long_sessions": True}, f"the event store {name}")
+        yield DesiredState("patroni_users", {"name": user, "long_sessions": True}, f"the event store {name}")
 
 
-def _daemons(store: Entry, who: str) -> Iterator[Wish]:
+def _daemons(store: Entry, who: str) -> Iterator[DesiredState]:
     """Yield a session pool of the store's own for nodes that project, where their number is given; else they share the database's."""
     connections = DAEMON_CONNECTIONS * int(store.get("daemons") or 0)
     if connections:
@@ -120,7 +113,7 @@ def _daemons(store: Entry, who: str) -> Iterator[Wish]:
             "pool_size": connections,
             "max_connections": connections,
         }
-        yield Wish("pgbouncer_databases", pool, who)
+        yield DesiredState("pgbouncer_databases", pool, who)
 
 
 def daemon_pool(store: Entry) -> str:

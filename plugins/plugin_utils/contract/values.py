@@ -7,8 +7,9 @@ from collections.abc import Mapping
 from typing import Any
 
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 from yaml import YAMLError, safe_load
+
+from ...module_utils.refusal import Refusal
 
 # What the validator of argument specifications understands; the rest of a specification is for readers.
 _VALIDATOR_KEYS = ("type", "elements", "choices", "required")
@@ -70,6 +71,6 @@ def one(name: str, by_host: Mapping[str, Any]) -> Any:
         if all(value != other for _host, other in found):
             found.append((host, value))
     if len(found) > 1:
-        told = ", ".join(f"{value!r} on {host}" for host, value in found)
-        raise Refusal(f"{name} is {told}: allowed is one value for all hosts")
+        reported = ", ".join(f"{value!r} on {host}" for host, value in found)
+        raise Refusal(f"{name} is {reported}: allowed is one value for all hosts")
     return found[0][1]

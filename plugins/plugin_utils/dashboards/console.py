@@ -6,9 +6,9 @@ from __future__ import annotations
 import json
 import os
 
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.dashboards.content import DASHBOARDS
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.dashboards.model import Dashboard
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.report.page import read_style, templates
+from ..report.page import read_style, templates
+from .content import DASHBOARDS
+from .model import Dashboard
 
 FOLDER = os.path.dirname(__file__)
 

@@ -7,12 +7,7 @@ for PostgreSQL and Valkey are those that all supported releases have: 0.11 to 0.
 
 from __future__ import annotations
 
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.dashboards.model import (
-    BARS,
-    LIST,
-    Dashboard,
-    panel,
-)
+from .model import BARS, LIST, Dashboard, panel
 
 OVERVIEW = Dashboard(
     "overview",

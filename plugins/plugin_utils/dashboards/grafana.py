@@ -7,15 +7,7 @@ import json
 import re
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.dashboards.model import (
-    BARS,
-    LINES,
-    LIST,
-    WINDOW,
-    Dashboard,
-    Panel,
-    Query,
-)
+from .model import BARS, LINES, LIST, WINDOW, Dashboard, Panel, Query
 
 SCHEMA = 39
 # Grafana's page is 24 columns wide.

@@ -10,20 +10,9 @@ import re
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils import own_users
-from ansible_collections.holdfast.persistence.plugins.module_utils.inventory.model import (
-    Host,
-    Note,
-    Part,
-    common,
-    is_template,
-    unlike_default,
-)
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.applications.pool_names import (
-    ANY,
-    READ_ONLY_SUFFIX,
-    SESSION_SUFFIX,
-)
+from ...module_utils import own_users
+from ...module_utils.inventory.model import Host, Note, Part, common, is_template, unlike_default
+from ..applications.pool_names import ANY, READ_ONLY_SUFFIX, SESSION_SUFFIX
 
 AREA = "balancer"
 # Setting of PgBouncer: the variable, and the value where it is not set.

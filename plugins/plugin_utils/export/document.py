@@ -7,7 +7,7 @@ import textwrap
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.inventory.model import AREAS, KINDS, Note, Plan
+from ...module_utils.inventory.model import AREAS, KINDS, Note, Plan
 
 _HEADS = {
     "cluster": "What all of the cluster shares.",
@@ -32,13 +32,13 @@ def files(plan: Plan, dump: Callable[[Any], str]) -> dict[str, str]:
 
 def _hosts(plan: Plan, dump: Callable[[Any], str]) -> str:
     children: dict[str, Any] = {}
-    told: set[str] = set()
+    reported: set[str] = set()
     for group, names in plan.groups.items():
         # Variables stand with a host where it comes first.
         children[group] = {
-            "hosts": {name: (dict(plan.hosts.get(name) or {}) if name not in told else {}) for name in names}
+            "hosts": {name: (dict(plan.hosts.get(name) or {}) if name not in reported else {}) for name in names}
         }
-        told.update(names)
+        reported.update(names)
     head = "---\n" + _comment(
         "Hosts and groups of the running cluster. README.md says what has to be decided before the first run."
     )

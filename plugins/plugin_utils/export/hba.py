@@ -11,10 +11,10 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils import own_users
-from ansible_collections.holdfast.persistence.plugins.module_utils.inventory import secrets
-from ansible_collections.holdfast.persistence.plugins.module_utils.inventory.model import Note, Part
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.preflight.postgresql import hba_fault
+from ...module_utils import own_users
+from ...module_utils.inventory import secrets
+from ...module_utils.inventory.model import Note, Part
+from ..preflight.postgresql import hba_fault
 
 AREA = "postgresql"
 PASSWORDS = frozenset(("scram-sha-256", "md5"))

@@ -6,20 +6,12 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.inventory import content, valkey
-from ansible_collections.holdfast.persistence.plugins.module_utils.inventory.model import (
-    Host,
-    Note,
-    Part,
-    Plan,
-    common,
-    listing,
-    unlike_default,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.export import balancer, hba, settings
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.preflight.model import KNOWN_GROUPS
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.preflight.network import parse_address
+from ...module_utils.inventory import content, valkey
+from ...module_utils.inventory.model import Host, Note, Part, Plan, common, listing, unlike_default
+from ...module_utils.refusal import Refusal
+from ..preflight.model import KNOWN_GROUPS
+from ..preflight.network import parse_address
+from . import balancer, hba, settings
 
 # Patroni's sections for stores that are not etcd.
 _STORES = ("consul", "exhibitor", "kubernetes", "raft", "zookeeper")
@@ -49,7 +41,7 @@ def plan(hosts: Sequence[Host], defaults: Mapping[str, Any], fixed: Mapping[str,
         parts["balancer"] = balancer.plan(pools, real, defaults)
     servers = {name: host for name, host in named.items() if any(server["cluster_enabled"] for server in host.valkey)}
     parts["valkey"] = valkey.plan({name: host for name, host in named.items() if host.valkey}, defaults)
-    groups, told = _groups(named, patroni, pools, servers)
+    groups, reported = _groups(named, patroni, pools, servers)
     variables = {area: dict(part.variables) for area, part in parts.items()}
     variables["cluster"] |= unlike_default({"cluster_name": cluster_name or None}, defaults)
     _beside_the_name(variables)
@@ -58,7 +50,7 @@ def plan(hosts: Sequence[Host], defaults: Mapping[str, Any], fixed: Mapping[str,
         hosts={name: _merged([part.hosts.get(name, {}) for part in parts.values()]) for name in named},
         groups=groups,
         variables={area: found for area, found in variables.items() if found},
-        notes=(*(note for part in parts.values() for note in part.notes), *told),
+        notes=(*(note for part in parts.values() for note in part.notes), *reported),
     )
 
 
@@ -91,9 +83,9 @@ def _names(hosts: Sequence[Host]) -> dict[str, str]:
 def _cluster_name(patroni: Mapping[str, Host]) -> str:
     scopes = {name: str(host.patroni["config"].get("scope") or "") for name, host in patroni.items()}
     if len(set(scopes.values())) > 1:
-        told = listing(f"{scope} ({name})" for name, scope in scopes.items())
+        reported = listing(f"{scope} ({name})" for name, scope in scopes.items())
         raise Refusal(
-            f"hosts belong to several clusters of Patroni: {told}; one is allowed in an inventory",
+            f"hosts belong to several clusters of Patroni: {reported}; one is allowed in an inventory",
             "Give the hosts of one",
         )
     for name, host in patroni.items():

@@ -10,19 +10,11 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.inventory.model import (
-    Host,
-    Note,
-    Part,
-    common,
-    is_template,
-    listing,
-    unlike_default,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.settings import PATRONIS_OWN
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.standalone import NOT_LOWER
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.patroni import core_settings, memory_settings
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.preflight.timings import timing_faults
+from ...module_utils.inventory.model import Host, Note, Part, common, is_template, listing, unlike_default
+from ...module_utils.postgresql.settings import PATRONIS_OWN
+from ...module_utils.postgresql.standalone import NOT_LOWER
+from ..model.patroni import core_settings, memory_settings
+from ..preflight.timings import timing_faults
 
 AREA = "postgresql"
 # Patroni's own values where the configuration has none.
@@ -120,8 +112,8 @@ def patroni_variables(dynamic: Mapping[str, Any], defaults: Mapping[str, Any], p
     timing, extra, notes = _timing({name: config[name] for name in TIMINGS}, profiles)
     variables.update(unlike_default({"patroni_timing": timing}, defaults))
     more.update(extra)
-    postgresql, told = _postgresql_keys(dynamic.get("postgresql") or {})
-    notes += told
+    postgresql, reported = _postgresql_keys(dynamic.get("postgresql") or {})
+    notes += reported
     if postgresql:
         more["postgresql"] = postgresql
     if more:
@@ -150,11 +142,18 @@ def _timing(found: Mapping[str, Any], profiles: Mapping[str, Any]) -> tuple[str,
     extra = {key: value for key, value in found.items() if value != profiles[nearest]["patroni"][key]}
     faults = timing_faults({**profiles[nearest]["patroni"], **extra})
     if faults:
-        told = "; ".join(f"{name} is {value}" for name, value, _allowed in faults)
+        reported = "; ".join(f"{name} is {value}" for name, value, _allowed in faults)
         return (
             nearest,
             {},
-            [Note(AREA, "lost", "patroni_timing", f"{told}: Patroni itself replaces such values; the profile counts")],
+            [
+                Note(
+                    AREA,
+                    "lost",
+                    "patroni_timing",
+                    f"{reported}: Patroni itself replaces such values; the profile counts",
+                )
+            ],
         )
     notes = [
         Note(

@@ -8,17 +8,9 @@ from collections import Counter
 from collections.abc import Mapping
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.kubernetes import parameters, stores
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.kubernetes.model import (
-    Manifest,
-    Postgresql,
-    Tier,
-    manifest,
-    mebibytes,
-    object_name,
-    secret,
-)
+from ...module_utils.refusal import Refusal
+from . import parameters, stores
+from .model import Manifest, Postgresql, Tier, manifest, mebibytes, object_name, secret
 
 API = "postgresql.cnpg.io/v1"
 MACHINES = "machines"
@@ -178,15 +170,15 @@ def _synchronous(postgresql: Postgresql) -> dict[str, Any]:
     if postgresql.synchronous_mode == "asynchronous" or standbys < 1:
         return {}
     quorum = postgresql.synchronous_mode == "quorum"
-    wish: dict[str, Any] = {
+    desired: dict[str, Any] = {
         "method": "any" if quorum else "first",
         "number": min(postgresql.synchronous_number, standbys),
         "dataDurability": "required" if postgresql.synchronous_strict else "preferred",
     }
     if quorum and standbys > 1:
         # Without it the operator promotes by what it saw last, not by who has every commit.
-        wish["failoverQuorum"] = True
-    return {"synchronous": wish}
+        desired["failoverQuorum"] = True
+    return {"synchronous": desired}
 
 
 def _role(tier: Tier, user: Mapping[str, Any]) -> dict[str, Any]:

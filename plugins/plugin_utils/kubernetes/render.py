@@ -5,15 +5,9 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.kubernetes import postgresql, valkey
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.kubernetes.model import (
-    LABEL,
-    Manifest,
-    Tier,
-    manifest,
-    secret,
-)
+from ...module_utils.refusal import Refusal
+from . import postgresql, valkey
+from .model import LABEL, Manifest, Tier, manifest, secret
 
 # What lies in the folder when an engine is there; the secrets go in first.
 FILES = ("namespace.yml", "secrets.yml", "postgresql.yml", "valkey.yml")

@@ -6,14 +6,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.kubernetes.model import (
-    Manifest,
-    Postgresql,
-    Tier,
-    manifest,
-    secret,
-)
+from ...module_utils.refusal import Refusal
+from .model import Manifest, Postgresql, Tier, manifest, secret
 
 PLUGIN = "barman-cloud.cloudnative-pg.io"
 NONE = "none"

@@ -7,15 +7,8 @@ import hashlib
 import json
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.kubernetes.model import (
-    Manifest,
-    Tier,
-    Valkey,
-    manifest,
-    mebibytes,
-    secret,
-)
+from ...module_utils.refusal import Refusal
+from .model import Manifest, Tier, Valkey, manifest, mebibytes, secret
 
 PORT = 6379
 BUS = 16379

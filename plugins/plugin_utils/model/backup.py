@@ -3,15 +3,8 @@
 
 from __future__ import annotations
 
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.model import secrets
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.cluster import (
-    Cluster,
-    Host,
-    Plan,
-    Values,
-    only,
-    unique,
-)
+from . import secrets
+from .cluster import Cluster, Host, Plan, Values, only, unique
 
 STATE_DIR = "/var/lib/holdfast/backup-jobs"
 # The engine that each kind of job backs up.

@@ -5,16 +5,9 @@ from __future__ import annotations
 
 import re
 
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.applications import pool_names
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.model import secrets
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.cluster import (
-    Cluster,
-    Host,
-    Plan,
-    is_at_least,
-    names,
-    unique,
-)
+from ..applications import pool_names
+from . import secrets
+from .cluster import Cluster, Host, Plan, is_at_least, names, unique
 
 LIBRARY = "/usr/local/lib/holdfast/pgbouncer"
 TARGETS = ("read_write", "read_only", "synchronous")

@@ -3,15 +3,8 @@
 
 from __future__ import annotations
 
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.model import (
-    balancer,
-    etcd,
-    patroni,
-    secrets,
-    tls,
-    valkey,
-)
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.cluster import Cluster, Host, Plan, only
+from . import balancer, etcd, patroni, secrets, tls, valkey
+from .cluster import Cluster, Host, Plan, only
 
 # The parameters that are compared between members.
 PARAMETERS = [

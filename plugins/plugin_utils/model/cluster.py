@@ -8,10 +8,10 @@ from dataclasses import dataclass
 from functools import cached_property
 from typing import Any, TypeVar
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal, Refusals
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.applications.declare import Declared, declare
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.applications.model import LISTS, SOURCES
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.urls import url
+from ...module_utils.refusal import Refusal, Refusals
+from ..applications.declare import Declared, declare
+from ..applications.model import LISTS, SOURCES
+from ..urls import url
 
 Item = TypeVar("Item")
 Values = Mapping[str, Any]

@@ -7,9 +7,9 @@ import ipaddress
 from collections.abc import Callable
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.applications.declare import declare
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.applications.model import LISTS, SOURCES, entries
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.cluster import Plan, Values, members, only
+from ..applications.declare import declare
+from ..applications.model import LISTS, SOURCES, entries
+from .cluster import Plan, Values, members, only
 
 
 def _failover_seconds(variables: Values, profile: str) -> int:

@@ -3,10 +3,10 @@
 
 from __future__ import annotations
 
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.model import secrets
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.cluster import Cluster, Host, Plan, unique
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.tls import ETCD_PEER_NAME
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.urls import url
+from ..urls import url
+from . import secrets
+from .cluster import Cluster, Host, Plan, unique
+from .tls import ETCD_PEER_NAME
 
 # While Patroni's password rotates, Patroni logs in as this user, which already has the new one.
 # Changing the password of the user that it is logged in as would cost it the leader lock.

@@ -7,17 +7,8 @@ import ipaddress
 import shlex
 from collections.abc import Iterable, Iterator
 
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.cluster import (
-    Cluster,
-    Host,
-    Plan,
-    only,
-    unique,
-)
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.preflight.model import (
-    VALKEY_BUS_OFFSET,
-    VALKEY_EXPORTER_OFFSET,
-)
+from ..preflight.model import VALKEY_BUS_OFFSET, VALKEY_EXPORTER_OFFSET
+from .cluster import Cluster, Host, Plan, only, unique
 
 FIREWALL_RULES = "/etc/holdfast/firewall.nft"
 # A host that has one of these files has been configured before.

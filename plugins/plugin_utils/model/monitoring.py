@@ -5,24 +5,10 @@ from __future__ import annotations
 
 import re
 
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.model import (
-    backup,
-    balancer,
-    etcd,
-    patroni,
-    secrets,
-    valkey,
-)
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.cluster import (
-    POSTGRESQL_SOCKET_DIR,
-    Cluster,
-    Host,
-    Plan,
-    only,
-    unique,
-)
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.preflight.model import VALKEY_EXPORTER_OFFSET
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.urls import uri_host, url
+from ..preflight.model import VALKEY_EXPORTER_OFFSET
+from ..urls import uri_host, url
+from . import backup, balancer, etcd, patroni, secrets, valkey
+from .cluster import POSTGRESQL_SOCKET_DIR, Cluster, Host, Plan, only, unique
 
 UNITS = "/etc/systemd/system"
 VALKEY_PASSWORDS = "/etc/holdfast/valkey-exporter.json"
@@ -62,7 +48,7 @@ def plan(cluster: Cluster, host: Host) -> Plan:
     """Return the section, which is empty until the host has been probed."""
     if not host.facts:
         return {}
-    exporters = {
+    exporters: dict[str, Plan] = {
         f"prometheus-{name}-exporter.service": {
             "path": f"{UNITS}/prometheus-{name}-exporter.service.d/holdfast.conf",
             "template": f"{name}-exporter.conf.j2",

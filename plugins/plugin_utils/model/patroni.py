@@ -6,24 +6,10 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.applications.pool_names import (
-    READ_ONLY_SUFFIX,
-    SESSION_SUFFIX,
-)
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.model import etcd, secrets
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.cluster import (
-    POSTGRESQL_SOCKET_DIR,
-    Cluster,
-    Facts,
-    Host,
-    Plan,
-    Values,
-    is_at_least,
-    names,
-    only,
-    unique,
-)
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.urls import uri_host, url
+from ..applications.pool_names import READ_ONLY_SUFFIX, SESSION_SUFFIX
+from ..urls import uri_host, url
+from . import etcd, secrets
+from .cluster import POSTGRESQL_SOCKET_DIR, Cluster, Facts, Host, Plan, Values, is_at_least, names, only, unique
 
 LIBRARY = "/usr/local/lib/holdfast"
 # Every attribute is listed, so that a privilege that someone adds by hand is revoked again.
@@ -354,8 +340,10 @@ def _objects(cluster: Cluster, host: Host) -> Plan:
             *(pool["name"] for pool in pools if "database" in pool and pool["name"] not in targets),
         ],
         # Before 1.19, PgBouncer looks up passwords in the database that the client connects to.
-        "auth_databases": ["postgres"]
-        + only(not is_at_least(platform["pgbouncer"]["version"], (1, 19)), "template1", *names(databases)),
+        "auth_databases": [
+            "postgres",
+            *only(not is_at_least(platform["pgbouncer"]["version"], (1, 19)), "template1", *names(databases)),
+        ],
         "database_settings": [_pick(one, "name", "settings") for one in databases if "settings" in one],
         "role_settings": _role_settings(host),
         "pools": {
@@ -373,8 +361,10 @@ def _pick(entry: Values, *keys: str) -> Plan:
 def _role_settings(host: Host) -> list[Plan]:
     timeouts = ["idle_in_transaction_session_timeout"]
     timeouts += only(host["cluster_platform"]["postgresql"]["version"] >= 17, "transaction_timeout")
-    unlimited = {"idle_in_transaction_session_timeout": 0, "temp_file_limit": -1}
-    found = [{"name": name, "settings": unlimited} for name in _system_users(host) if name in ("postgres", "dumper")]
+    unlimited: Plan = {"idle_in_transaction_session_timeout": 0, "temp_file_limit": -1}
+    found: list[Plan] = [
+        {"name": name, "settings": unlimited} for name in _system_users(host) if name in ("postgres", "dumper")
+    ]
     found += only(host.monitored, {"name": MONITOR["name"], "settings": MONITOR_SETTINGS})
     for user in host.declared.lists["patroni_users"]:
         long = dict.fromkeys(timeouts, 0 if user["long_sessions"] else None) if "long_sessions" in user else {}
@@ -395,8 +385,10 @@ def _rotation(cluster: Cluster, host: Host) -> Plan:
     given = {name: reference for name, reference in users.items() if reference[secrets.KEY] == "variable"}
     return {
         "secrets": [*own, *secrets.generated_names(users)],
-        "secrets_to_rotate": own
-        + secrets.generated_names({name: one for name, one in users.items() if chosen is None or name in chosen}),
+        "secrets_to_rotate": [
+            *own,
+            *secrets.generated_names({name: one for name, one in users.items() if chosen is None or name in chosen}),
+        ],
         "given_passwords": {f"cluster_{name}_password": secrets.password(name) for name in own}
         | {f"password of {name} in patroni_users": reference for name, reference in given.items()},
     }

@@ -6,30 +6,12 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal, Refusals
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.applications.model import LISTS, SOURCES
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.model import (
-    backup,
-    balancer,
-    checks,
-    etcd,
-    machine,
-    monitoring,
-    patroni,
-    secrets,
-    tls,
-    valkey,
-)
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.cluster import (
-    GROUPS,
-    POSTGRESQL_SOCKET_DIR,
-    Cluster,
-    Host,
-    Plan,
-    VariableError,
-)
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.preflight import typed
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.preflight.variables import holds_secrets
+from ...module_utils.refusal import Refusal, Refusals
+from ..applications.model import LISTS, SOURCES
+from ..preflight import typed
+from ..preflight.variables import holds_secrets
+from . import backup, balancer, checks, etcd, machine, monitoring, patroni, secrets, tls, valkey
+from .cluster import GROUPS, POSTGRESQL_SOCKET_DIR, Cluster, Host, Plan, VariableError
 
 Options = Mapping[str, Mapping[str, Mapping[str, Any]]]
 
@@ -86,7 +68,8 @@ def plan(cluster: Cluster, host: Host, options: Options, applications: Sequence[
 
 def _settings(host: Host, role: str, options: Mapping[str, Mapping[str, Any]]) -> Plan:
     """Return a role's variables without its prefix. Raises Refusal if a host that is about to be configured has a bad value."""
-    settings, problems = {}, []
+    settings: Plan = {}
+    problems: list[str] = []
     for name, option in options.items():
         if name in SENSITIVE or holds_secrets(option):
             settings[name] = secrets.variable(name)
@@ -112,7 +95,7 @@ def _applications(host: Host, recorded: Sequence[str]) -> Plan:
     directory, added = host["cluster_secrets_dir"], host.declared.added
     retired = [line for line in recorded if line not in host.declared.names]
     passwords = ("", ".next", ".previous")
-    places = {
+    places: dict[str, list[tuple[str, tuple[str, ...]]]] = {
         "patroni_users": [(f"{directory}/postgresql_user_", passwords)],
         "valkey_users": [(f"{directory}/valkey_user_", passwords)],
         "tls_clients": [

@@ -13,10 +13,10 @@ from functools import cached_property
 from pathlib import Path
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from ansible_collections.holdfast.persistence.plugins.module_utils.tls.ca import digests
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.secrets import KEY
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.variables import Variables
+from ...module_utils.refusal import Refusal
+from ...module_utils.tls.ca import digests
+from .secrets import KEY
+from .variables import Variables
 
 ALPHABET = string.ascii_letters + string.digits
 LENGTH = 32

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.cluster import Host, Plan
+from .cluster import Host, Plan
 
 KEY = "__reference"
 

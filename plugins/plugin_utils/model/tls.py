@@ -3,8 +3,8 @@
 
 from __future__ import annotations
 
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.cluster import Cluster, Host, Plan, names, only
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.preflight.model import VALKEY_BUS_OFFSET
+from ..preflight.model import VALKEY_BUS_OFFSET
+from .cluster import Cluster, Host, Plan, names, only
 
 # The name that etcd members require in each other's certificates.
 ETCD_PEER_NAME = "etcd-peer"

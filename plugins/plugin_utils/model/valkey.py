@@ -3,9 +3,9 @@
 
 from __future__ import annotations
 
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.model import secrets
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.cluster import Cluster, Host, Plan, only
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.urls import uri_host
+from ..urls import uri_host
+from . import secrets
+from .cluster import Cluster, Host, Plan, only
 
 # The ACL rules of the collection's own users. valkey_config keeps the text in braces only for that version and later ones.
 RULES = {

@@ -9,18 +9,12 @@ from typing import Any
 
 from ansible.errors import AnsibleError
 from ansible.template import Templar
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.model import definitions
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.cluster import (
-    Cluster,
-    Facts,
-    Host,
-    VariableError,
-    members,
-    platform,
-)
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.computed import COMPUTED
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.templates import plain
+
+from ...module_utils.refusal import Refusal
+from ..templates import plain
+from . import definitions
+from .cluster import Cluster, Facts, Host, VariableError, members, platform
+from .computed import COMPUTED
 
 # The variables in which the role `cluster` keeps the result of host_probe, and the host's plan.
 PROBE = "cluster_probe"

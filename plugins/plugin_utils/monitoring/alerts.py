@@ -424,11 +424,13 @@ def _hosts(timing: Timing) -> list[Alert]:
     disks = 'fstype!~"ramfs|squashfs|nsfs|fuse.*"'
     # A device counts once, wherever else parts of it are mounted.
     device = "min by (cluster, host, device)"
-    tellers = ("node", "holdfast")
+    publishers = ("node", "holdfast")
     shares = " or ".join(
-        f"{who}_filesystem_avail_bytes{{{disks}}} / {who}_filesystem_size_bytes{{{disks}}}" for who in tellers
+        f"{who}_filesystem_avail_bytes{{{disks}}} / {who}_filesystem_size_bytes{{{disks}}}" for who in publishers
     )
-    tomorrow = " or ".join(f"predict_linear({who}_filesystem_avail_bytes{{{disks}}}[6h], 24 * 3600)" for who in tellers)
+    tomorrow = " or ".join(
+        f"predict_linear({who}_filesystem_avail_bytes{{{disks}}}[6h], 24 * 3600)" for who in publishers
+    )
     room = f"{device} ({shares})"
     memory = "node_memory_MemAvailable_bytes / node_memory_MemTotal_bytes"
     ends = "min by (cluster, host, file) (holdfast_certificate_end_timestamp_seconds) - time()"

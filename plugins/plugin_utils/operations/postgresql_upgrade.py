@@ -12,8 +12,8 @@ from dataclasses import dataclass
 from functools import cached_property
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.figures import size
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.operations.run import Result, Run, sentences, steps
+from ...module_utils.figures import size
+from .run import Result, Run, sentences, steps
 
 PREFIX = "__upgrade_"
 # In these stages the old primary is stopped, and clients cannot write to the new one yet.

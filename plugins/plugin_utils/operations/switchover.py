@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.operations.run import Result, Run, sentences, steps
+from .run import Result, Run, sentences, steps
 
 PREFIX = "__switchover_"
 

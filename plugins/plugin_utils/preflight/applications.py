@@ -5,20 +5,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.applications.declare import declare
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.applications.model import (
-    APPLICATIONS,
-    GROUP,
-    LISTS,
-    SOURCES,
-    entries,
-)
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.preflight.model import (
-    KNOWN_GROUPS,
-    Inventory,
-    Problem,
-    rule,
-)
+from ..applications.declare import declare
+from ..applications.model import APPLICATIONS, GROUP, LISTS, SOURCES, entries
+from .model import KNOWN_GROUPS, Inventory, Problem, rule
 
 _READS = (
     "cluster_applications",

@@ -8,16 +8,9 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 from urllib.parse import urlsplit
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import jobs, manifest, retention
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.preflight.model import (
-    Host,
-    Inventory,
-    Problem,
-    archives,
-    as_int,
-    rule,
-)
+from ...module_utils.backup import jobs, manifest, retention
+from ...module_utils.refusal import Refusal
+from .model import Host, Inventory, Problem, archives, as_int, rule
 
 # What each type can't do without.
 _NEEDS = {

@@ -6,8 +6,8 @@ from __future__ import annotations
 import re
 from collections.abc import Collection, Iterator, Mapping
 
-from ansible_collections.holdfast.persistence.plugins.module_utils import own_users
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.preflight.model import Inventory, Problem, rule
+from ...module_utils import own_users
+from .model import Inventory, Problem, rule
 
 # RFC 5280, ub-common-name: 64 characters at most. They are names of files, too.
 _NAME = re.compile(r"[A-Za-z0-9_][A-Za-z0-9_.-]{0,63}")

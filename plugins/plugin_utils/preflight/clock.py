@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.preflight.model import Inventory, Problem, rule
+from .model import Inventory, Problem, rule
 
 MOST_SKEW = 1.0
 

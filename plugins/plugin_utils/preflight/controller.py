@@ -5,13 +5,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.preflight.model import (
-    Host,
-    Inventory,
-    Problem,
-    count,
-    rule,
-)
+from .model import Host, Inventory, Problem, count, rule
 
 # The oldest and the newest ansible-core release that the test suite runs.
 OLDEST_ANSIBLE_CORE = (2, 19)

@@ -6,15 +6,8 @@ from __future__ import annotations
 import posixpath
 from collections.abc import Iterator
 
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.preflight.machine import DATA_PATHS
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.preflight.model import (
-    Host,
-    Inventory,
-    PostgresqlDir,
-    Probe,
-    Problem,
-    rule,
-)
+from .machine import DATA_PATHS
+from .model import Host, Inventory, PostgresqlDir, Probe, Problem, rule
 
 
 def wanted_directory(host: Host, version: str) -> str:
@@ -141,17 +134,17 @@ def wal_folders(inventory: Inventory) -> Iterator[Problem]:
                 "choose a folder on another file system",
             )
             continue
-        wished = f"{folder}/{host.value('cluster_name')}" if folder else f"{data}/pg_wal"
+        requested = f"{folder}/{host.value('cluster_name')}" if folder else f"{data}/pg_wal"
         for item in probe.postgresql_dirs:
             if (
                 item.path == data
                 and item.wal
-                and item.wal not in (wished, f"{item.real}/pg_wal" if not folder else wished)
+                and item.wal not in (requested, f"{item.real}/pg_wal" if not folder else requested)
             ):
                 yield _wal_dir(
                     host,
                     f"WAL in {item.wal}",
-                    wished,
+                    requested,
                     f"copy the member anew when convenient: patronictl reinit {host.value('cluster_name')} {host.name}, replicas first",
                     warning=True,
                 )

@@ -6,14 +6,8 @@ from __future__ import annotations
 import difflib
 from collections.abc import Iterator
 
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.applications.model import GROUP
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.preflight.model import (
-    KNOWN_GROUPS,
-    Inventory,
-    Problem,
-    count,
-    rule,
-)
+from ..applications.model import GROUP
+from .model import KNOWN_GROUPS, Inventory, Problem, count, rule
 
 _BUILT_IN = frozenset({"all", "ungrouped"})
 

@@ -7,15 +7,7 @@ import re
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.preflight.model import (
-    Host,
-    Inventory,
-    Probe,
-    Problem,
-    as_float,
-    as_int,
-    rule,
-)
+from .model import Host, Inventory, Probe, Problem, as_float, as_int, rule
 
 _MIB = 1024 * 1024
 

@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.apt.availability import Unavailable
+from ...module_utils.apt.availability import Unavailable
 
 KNOWN_GROUPS = ("etcd", "postgresql", "balancer", "valkey", "backup", "monitoring")
 

@@ -8,14 +8,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.preflight.machine import DATA_PATHS
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.preflight.model import (
-    Host,
-    Inventory,
-    Problem,
-    as_float,
-    rule,
-)
+from .machine import DATA_PATHS
+from .model import Host, Inventory, Problem, as_float, rule
 
 RECEIVERS = frozenset(
     f"{name}_configs"

@@ -8,7 +8,7 @@ from collections import defaultdict
 from collections.abc import Iterator
 from typing import TypeAlias
 
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.preflight.model import (
+from .model import (
     VALKEY_BUS_OFFSET,
     VALKEY_EXPORTER_OFFSET,
     Host,
@@ -336,10 +336,10 @@ def virtual_address(inventory: Inventory) -> Iterator[Problem]:
     for host in inventory.members("balancer") or inventory.stack[:1]:
         text = str(host.value("cluster_vip") or "")
         if text:
-            yield from _judge_vip(text, host, inventory)
+            yield from _evaluate_vip(text, host, inventory)
 
 
-def _judge_vip(text: str, host: Host, inventory: Inventory) -> Iterator[Problem]:
+def _evaluate_vip(text: str, host: Host, inventory: Inventory) -> Iterator[Problem]:
     vip = parse_address(text)
     if vip is None:
         yield _vip_problem("vip_not_ip", host, repr(text), "an IPv4 or IPv6 address without a prefix length")

@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.preflight.model import Host, Inventory, Problem, rule
+from .model import Host, Inventory, Problem, rule
 
 # What an operator can leave out, by the platform's list that the package is in.
 _OPTIONAL = {

@@ -5,21 +5,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.primaries import (
-    FEWEST,
-    majority_safe,
-    separable,
-    wished,
-)
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.preflight.model import (
-    Host,
-    Inventory,
-    Problem,
-    as_int,
-    count,
-    rule,
-    valkey_ports,
-)
+from ...module_utils.valkey.primaries import FEWEST, majority_safe, requested, separable
+from .model import Host, Inventory, Problem, as_int, count, rule, valkey_ports
 
 
 @rule(
@@ -38,7 +25,7 @@ def valkey_shape(inventory: Inventory) -> Iterator[Problem]:
         return  # unset without a default, or not a number: other rules say so
     instances = {host.name: len(valkey_ports(host)) for host in hosts}
     total = sum(instances.values())
-    primaries = wished(instances, replicas)
+    primaries = requested(instances, replicas)
     rest = (total - primaries) % max(primaries, 1)
     shape = (
         f"{count(total, 'instance')} on {count(len(hosts), 'host')} with {count(replicas, 'replica')} for each primary"

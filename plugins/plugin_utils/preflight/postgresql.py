@@ -7,19 +7,9 @@ import re
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils import own_users
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.applications.pool_names import (
-    READ_ONLY_SUFFIX,
-    SESSION_SUFFIX,
-)
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.preflight.model import (
-    Host,
-    Inventory,
-    Problem,
-    as_int,
-    count,
-    rule,
-)
+from ...module_utils import own_users
+from ..applications.pool_names import READ_ONLY_SUFFIX, SESSION_SUFFIX
+from .model import Host, Inventory, Problem, as_int, count, rule
 
 # The left side of a line in PgBouncer's [databases]: its parser takes these (lib/usual/cfparser.c), or a quoted name.
 _POOL_READS = (
@@ -276,8 +266,8 @@ def _real_databases(host: Host) -> list[str]:
 
 def _session_databases(host: Host) -> list[str]:
     """Return the databases that have session pools. The role's default is a template, which stands for all declared ones."""
-    wished = host.value("pgbouncer_session_databases")
-    return [str(name) for name in wished] if isinstance(wished, list) else _real_databases(host)
+    requested = host.value("pgbouncer_session_databases")
+    return [str(name) for name in requested] if isinstance(requested, list) else _real_databases(host)
 
 
 def _session_connections(host: Host, users: int) -> int:

@@ -6,13 +6,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.preflight.model import (
-    Inventory,
-    Problem,
-    as_int,
-    rule,
-)
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.preflight.network import PORT_NAMES, PORT_VARIABLE
+from .model import Inventory, Problem, as_int, rule
+from .network import PORT_NAMES, PORT_VARIABLE
 
 # Patroni raises smaller values without a word (patroni/config.py, validators of the dynamic configuration).
 MINIMUM = {"ttl": 20, "loop_wait": 1, "retry_timeout": 3}

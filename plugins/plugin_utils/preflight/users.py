@@ -6,8 +6,8 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils import own_users
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.preflight.model import Host, Inventory, Problem, rule
+from ...module_utils import own_users
+from .model import Host, Inventory, Problem, rule
 
 # Lists of names alone. PgBouncer's own user administrates it, and may be listed.
 _CONSOLE = ("pgbouncer_admin_users", "pgbouncer_stats_users")

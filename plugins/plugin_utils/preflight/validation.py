@@ -7,7 +7,7 @@ import difflib
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
 
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.preflight import (
+from . import (
     applications,
     backup,
     certificates,
@@ -25,12 +25,7 @@ from ansible_collections.holdfast.persistence.plugins.plugin_utils.preflight imp
     users,
     variables,
 )
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.preflight.model import (
-    HOST_READS,
-    Inventory,
-    Problem,
-    Rule,
-)
+from .model import HOST_READS, Inventory, Problem, Rule
 
 # In the order in which an operator repairs an inventory: groups, names, values, network, tiers, machines.
 _ROOMS = (
@@ -78,7 +73,7 @@ class Verdict:
     accepted: tuple[Problem, ...]
 
 
-def judge(inventory: Inventory, skip: Iterable[str] = (), more: Iterable[Problem] = ()) -> Verdict:
+def evaluate(inventory: Inventory, skip: Iterable[str] = (), more: Iterable[Problem] = ()) -> Verdict:
     """Apply all rules.
 
     Parameters: skip, names of rules whose problems become `accepted`; more, problems found elsewhere.
@@ -95,7 +90,7 @@ def judge(inventory: Inventory, skip: Iterable[str] = (), more: Iterable[Problem
     )
 
 
-def judge_left(inventory: Inventory, leaving: str, tiers: Iterable[str], skip: Iterable[str] = ()) -> Verdict:
+def evaluate_without(inventory: Inventory, leaving: str, tiers: Iterable[str], skip: Iterable[str] = ()) -> Verdict:
     """Judge the inventory that is left once a host has left groups.
 
     Parameters: leaving, the host's name; tiers, the groups that it leaves; skip, as of `judge`. A rule that the inventory breaks

@@ -10,8 +10,9 @@ from typing import Any
 
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 from ansible.module_utils.errors import UnsupportedError
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.preflight import typed
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.preflight.model import Host, Inventory, Problem, rule
+
+from . import typed
+from .model import Host, Inventory, Problem, rule
 
 SHORTEST_SECRET = 12
 

@@ -11,7 +11,7 @@ import re
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ...module_utils.refusal import Refusal
 
 # How the code names the collection; where that name's files stand in it.
 NAMESPACE = ("ansible_collections", "holdfast", "persistence")

@@ -8,18 +8,9 @@ from functools import cache
 from pathlib import Path
 
 import yaml
-from ansible_collections.holdfast.persistence.plugins.module_utils.programs.layout import (
-    VERSION,
-    main_text,
-    module_of,
-    version_text,
-)
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.programs.closure import (
-    NAMESPACE,
-    Closure,
-    closure_of,
-    refusal,
-)
+
+from ...module_utils.programs.layout import VERSION, main_text, module_of, version_text
+from .closure import NAMESPACE, Closure, closure_of, refusal
 
 ROOT = Path(__file__).absolute().parents[3]
 UNIT_TYPES = ("path", "timer", "service")

@@ -8,16 +8,8 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.figures import DAY
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.report.drawing import (
-    Drawing,
-    box,
-    clock,
-    cross,
-    dot,
-    moment,
-    words,
-)
+from ...module_utils.figures import DAY
+from .drawing import Drawing, box, clock, cross, dot, moment, words
 
 ROW, HEAD = 26.0, 20.0
 
@@ -80,8 +72,8 @@ def draw(model: Mapping[str, Any], width: float) -> Drawing | None:
         for row, engine in enumerate(engines):
             y = HEAD + row * ROW
             cell = found.get((engine, day), Cell())
-            told = f"{engine}, {clock(day * DAY, '%Y-%m-%d')}: {_told(cell)}"
-            shapes.append(box(x, y, side, side, "day made" if cell.good else "day", title=told, corner=4))
+            reported = f"{engine}, {clock(day * DAY, '%Y-%m-%d')}: {_reported(cell)}"
+            shapes.append(box(x, y, side, side, "day made" if cell.good else "day", title=reported, corner=4))
             if cell.proved:
                 shapes.append(dot(x + side / 2, y + side / 2, side / 5, "proof"))
             if cell.bad:
@@ -94,7 +86,7 @@ def draw(model: Mapping[str, Any], width: float) -> Drawing | None:
     )
 
 
-def _told(cell: Cell) -> str:
+def _reported(cell: Cell) -> str:
     if cell == Cell():
         return "no backup"
     wrong = f", {cell.bad} broken or failed in a drill" if cell.bad else ""

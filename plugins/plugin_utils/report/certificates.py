@@ -7,14 +7,7 @@ import math
 from collections.abc import Mapping
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.report.drawing import (
-    Drawing,
-    box,
-    cross,
-    dot,
-    path,
-    words,
-)
+from .drawing import Drawing, box, cross, dot, path, words
 
 LANE, AXIS = 24.0, 26.0
 LAST = 3660
@@ -49,11 +42,13 @@ def draw(model: Mapping[str, Any], width: float, warning: int = 30) -> Drawing |
         for certificate in host["certificates"]:
             ends.setdefault(certificate["days_left"], []).append(certificate["file"])
         for days, files in sorted(ends.items()):
-            told = (
+            reported = (
                 f"{', '.join(files)}: {days} days left" if days >= 0 else f"{', '.join(files)}: over for {-days} days"
             )
             x = across(days)
-            shapes.append(dot(x, y, 5, "disc", title=told) if days > warning else cross(x, y, 5, "cross", title=told))
+            shapes.append(
+                dot(x, y, 5, "disc", title=reported) if days > warning else cross(x, y, 5, "cross", title=reported)
+            )
     days, name, file = min(
         (certificate["days_left"], host["name"], certificate["file"])
         for host in hosts

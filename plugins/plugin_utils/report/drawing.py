@@ -7,7 +7,7 @@ import datetime
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.figures import DAY, HOUR, MINUTE
+from ...module_utils.figures import DAY, HOUR, MINUTE
 
 # Width of a character by the size of the text. Common sans serif fonts have 0.5 to 0.56 on average.
 CHARACTER = 0.56
@@ -51,33 +51,33 @@ class Drawing:
     shapes: tuple[Shape, ...] = field(default=())
 
 
-def box(x: float, y: float, width: float, height: float, look: str, *, title: str = "", corner: float = 0) -> Shape:
+def box(x: float, y: float, width: float, height: float, inspect: str, *, title: str = "", corner: float = 0) -> Shape:
     """Return a rectangle. look: its class in the style sheet."""
     place = {"x": _short(x), "y": _short(y), "width": _short(max(0.0, width)), "height": _short(max(0.0, height))}
-    return Shape("rect", {**place, **({"rx": corner} if corner else {}), "class": look}, title=title)
+    return Shape("rect", {**place, **({"rx": corner} if corner else {}), "class": inspect}, title=title)
 
 
-def dot(x: float, y: float, radius: float, look: str, *, title: str = "") -> Shape:
+def dot(x: float, y: float, radius: float, inspect: str, *, title: str = "") -> Shape:
     """Return a circle around a point."""
-    return Shape("circle", {"cx": _short(x), "cy": _short(y), "r": radius, "class": look}, title=title)
+    return Shape("circle", {"cx": _short(x), "cy": _short(y), "r": radius, "class": inspect}, title=title)
 
 
-def path(points: list[tuple[float, float]], look: str, *, title: str = "") -> Shape:
+def path(points: list[tuple[float, float]], inspect: str, *, title: str = "") -> Shape:
     """Return straight lines from point to point."""
     steps = " L".join(f"{_short(x)} {_short(y)}" for x, y in points)
-    return Shape("path", {"d": f"M{steps}", "class": look}, title=title)
+    return Shape("path", {"d": f"M{steps}", "class": inspect}, title=title)
 
 
-def cross(x: float, y: float, radius: float, look: str, *, title: str = "") -> Shape:
+def cross(x: float, y: float, radius: float, inspect: str, *, title: str = "") -> Shape:
     """Return an X around a point."""
     left, right, top, bottom = (_short(value) for value in (x - radius, x + radius, y - radius, y + radius))
     return Shape(
-        "path", {"d": f"M{left} {top} L{right} {bottom} M{right} {top} L{left} {bottom}", "class": look}, title=title
+        "path", {"d": f"M{left} {top} L{right} {bottom} M{right} {top} L{left} {bottom}", "class": inspect}, title=title
     )
 
 
 def words(
-    x: float, y: float, text: str, look: str = "text", *, room: float = 0, anchor: str = "start", size: float = SIZE
+    x: float, y: float, text: str, inspect: str = "text", *, room: float = 0, anchor: str = "start", size: float = SIZE
 ) -> Shape:
     """Return text whose baseline begins (or ends, or has its middle) at a point.
 
@@ -87,7 +87,7 @@ def words(
     attributes = {
         "x": _short(x),
         "y": _short(y),
-        "class": look,
+        "class": inspect,
         **({"text-anchor": anchor} if anchor != "start" else {}),
     }
     return Shape("text", attributes, shown, text if shown != text else "")

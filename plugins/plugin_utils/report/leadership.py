@@ -7,16 +7,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.figures import DAY, HOUR, span
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.report.drawing import (
-    Drawing,
-    box,
-    clock,
-    moment,
-    path,
-    ticks,
-    words,
-)
+from ...module_utils.figures import DAY, HOUR, span
+from .drawing import Drawing, box, clock, moment, path, ticks, words
 
 LANE, AXIS = 26.0, 26.0
 # The picture begins with the first of so many changes, and no longer ago than this.
@@ -89,12 +81,12 @@ def draw(model: Mapping[str, Any], width: float) -> Drawing | None:
     for reign in shown:
         if reign.member:
             end = now if reign.end is None else reign.end
-            told = (
+            reported = (
                 f"{reign.member} led {span(end - reign.begin)} from {clock(reign.begin)} UTC, timeline {reign.timeline}"
             )
             x = across(reign.begin)
             wide = max(2.0, across(end) - x - 1)
-            look = "bar" if reign.end is None else "bar past"
-            shapes.append(box(x, lanes.index(reign.member) * LANE + 5, wide, 16, look, title=told, corner=3))
+            inspect = "bar" if reign.end is None else "bar past"
+            shapes.append(box(x, lanes.index(reign.member) * LANE + 5, wide, 16, inspect, title=reported, corner=3))
     label = f"Who led PostgreSQL since {clock(shown[0].begin)} UTC: {len(shown)} changes, now {shown[-1].member or 'nobody'}."
     return Drawing(width, bottom + AXIS, label, tuple(shapes))

@@ -10,20 +10,13 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 import jinja2
-from ansible_collections.holdfast.persistence.plugins.module_utils.figures import size
-from ansible_collections.holdfast.persistence.plugins.module_utils.findings import Finding
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.report import (
-    backups,
-    certificates,
-    leadership,
-    slots,
-    summary,
-    topology,
-    trends,
-)
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.report.drawing import Drawing, Shape
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.report.runbooks import page as runbook
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.report.terminal import job
+
+from ...module_utils.figures import size
+from ...module_utils.findings import Finding
+from . import backups, certificates, leadership, slots, summary, topology, trends
+from .drawing import Drawing, Shape
+from .runbooks import page as runbook
+from .terminal import job
 
 FOLDER = os.path.dirname(__file__)
 # Each picture is drawn for a desk and for a telephone; the style sheet shows one of them. Paper has the first.

@@ -8,14 +8,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.ranges import SLOT_COUNT, parse_ranges
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.report.drawing import (
-    Drawing,
-    box,
-    path,
-    text_width,
-    words,
-)
+from ...module_utils.valkey.ranges import SLOT_COUNT, parse_ranges
+from .drawing import Drawing, box, path, text_width, words
 
 BAR, AXIS = 44.0, 24.0
 # How many shades owners have: neighbours differ, and each segment has its name.
@@ -64,13 +58,23 @@ def draw(model: Mapping[str, Any], width: float) -> Drawing | None:
     for segment in found:
         x, wide = segment.first * each, segment.count * each
         name = " and ".join(segment.owners) or "nobody"
-        look = f"shade{owners.index(segment.owners[0]) % SHADES}" if len(segment.owners) == 1 else "hole"
-        told = f"{segment.first}-{segment.last} ({segment.count} slots): {name}"
+        inspect = f"shade{owners.index(segment.owners[0]) % SHADES}" if len(segment.owners) == 1 else "hole"
+        reported = f"{segment.first}-{segment.last} ({segment.count} slots): {name}"
         shapes.append(
-            box(x, 0, max(0.5, wide - (1.5 if wide > 4 else 0)), BAR, look, title=told, corner=3 if wide > 12 else 0)
+            box(
+                x,
+                0,
+                max(0.5, wide - (1.5 if wide > 4 else 0)),
+                BAR,
+                inspect,
+                title=reported,
+                corner=3 if wide > 12 else 0,
+            )
         )
         if text_width(name) + 12 < wide:
-            shapes.append(words(x + wide / 2, BAR / 2 + 4, name, "onbar" if look != "hole" else "bad", anchor="middle"))
+            shapes.append(
+                words(x + wide / 2, BAR / 2 + 4, name, "onbar" if inspect != "hole" else "bad", anchor="middle")
+            )
     marks = [0, 4096, 8192, 12288, SLOT_COUNT - 1]
     for slot in marks if width > 600 else marks[::2]:
         anchor = "start" if slot == 0 else "end" if slot == SLOT_COUNT - 1 else "middle"

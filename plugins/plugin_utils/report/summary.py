@@ -7,10 +7,10 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.figures import size, span
-from ansible_collections.holdfast.persistence.plugins.module_utils.findings import Finding
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.report.drawing import moment
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.report.leadership import reigns
+from ...module_utils.figures import size, span
+from ...module_utils.findings import Finding
+from .drawing import moment
+from .leadership import reigns
 
 Model = Mapping[str, Any]
 PORTS = {
@@ -25,8 +25,8 @@ def headline(findings: Sequence[Finding]) -> str:
     """Return in a few words how the cluster is."""
     words = {"critical": "critical finding", "warning": "warning", "info": "hint"}
     counts = {severity: sum(finding.severity == severity for finding in findings) for severity in words}
-    told = [f"{count} {words[name]}{'s' if count > 1 else ''}" for name, count in counts.items() if count]
-    return ", ".join(told) or "Every rule holds"
+    reported = [f"{count} {words[name]}{'s' if count > 1 else ''}" for name, count in counts.items() if count]
+    return ", ".join(reported) or "Every rule holds"
 
 
 def grouped(findings: Sequence[Finding]) -> list[Finding]:

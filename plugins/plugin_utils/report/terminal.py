@@ -8,8 +8,8 @@ import re
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.figures import size
-from ansible_collections.holdfast.persistence.plugins.module_utils.status.model import one_line
+from ...module_utils.figures import size
+from ...module_utils.status.model import one_line
 
 Model = Mapping[str, Any]
 # 12, 0.2 s, 1.5 KiB

@@ -7,17 +7,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.figures import size
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.report.drawing import (
-    Drawing,
-    Shape,
-    box,
-    cross,
-    dot,
-    path,
-    text_width,
-    words,
-)
+from ...module_utils.figures import size
+from .drawing import Drawing, Shape, box, cross, dot, path, text_width, words
 
 Model = Mapping[str, Any]
 LEADS, FOLLOWS, RUNS, BROKEN = "leads", "follows", "runs", "broken"
@@ -247,14 +238,14 @@ def _streams(grid: Sequence[Place], tops: Sequence[float], gutter: float, column
 
     yield path([(middle(leader), card(leader)), (middle(leader), level(leader.band))], "stream")
     for place in followers:
-        look = "stream cut" if place.machine.broken else "stream"
+        inspect = "stream cut" if place.machine.broken else "stream"
         x, end = middle(place), card(place) - 1
         if place.band == leader.band:
             start = [(middle(leader), level(leader.band))]
         else:
             start = [(middle(leader), level(leader.band)), (4.0, level(leader.band)), (4.0, level(place.band))]
-        told = f"{leader.machine.name} to {place.machine.name}: {place.machine.stream}"
-        yield path([*start, (x, level(place.band)), (x, end)], look, title=told)
+        reported = f"{leader.machine.name} to {place.machine.name}: {place.machine.stream}"
+        yield path([*start, (x, level(place.band)), (x, end)], inspect, title=reported)
         yield path([(x - 4, end - 6), (x, end), (x + 4, end - 6)], "arrow lost" if place.machine.broken else "arrow")
         behind = place.machine.stream if place.machine.broken else f"{place.machine.stream} behind"
         yield words(

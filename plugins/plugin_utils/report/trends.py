@@ -6,14 +6,8 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.figures import size
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.report.drawing import (
-    Drawing,
-    dot,
-    path,
-    ticks,
-    words,
-)
+from ...module_utils.figures import size
+from .drawing import Drawing, dot, path, ticks, words
 
 LANE, CURVE, AXIS = 70.0, 40.0, 18.0
 # Room for half of a tick's text at each end.

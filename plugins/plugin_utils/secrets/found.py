@@ -13,9 +13,10 @@ import re
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql import scram
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 from yaml import safe_load
+
+from ...module_utils.postgresql import scram
+from ...module_utils.refusal import Refusal
 
 Pairs = Iterator[tuple[str, Any]]
 

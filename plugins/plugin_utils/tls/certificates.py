@@ -13,7 +13,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, cast
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ...module_utils.refusal import Refusal
 
 try:
     from cryptography import x509
@@ -37,7 +37,7 @@ COMMON_NAME_LIMIT = 64
 
 
 @dataclass(frozen=True)
-class Wish:
+class DesiredState:
     """One leaf certificate. common_name may be empty; names are DNS names and IP addresses mixed."""
 
     organization: str
@@ -122,7 +122,7 @@ def parse_authority(certificates: bytes, key: bytes | None) -> Authority:
 
 def reason_to_issue(
     leaf: Leaf,
-    wish: Wish,
+    desired: DesiredState,
     authority: Authority,
     now: datetime.datetime,
     renew_before: datetime.timedelta,
@@ -143,15 +143,15 @@ def reason_to_issue(
     expires = certificate.not_valid_after_utc
     if expires - renew_before <= now and (expires <= now or expires < authority.signing.not_valid_after_utc):
         return f"expires at {expires:%Y-%m-%d %H:%M} UTC"
-    if certificate.subject != _subject(wish):
+    if certificate.subject != _subject(desired):
         return f"subject is {certificate.subject.rfc4514_string()!r}"
-    return difference_of_use(leaf, wish, exact=True)
+    return difference_of_use(leaf, desired, exact=True)
 
 
-def difference_of_use(leaf: Leaf, wish: Wish, exact: bool) -> str:
+def difference_of_use(leaf: Leaf, desired: DesiredState, exact: bool) -> str:
     """Return what the certificate lacks of names and usages; with exact also what it has too much."""
     found_names, found_addresses = _names_of(leaf.certificate)
-    names, addresses = split_names(wish.names)
+    names, addresses = split_names(desired.names)
     missing = sorted((names - found_names) | (addresses - found_addresses))
     if missing:
         return f"lacks the names {', '.join(missing)}"
@@ -159,15 +159,15 @@ def difference_of_use(leaf: Leaf, wish: Wish, exact: bool) -> str:
     if exact and extra:
         return f"has the names {', '.join(extra)} too much"
     found_usages = _usages_of(leaf.certificate)
-    lacking = [usage for usage in wish.usages if _usage(usage) not in found_usages]
+    lacking = [usage for usage in desired.usages if _usage(usage) not in found_usages]
     if lacking:
         return f"is not for use as {' and '.join(lacking)}"
-    if exact and len(found_usages) > len(wish.usages):
+    if exact and len(found_usages) > len(desired.usages):
         return "has more usages than wished"
     return ""
 
 
-def problems_of_foreign(leaf: Leaf, wish: Wish, authority: Authority, now: datetime.datetime) -> list[str]:
+def problems_of_foreign(leaf: Leaf, desired: DesiredState, authority: Authority, now: datetime.datetime) -> list[str]:
     """Return all that makes a certificate from somebody else's authority unusable."""
     certificate = leaf.certificate
     problems = []
@@ -178,9 +178,9 @@ def problems_of_foreign(leaf: Leaf, wish: Wish, authority: Authority, now: datet
             f"is valid from {certificate.not_valid_before_utc:%Y-%m-%d %H:%M} "
             f"to {certificate.not_valid_after_utc:%Y-%m-%d %H:%M} UTC only"
         )
-    if not wish.common_name and certificate.subject.get_attributes_for_oid(NameOID.COMMON_NAME):
+    if not desired.common_name and certificate.subject.get_attributes_for_oid(NameOID.COMMON_NAME):
         problems.append("has a common name (etcd refuses client certificates with one at its JSON gateway)")
-    use = difference_of_use(leaf, wish, exact=False)
+    use = difference_of_use(leaf, desired, exact=False)
     return [*problems, use] if use else problems
 
 
@@ -234,7 +234,7 @@ def make_authority(
     )
 
 
-def issue(wish: Wish, authority: Authority, now: datetime.datetime, days: int) -> Leaf:
+def issue(desired: DesiredState, authority: Authority, now: datetime.datetime, days: int) -> Leaf:
     """Return a new key with its certificate, which never outlives the authority.
 
     Raises Refusal where the authority's key is not there.
@@ -244,7 +244,7 @@ def issue(wish: Wish, authority: Authority, now: datetime.datetime, days: int) -
     issuer = authority.signing
     key = make_key()
     end = min(now + datetime.timedelta(days=days), issuer.not_valid_after_utc)
-    hosts, addresses = split_names(wish.names)
+    hosts, addresses = split_names(desired.names)
     alternatives: list[x509.GeneralName] = [x509.DNSName(name) for name in sorted(hosts)]
     alternatives += [x509.IPAddress(ipaddress.ip_address(address)) for address in sorted(addresses)]
     usage = x509.KeyUsage(
@@ -259,10 +259,10 @@ def issue(wish: Wish, authority: Authority, now: datetime.datetime, days: int) -
         decipher_only=False,
     )
     builder = (
-        _builder(_subject(wish), issuer.subject, key.public_key(), now, end)
+        _builder(_subject(desired), issuer.subject, key.public_key(), now, end)
         .add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
         .add_extension(usage, critical=True)
-        .add_extension(x509.ExtendedKeyUsage([_usage(name) for name in wish.usages]), critical=False)
+        .add_extension(x509.ExtendedKeyUsage([_usage(name) for name in desired.usages]), critical=False)
         .add_extension(x509.SubjectKeyIdentifier.from_public_key(key.public_key()), critical=False)
         .add_extension(
             x509.AuthorityKeyIdentifier.from_issuer_public_key(authority.key.public_key()),
@@ -347,10 +347,12 @@ def _builder(subject, issuer, public_key, start, end) -> x509.CertificateBuilder
     )
 
 
-def _subject(wish: Wish) -> x509.Name:
-    attributes = [x509.NameAttribute(NameOID.ORGANIZATION_NAME, wish.organization[:COMMON_NAME_LIMIT])]
-    if wish.common_name:
-        name = wish.common_name if len(wish.common_name) <= COMMON_NAME_LIMIT else wish.common_name.split(".")[0]
+def _subject(desired: DesiredState) -> x509.Name:
+    attributes = [x509.NameAttribute(NameOID.ORGANIZATION_NAME, desired.organization[:COMMON_NAME_LIMIT])]
+    if desired.common_name:
+        name = (
+            desired.common_name if len(desired.common_name) <= COMMON_NAME_LIMIT else desired.common_name.split(".")[0]
+        )
         attributes.append(x509.NameAttribute(NameOID.COMMON_NAME, name[:COMMON_NAME_LIMIT]))
     return x509.Name(attributes)
 

@@ -8,8 +8,8 @@ from __future__ import annotations
 
 import os
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal, Refusals
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls.certificates import key_pem, parse_key
+from ...module_utils.refusal import Refusal, Refusals
+from .certificates import key_pem, parse_key
 
 VARIABLE = "HOLDFAST_CA_PASSPHRASE"
 # The library derives the file's key in few rounds, so the passphrase itself has to withstand guessing.

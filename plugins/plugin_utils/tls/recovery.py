@@ -11,25 +11,10 @@ import datetime
 import os
 from collections.abc import Mapping
 
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls import passphrase
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls.certificates import (
-    Authority,
-    certificate_pem,
-    make_authority,
-    make_key,
-)
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls.steps import STATE_FILE, State
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls.store import (
-    CLIENTS,
-    KINDS,
-    MEMBERS,
-    Terms,
-    locked,
-    read_authority,
-    read_if_there,
-    read_key,
-    write_whole,
-)
+from . import passphrase
+from .certificates import Authority, certificate_pem, make_authority, make_key
+from .steps import STATE_FILE, State
+from .store import CLIENTS, KINDS, MEMBERS, Terms, locked, read_authority, read_if_there, read_key, write_whole
 
 # No certificate is older than this, so none has to be issued by the key that is lost.
 LONG_AGO = datetime.datetime(1970, 1, 1, tzinfo=datetime.UTC)

@@ -13,8 +13,8 @@ import re
 from collections.abc import Callable, Iterable, Sequence
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusals
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls.certificates import BACKDATE, belongs
+from ...module_utils.refusal import Refusals
+from .certificates import BACKDATE, belongs
 
 # certificates.IMPORT_ERROR tells the user.
 with contextlib.suppress(ImportError):

@@ -16,11 +16,11 @@ import os
 from collections.abc import Iterable
 from dataclasses import dataclass
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusals
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls import passphrase
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls.certificates import (
+from ...module_utils.refusal import Refusals
+from . import passphrase
+from .certificates import (
     Authority,
-    Wish,
+    DesiredState,
     belongs,
     certificate_pem,
     issue,
@@ -29,24 +29,8 @@ from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls.certifica
     make_key,
     parse_authority,
 )
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls.steps import (
-    STATE_FILE,
-    State,
-    prove,
-    refusal,
-    take,
-)
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls.store import (
-    CLIENTS,
-    KINDS,
-    MEMBERS,
-    locked,
-    read_authority,
-    read_if_there,
-    read_key,
-    read_rotation,
-    write_whole,
-)
+from .steps import STATE_FILE, State, prove, refusal, take
+from .store import CLIENTS, KINDS, MEMBERS, locked, read_authority, read_if_there, read_key, read_rotation, write_whole
 
 # Certificates that only show what a server trusts are good for this long.
 PROOF_DAYS = 1
@@ -207,7 +191,7 @@ def strangers(
     """
     with locked(folder, True):
         state = read_rotation(folder)
-        wish = Wish(organization, PROOF_NAME, (PEER_NAME, *addresses), ("client",))
+        desired = DesiredState(organization, PROOF_NAME, (PEER_NAME, *addresses), ("client",))
 
         def proof(name: str) -> str | None:
             ends = PROOF_FILES.get(state.step, ("", ""))
@@ -215,7 +199,7 @@ def strangers(
             if certificate is None or key is None:
                 return None
             authority = parse_authority(certificate, passphrase.opened(os.path.join(folder, name + ends[1]), key))
-            return leaf_pem(issue(wish, authority, now, PROOF_DAYS)).decode()
+            return leaf_pem(issue(desired, authority, now, PROOF_DAYS)).decode()
 
         members, clients = proof(MEMBERS), proof(CLIENTS)
         if state.step == "begin":

@@ -17,12 +17,12 @@ import tempfile
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal, Refusals
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls import passphrase, revocation
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls.certificates import (
+from ...module_utils.refusal import Refusal, Refusals
+from . import passphrase, revocation
+from .certificates import (
     Authority,
+    DesiredState,
     Leaf,
-    Wish,
     certificate_pem,
     ends_of,
     holds,
@@ -40,7 +40,7 @@ from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls.certifica
     reason_to_issue,
     united,
 )
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls.steps import STATE_FILE, State
+from .steps import STATE_FILE, State
 
 # The authorities, by the names of their files.
 MEMBERS = "ca"
@@ -95,8 +95,8 @@ class Store:
     def provide(
         self,
         host: str,
-        wishes: Mapping[str, Wish],
-        clients: Mapping[str, Wish],
+        desired_items: Mapping[str, DesiredState],
+        clients: Mapping[str, DesiredState],
         forms: Mapping[str, Sequence[str]] | None = None,
     ) -> Outcome:
         """Return the host's PEMs by service, after issuing what is missing, changed or about to expire.
@@ -113,11 +113,11 @@ class Store:
             outcome.encrypted = encrypt_keys(self._folder, self._check_mode)
             if self._terms.revoked and members is not None:
                 self._revoke(Authority(united(members, others or members)), outcome)
-            for service, wish in wishes.items():
+            for service, desired in desired_items.items():
                 path = os.path.join(self._folder, "hosts", host, service + ".pem")
-                outcome.pems[service] = self._leaf(path, service, wish, members, outcome)
-            for name, wish in clients.items():
-                self._client(name, wish, others, outcome)
+                outcome.pems[service] = self._leaf(path, service, desired, members, outcome)
+            for name, desired in clients.items():
+                self._client(name, desired, others, outcome)
                 if forms and forms.get(name) and others is not None:
                     self._forms(name, forms[name], others, outcome)
         return outcome
@@ -158,30 +158,32 @@ class Store:
     def _revoke(self, trusted: Authority, outcome: Outcome) -> None:
         path, terms = os.path.join(self._folder, revocation.FILE), self._terms
         found = read_if_there(path) or b""
-        wished = revocation.lists(found, trusted.certificates, terms.revoked, lambda: keys_in(self._keys), terms.now)
-        outcome.revoked = wished.decode()
-        if wished != found:
+        requested = revocation.lists(found, trusted.certificates, terms.revoked, lambda: keys_in(self._keys), terms.now)
+        outcome.revoked = requested.decode()
+        if requested != found:
             outcome.issued[revocation.FILE] = "differs from tls_revoked or the authorities"
             if not self._check_mode:
-                write_whole(path, wished)
+                write_whole(path, requested)
 
-    def _leaf(self, path: str, name: str, wish: Wish, authority: Authority | None, outcome: Outcome) -> str | None:
+    def _leaf(
+        self, path: str, name: str, desired: DesiredState, authority: Authority | None, outcome: Outcome
+    ) -> str | None:
         found = read_if_there(path)
-        reason = self._reason(found, wish, authority)
+        reason = self._reason(found, desired, authority)
         if not reason and found is not None:
             return found.decode()
         outcome.issued[name] = reason
         if self._check_mode or authority is None:
             return None
-        pem = leaf_pem(self._issue(path, wish, authority, self._terms.days))
+        pem = leaf_pem(self._issue(path, desired, authority, self._terms.days))
         write_whole(path, pem)
         return pem.decode()
 
-    def _client(self, name: str, wish: Wish, authority: Authority | None, outcome: Outcome) -> None:
+    def _client(self, name: str, desired: DesiredState, authority: Authority | None, outcome: Outcome) -> None:
         base = os.path.join(self._folder, "clients", name)
         key, certificate = read_if_there(base + ".key"), read_if_there(base + ".crt")
         found = None if key is None or certificate is None else key + certificate
-        reason = self._reason(found, wish, authority)
+        reason = self._reason(found, desired, authority)
         # In a recovered folder (recovery.py) only the step switch brings a key that issues.
         recovered = authority is not None and authority.key is None and self._rotation.step == "begin"
         if not reason or recovered:
@@ -190,7 +192,7 @@ class Store:
         if self._check_mode or authority is None:
             return
         # Killed between the two: the key doesn't match its certificate, and the next run issues both anew.
-        leaf = self._issue(base + ".crt", wish, authority, self._terms.client_days or self._terms.days)
+        leaf = self._issue(base + ".crt", desired, authority, self._terms.client_days or self._terms.days)
         write_together({base + ".key": key_pem(leaf.key), base + ".crt": certificate_pem([leaf.certificate])})
 
     def _forms(self, name: str, forms: Sequence[str], authority: Authority, outcome: Outcome) -> None:
@@ -207,7 +209,7 @@ class Store:
                     if not self._check_mode:
                         write_whole(base + end, content)
 
-    def _reason(self, found: bytes | None, wish: Wish, authority: Authority | None) -> str:
+    def _reason(self, found: bytes | None, desired: DesiredState, authority: Authority | None) -> str:
         if found is None:
             return "is missing"
         if authority is None:
@@ -219,11 +221,11 @@ class Store:
         if leaf.certificate.serial_number in self._terms.revoked:
             return "is revoked"
         renew_before = datetime.timedelta(days=self._terms.renew_days)
-        return reason_to_issue(leaf, wish, authority, self._terms.now, renew_before, since=self._rotation.since)
+        return reason_to_issue(leaf, desired, authority, self._terms.now, renew_before, since=self._rotation.since)
 
-    def _issue(self, path: str, wish: Wish, authority: Authority, days: int) -> Leaf:
+    def _issue(self, path: str, desired: DesiredState, authority: Authority, days: int) -> Leaf:
         try:
-            return issue(wish, authority, self._terms.now, days)
+            return issue(desired, authority, self._terms.now, days)
         except Refusal as error:
             place = f"put it back into {self._folder} for this run, or name its folder by tls_keys_folder"
             remedy = f"{place}, or set {passphrase.VARIABLE} if it is encrypted"
@@ -263,8 +265,8 @@ def refuse_other_authorities(folder: str, keys: str) -> None:
 
 
 def _der(base: str, leaf: Leaf, _authority: Authority) -> dict[str, bytes | None]:
-    wished = key_der(leaf.key)
-    return {".der": None if read_if_there(base + ".der") == wished else wished}
+    requested = key_der(leaf.key)
+    return {".der": None if read_if_there(base + ".der") == requested else requested}
 
 
 def _pkcs12(base: str, leaf: Leaf, authority: Authority) -> dict[str, bytes | None]:
@@ -283,7 +285,7 @@ def _pkcs12(base: str, leaf: Leaf, authority: Authority) -> dict[str, bytes | No
 FORMS: dict[str, Callable[[str, Leaf, Authority], dict[str, bytes | None]]] = {"der": _der, "pkcs12": _pkcs12}
 
 
-def foreign(folder: str, host: str, wishes: Mapping[str, Wish], now: datetime.datetime) -> Outcome:
+def foreign(folder: str, host: str, desired_items: Mapping[str, DesiredState], now: datetime.datetime) -> Outcome:
     """Return the PEMs of a folder that somebody else's authorities filled. Raises Refusals with all problems."""
     path, clients_path = (os.path.join(folder, name + ".crt") for name in (MEMBERS, CLIENTS))
     certificate, clients = read_if_there(path), read_if_there(clients_path)
@@ -293,9 +295,9 @@ def foreign(folder: str, host: str, wishes: Mapping[str, Wish], now: datetime.da
     others = authority if clients is None else read_authority(clients_path, clients, None)
     outcome = Outcome(ca=certificate.decode(), both=certificate_pem(united(authority, others)).decode())
     problems = []
-    for service, wish in wishes.items():
+    for service, desired in desired_items.items():
         path = os.path.join(folder, "hosts", host, service + ".pem")
-        pem, found = read_foreign(path, wish, authority, now)
+        pem, found = read_foreign(path, desired, authority, now)
         outcome.pems[service] = pem
         problems += [f"{path} {problem}" for problem in found]
     if problems:
@@ -316,7 +318,9 @@ def next_renewal(folder: str, host: str, renew_days: int) -> float:
     return (min(ends) - datetime.timedelta(days=renew_days)).timestamp() if ends else 0
 
 
-def read_foreign(path: str, wish: Wish, authority: Authority, now: datetime.datetime) -> tuple[str | None, list[str]]:
+def read_foreign(
+    path: str, desired: DesiredState, authority: Authority, now: datetime.datetime
+) -> tuple[str | None, list[str]]:
     """Return (content of a foreign PEM, what is wrong with it)."""
     found = read_if_there(path)
     if found is None:
@@ -325,7 +329,7 @@ def read_foreign(path: str, wish: Wish, authority: Authority, now: datetime.date
         leaf = parse_leaf(found)
     except Refusal as error:
         return None, [f"cannot be used: {error}"]
-    return found.decode(), problems_of_foreign(leaf, wish, authority, now)
+    return found.decode(), problems_of_foreign(leaf, desired, authority, now)
 
 
 def read_authority(path: str, certificate: bytes, key: bytes | None) -> Authority:

@@ -30,7 +30,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.backup import
 )
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.context import Context, Result
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.jobs import Job
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.selection import parse_wish
+from ansible_collections.holdfast.persistence.plugins.module_utils.backup.selection import parse_desired
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.valkey import backup_job
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.valkey import drill as valkey_drill
 from ansible_collections.holdfast.persistence.plugins.module_utils.events import drill as events_drill
@@ -63,7 +63,7 @@ def job_of(options: argparse.Namespace) -> Job:
 def run(host: Context, options: argparse.Namespace) -> object:
     """Run a job now."""
     runner.end_on_signals()
-    return told(runner.run(Context(host.config, options.set), job_of(options), ENGINES, force=options.force))
+    return reported(runner.run(Context(host.config, options.set), job_of(options), ENGINES, force=options.force))
 
 
 def now(host: Context, options: argparse.Namespace) -> object:
@@ -75,7 +75,7 @@ def now(host: Context, options: argparse.Namespace) -> object:
     engines = options.engines.split(",")
     for job in runner.jobs_for_now(engines, options.type, options.upload, runner.where(host), options.expire_protected):
         try:
-            made[job.kind] = told(runner.run(shared, job, ENGINES))
+            made[job.kind] = reported(runner.run(shared, job, ENGINES))
         except Refusal as error:
             errors.append(f"{job.kind}: {error}")
     if errors:
@@ -83,7 +83,7 @@ def now(host: Context, options: argparse.Namespace) -> object:
     return {"set": shared.set, "made": made, "skipped": all(entry["skipped"] for entry in made.values())}
 
 
-def told(result: Result) -> dict:
+def reported(result: Result) -> dict:
     """Return a result as plain data."""
     return {
         "message": result.message,
@@ -131,36 +131,36 @@ def fetch(host: Context, options: argparse.Namespace) -> object:
 def restore_logical(host: Context, options: argparse.Namespace) -> object:
     """Restore a dump, or one database or table of a physical backup."""
     runner.end_on_signals()
-    wish = parse_wish(json.loads(sys.stdin.read()))
+    desired = parse_desired(json.loads(sys.stdin.read()))
     with (
         context.lock(runner.STORE, 600, "restore", shared=True),
         context.lock("restore", 5, "restore"),
         Note("Restoring"),
     ):
-        return restore.run(host, wish, check=options.check)
+        return restore.run(host, desired, check=options.check)
 
 
 def events_export(host: Context, options: argparse.Namespace) -> object:
     """Export an event store or a journal, or a range of it, into an archive."""
     runner.end_on_signals()
-    wish = json.loads(sys.stdin.read())
+    desired = json.loads(sys.stdin.read())
     with context.lock(events.ENGINE, 600, "export"):
-        made = events.make(Context(host.config, options.set), wish, check=options.check)
+        made = events.make(Context(host.config, options.set), desired, check=options.check)
     if not isinstance(made, events.Made):
         return {**made, "changed": True}
-    return {**events.told(made), "changed": made.fresh}
+    return {**events.reported(made), "changed": made.fresh}
 
 
 def events_import(host: Context, options: argparse.Namespace) -> object:
     """Import an archive into an event store or a journal of the primary."""
     runner.end_on_signals()
-    wish = json.loads(sys.stdin.read())
+    desired = json.loads(sys.stdin.read())
     with (
         context.lock(runner.STORE, 600, "import", shared=True),
         context.lock("restore", 5, "import"),
         Note("Importing"),
     ):
-        return events.bring(host, wish, check=options.check)
+        return events.bring(host, desired, check=options.check)
 
 
 def events_known(host: Context, _options: argparse.Namespace) -> object:

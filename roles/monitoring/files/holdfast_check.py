@@ -25,14 +25,14 @@ def main() -> int:
     try:
         age = time.time() - os.stat(FOUND).st_mtime
         with open(FOUND, encoding="utf-8") as stream:
-            told = json.load(stream)
+            reported = json.load(stream)
     except (OSError, ValueError) as error:
         print(f"HOLDFAST UNKNOWN - {error}; look at: systemctl status holdfast-metrics")
         return 3
     if age > OLDEST_SECONDS:
         print(f"HOLDFAST UNKNOWN - the last look was {age:.0f} s ago; look at: systemctl status holdfast-metrics")
         return 3
-    status, line = line_of([Finding(**finding) for finding in told["findings"]], told["errors"])
+    status, line = line_of([Finding(**finding) for finding in reported["findings"]], reported["errors"])
     print(line)
     return status
 

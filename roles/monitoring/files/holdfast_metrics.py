@@ -113,7 +113,7 @@ class Readers:
         has = self._settings.get
         yield "units", OFTEN, partial(reading.units, briefly, self._settings["units"])
         yield "operation", OFTEN, operation
-        yield "work", OFTEN, note.look
+        yield "work", OFTEN, note.inspect
         yield "disks", OFTEN, lambda: list(disks.closed())
         yield "host", RARELY, self.host
         if has("vip"):
@@ -171,7 +171,7 @@ class Readers:
 
     def postgresql(self) -> Any:
         """Return the state of this host's server."""
-        wish = self._settings["postgresql"]
+        desired = self._settings["postgresql"]
         access = {
             "user": "postgres",
             "dbname": "postgres",
@@ -179,15 +179,17 @@ class Readers:
             "application_name": "holdfast-metrics",
             "options": "-c statement_timeout=5s -c lock_timeout=1s -c default_transaction_read_only=on",
         }
-        return read_servers([Target(self._settings["host"], wish["socket"], wish["port"])], access, find_driver())[0]
+        return read_servers(
+            [Target(self._settings["host"], desired["socket"], desired["port"])], access, find_driver()
+        )[0]
 
     def replication(self) -> Answers | None:
         """Return what all members together are judged by, None where another host speaks for them."""
         known = self._answers.get("patroni")
         if not known or not duty.speaks_for_postgresql(known["cluster"], self._settings["host"]):
             return None
-        wish = {**replication.thresholds(), **self._settings["postgresql"]["check"]}
-        _found, result = replication.run(wish, find_driver())
+        desired = {**replication.thresholds(), **self._settings["postgresql"]["check"]}
+        _found, result = replication.run(desired, find_driver())
         return result
 
     def fencing(self) -> bool:
@@ -204,10 +206,10 @@ class Readers:
 
     def etcd(self) -> list[Answers] | None:
         """Return what all members together are judged by, None where another host speaks for them."""
-        wish = self._settings["etcd"]
-        client = etcd_client.Client(etcd_client.from_params({**wish["connection"], "timeout": ASK_SECONDS}))
+        desired = self._settings["etcd"]
+        client = etcd_client.Client(etcd_client.from_params({**desired["connection"], "timeout": ASK_SECONDS}))
         try:
-            own = client.ask_one(wish["own"], "/v3/maintenance/status")
+            own = client.ask_one(desired["own"], "/v3/maintenance/status")
         except etcd_client.EtcdError:
             return None
         if own.get("leader") != own["header"]["member_id"]:
@@ -216,7 +218,7 @@ class Readers:
             cluster = read_cluster(client, has_user=True)
         except etcd_client.EtcdError as error:
             return [to_dict(etcd.no_answer(error))]
-        return [to_dict(finding) for finding in etcd.judge(cluster, wish["quota"], ())]
+        return [to_dict(finding) for finding in etcd.evaluate(cluster, desired["quota"], ())]
 
     def valkey(self, port: int, path: str) -> tuple[int, Any]:
         """Return port, and (INFO, state of the cluster, view) of a server of this host, None of one that is down, silent or loads."""
@@ -240,13 +242,15 @@ class Readers:
 
     def shards(self) -> list[Answers] | None:
         """Return what all servers together are judged by, None where another host speaks for them."""
-        wish = self._settings["valkey"]
+        desired = self._settings["valkey"]
         views = [found[2] for _port, found in valkey_servers(self._answers) if found]
         if not duty.speaks_for_valkey(views):
             return None
-        options = Options(wish["username"], wish["password"], True, wish["ca_cert"], wish["client_cert"], timeout=5)
-        declared = [declared_node({**NODE, **node}) for node in wish["nodes"]]
-        return [to_dict(finding) for finding in shards.check(declared, options, Limits(replicas=wish["replicas"]))]
+        options = Options(
+            desired["username"], desired["password"], True, desired["ca_cert"], desired["client_cert"], timeout=5
+        )
+        declared = [declared_node({**NODE, **node}) for node in desired["nodes"]]
+        return [to_dict(finding) for finding in shards.check(declared, options, Limits(replicas=desired["replicas"]))]
 
 
 class Collector:
@@ -259,7 +263,7 @@ class Collector:
         self._took: dict[str, float] = {}
         self._errors: dict[str, str] = {}
         # Those of the turn before, which the journal has.
-        self._said: dict[str, str] = {}
+        self._last_message: dict[str, str] = {}
         self._turns = 0
 
     def turn(self) -> None:
@@ -268,10 +272,10 @@ class Collector:
             if self._turns % turns == 0 or name in self._errors:
                 self._read(name, read)
         self._turns += 1
-        metrics, findings = self._tell_well()
+        metrics, findings = self._publish_safely()
         replace_file(self._settings["file"], metrics, mode=0o644)
         replace_file(FINDINGS, findings, mode=0o644)
-        self._said = dict(self._errors)
+        self._last_message = dict(self._errors)
 
     def _read(self, name: str, read: Callable[[], Any]) -> None:
         begun = time.monotonic()
@@ -287,34 +291,34 @@ class Collector:
         text = str(error) or type(error).__name__
         if isinstance(error, SHAPE):
             text = f"an answer of unexpected shape ({type(error).__name__}: {error})"
-        if self._said.get(name) != text:
+        if self._last_message.get(name) != text:
             print(f"{name}: {text}", file=sys.stderr, flush=True)
         # What it said before is not what is.
         self._answers.pop(name, None)
         self._errors[name] = text
 
-    def _tell_well(self) -> tuple[str, str]:
+    def _publish_safely(self) -> tuple[str, str]:
         """Return what `_tell` does, without the parts whose answers have a shape that nobody expects."""
         try:
-            return self._tell(self._answers)
+            return self._publish(self._answers)
         except Exception:
             # Which part it is shows when they come one by one.
             well: Answers = {}
             for name, answer in list(self._answers.items()):
                 try:
-                    self._tell({**well, name: answer})
+                    self._publish({**well, name: answer})
                     well[name] = answer
                 except Exception as error:
                     self._lose(name, error)
-        return self._tell(self._answers)
+        return self._publish(self._answers)
 
-    def _tell(self, answers: Answers) -> tuple[str, str]:
+    def _publish(self, answers: Answers) -> tuple[str, str]:
         """Return the metrics, and the findings as JSON."""
-        found, judged = self._judge(answers)
-        metrics = render(HOST, [*self._samples(answers), *rules.samples(found, judged)])
+        found, evaluated = self._evaluate(answers)
+        metrics = render(HOST, [*self._samples(answers), *rules.samples(found, evaluated)])
         return metrics, json.dumps({"errors": self._errors, "findings": [to_dict(finding) for finding in found]})
 
-    def _judge(self, answers: Answers) -> tuple[list[Finding], list[str]]:
+    def _evaluate(self, answers: Answers) -> tuple[list[Finding], list[str]]:
         """Return the findings, and the engines that were judged."""
         known = answers.get
         parts = {
@@ -325,22 +329,22 @@ class Collector:
             "etcd": "etcd",
             "backup": "backup",
         }
-        judged = [engine for engine, part in parts.items() if known(part) is not None]
+        evaluated = [engine for engine, part in parts.items() if known(part) is not None]
         if "units" not in answers:
-            judged = [engine for engine in judged if engine != "host"]
+            evaluated = [engine for engine in evaluated if engine != "host"]
         checks = {}
         if known("replication"):
             checks["postgresql"] = {"result": known("replication")}
-        found = verdict.judge(self._model(answers), checks, tuple(self._settings["certificate_days"]))
+        found = verdict.evaluate(self._model(answers), checks, tuple(self._settings["certificate_days"]))
         found += [Finding(**line) for part in ("shards", "etcd", "backup") for line in known(part) or ()]
-        return found, judged
+        return found, evaluated
 
     def _model(self, answers: Answers) -> Answers:
         """Return the screen of status.yml as far as this host knows it."""
         known, name = answers.get, self._settings["host"]
         host = {"units": known("units", []), **(known("host") or {})}
         cluster = known("patroni")
-        told = {"config": cluster["config"], **patroni.describe(cluster["cluster"], [])} if cluster else {}
+        reported = {"config": cluster["config"], **patroni.describe(cluster["cluster"], [])} if cluster else {}
         return model.build(
             cluster=self._settings["cluster"],
             time="",
@@ -352,7 +356,7 @@ class Collector:
                 "host": [{"result": host}],
                 "haproxy": [known("haproxy", {})],
                 "pgbouncer": [known("pgbouncer", {})],
-                "patroni": [{"result": told}],
+                "patroni": [{"result": reported}],
                 "asked": [{"result": {"answers": known("routes")}}] if known("routes") else [],
             },
             declared=self._settings["declared"] if known("replication") else {},

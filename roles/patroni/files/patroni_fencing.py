@@ -29,7 +29,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.rest 
 from ansible_collections.holdfast.persistence.plugins.module_utils.programs.attempts import attempted
 
 SETTINGS = "/etc/holdfast/patroni-fencing.json"
-LOOK_SECONDS = 0.25
+POLL_SECONDS = 0.25
 ANSWER_SECONDS = 0.5
 REQUEST_SECONDS = 1.0
 REVOKE_SECONDS = 20.0
@@ -105,7 +105,7 @@ class Fencing:
         self._memory = fencing.Memory()
         self._address = ""
         self._lease = ""
-        self._said = ""
+        self._last_message = ""
         self._keys: Keys | None = None
         # etcd may be without a leader when the host dies: looking at the host does not wait for it.
         self._worker = ThreadPoolExecutor(max_workers=1)
@@ -135,19 +135,19 @@ class Fencing:
             reading, self._reading = self._reading, None
             leader, self._address = reading.result()
         begun = time.monotonic()
-        look = bool(leader and leader.name != self._name and self._address)
-        answered = not look or answers(self._address, self._settings["ports"], ANSWER_SECONDS)
+        inspect = bool(leader and leader.name != self._name and self._address)
+        answered = not inspect or answers(self._address, self._settings["ports"], ANSWER_SECONDS)
         self._memory = fencing.observe(self._memory, leader, answered, begun)
         if leader and fencing.is_silent(self._memory, self._settings["silence"], time.monotonic()):
             self._be_silent(leader)
         elif self._memory.silent_since is None:
-            self._said = ""
+            self._last_message = ""
 
-    def _say(self, text: str) -> None:
+    def _log(self, text: str) -> None:
         """Tell the journal what is new."""
-        if text != self._said:
+        if text != self._last_message:
             print(text, flush=True)
-        self._said = text
+        self._last_message = text
 
     def _vote(self, keys: Keys, leader: fencing.Leader) -> dict[str, str]:
         """Say in etcd that the leader is silent; return who says so."""
@@ -163,13 +163,13 @@ class Fencing:
         own_first = sorted(urls, key=lambda name: name != self._name)
         view = agent.ask_members(self._config, [urls[name] for name in own_first], REQUEST_SECONDS)
         if reason := fencing.obstacle(view.cluster, self._name, leader, view.synchronous, votes):
-            self._say(f"{leader.name} is silent; it is not powered off, {reason}")
+            self._log(f"{leader.name} is silent; it is not powered off, {reason}")
             return
         # One order for one lease, whatever comes of it: the token stays until it ends.
         token = keys.grant(int(self._settings["timeout"]) + SPARE_SECONDS)
         if not keys.create(fencing.TOKEN + leader.lease, f"{self._name} powers {leader.name} off", token):
             keys.revoke(token)
-            self._say(f"{leader.name} is silent; another member powers it off, or tried to a moment ago")
+            self._log(f"{leader.name} is silent; another member powers it off, or tried to a moment ago")
             return
         if self._leader(keys) == leader:
             self._fence(leader, keys)
@@ -205,7 +205,7 @@ class Fencing:
         while (found := patiently(lambda: self._leader(keys), REVOKE_SECONDS)) is None or found == leader:
             if time.monotonic() >= deadline:
                 return
-            time.sleep(LOOK_SECONDS)
+            time.sleep(POLL_SECONDS)
 
     def _run(self, leader: fencing.Leader) -> tuple[int | None, str]:
         """Return the command's exit status, None where it didn't end in time, and the last thing it said."""
@@ -237,7 +237,7 @@ def main() -> int:
     said = ""
     while True:
         said = attempted(fence.turn, (EtcdError, PatroniError, OSError), "not done", said)
-        time.sleep(LOOK_SECONDS)
+        time.sleep(POLL_SECONDS)
 
 
 if __name__ == "__main__":

@@ -279,7 +279,7 @@ class Surroundings:
         self._config_time = 0
         self._keys: Keys | None = None
         self._lease = ""
-        self._told = ""
+        self._reported = ""
         self._gone = True
         self._clock = clock()
         self._disks = list(self._make_disks())
@@ -290,7 +290,7 @@ class Surroundings:
         yield Disk("the file system of the data", data, minimum)
         yield Disk("the file system of WAL", os.path.join(data, "pg_wal"), minimum, apart_from=data)
 
-    def _look(self) -> list[guard.Finding]:
+    def _inspect(self) -> list[guard.Finding]:
         begun = time.monotonic()
         for disk in self._disks:
             disk.begin()
@@ -298,11 +298,11 @@ class Surroundings:
         limit = begun + self._settings["disk_timeout"]
         return found + [disk.end(limit - time.monotonic()) for disk in self._disks]
 
-    def _say(self, key: str, text: str) -> None:
+    def _log(self, key: str, text: str) -> None:
         """Tell the journal what is new."""
-        if key != self._told:
+        if key != self._reported:
             print(text, flush=True)
-        self._told = key
+        self._reported = key
 
     def _read_config(self) -> dict[str, Any]:
         """Return Patroni's configuration. It is read only where it changed, as passwords do: a disk that hangs must not stop the guard."""
@@ -354,7 +354,7 @@ class Guard(Surroundings):
     def turn(self) -> None:
         """Look once and do what follows from it."""
         self.mind_the_clock()
-        found = self._look()
+        found = self._inspect()
         gone = any(finding.gone for finding in found)
         if gone and not self._gone and not self._record.phase:
             self._wake()
@@ -366,8 +366,8 @@ class Guard(Surroundings):
             self._come_back()
         elif verdict.sick:
             self._be_sick(verdict)
-        elif self._told:
-            self._say("", "all is well again")
+        elif self._reported:
+            self._log("", "all is well again")
             self._forget()
 
     def mind_the_clock(self) -> None:
@@ -388,7 +388,7 @@ class Guard(Surroundings):
         keys.put(SICK + self._name, verdict.sick, self._lease)
         leader = keys.get(agent.LEADER)
         if leader is None or leader.value != self._name:
-            self._say(f"sick: {verdict.sick}", f"{verdict.sick}; this host does not lead, so nothing is done")
+            self._log(f"sick: {verdict.sick}", f"{verdict.sick}; this host does not lead, so nothing is done")
             return
         token = keys.get(TOKEN)
         try:
@@ -398,7 +398,7 @@ class Guard(Surroundings):
         if not reason and token is None and not keys.create(TOKEN, self._name, self._lease):
             reason = "another host leaves at this moment"
         if reason:
-            self._say(f"stays: {reason}", f"{verdict.sick}; this host keeps the lead, {reason}")
+            self._log(f"stays: {reason}", f"{verdict.sick}; this host keeps the lead, {reason}")
             return
         self._leave(verdict, keys)
 
@@ -409,7 +409,7 @@ class Guard(Surroundings):
         return guard.obstacle(view.cluster, self._name, view.synchronous, set(keys.list(SICK)), token)
 
     def _leave(self, verdict: guard.Verdict, keys: Keys) -> None:
-        self._say("out", f"{verdict.sick}: stopping Patroni here, so that another host leads")
+        self._log("out", f"{verdict.sick}: stopping Patroni here, so that another host leads")
         begun = time.monotonic()
         self._memory = guard.leave(self._memory, now())
         self._record.write("out", self._memory.left)
@@ -439,7 +439,7 @@ class Guard(Surroundings):
             else:
                 self._record.write("returning", self._memory.left)
         elif guard.may_return(self._memory, self._rules, now()):
-            self._say("returning", "all has been well for long enough: starting Patroni")
+            self._log("returning", "all has been well for long enough: starting Patroni")
             self._record.write("returning", self._memory.left)
             self._host.start()
 
@@ -453,7 +453,7 @@ class Guard(Surroundings):
                 self._host.start()
             return
         self._record.write("", self._memory.left)
-        self._say("", "this host takes part again")
+        self._log("", "this host takes part again")
         self._forget()
 
 
@@ -462,12 +462,12 @@ def main() -> int:
     with open(SETTINGS, encoding="utf-8") as stream:
         settings = json.load(stream)
     signal.signal(signal.SIGTERM, lambda _signal, _frame: sys.exit(0))
-    looker = Guard(settings, os.environ["RUNTIME_DIRECTORY"])
+    observer = Guard(settings, os.environ["RUNTIME_DIRECTORY"])
     errors = (EtcdError, PatroniError, OSError, struct.error, subprocess.TimeoutExpired)
     said = ""
     while True:
         begun = time.monotonic()
-        said = attempted(looker.turn, errors, "not done", said)
+        said = attempted(observer.turn, errors, "not done", said)
         time.sleep(max(0.1, settings["interval"] - (time.monotonic() - begun)))
 
 

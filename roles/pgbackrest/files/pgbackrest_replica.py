@@ -20,7 +20,7 @@ import psycopg2
 import psycopg2.extras
 from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest import repository, wal_place
 from ansible_collections.holdfast.persistence.plugins.module_utils.progress.program import follow
-from ansible_collections.holdfast.persistence.plugins.module_utils.progress.work import TELLING
+from ansible_collections.holdfast.persistence.plugins.module_utils.progress.work import SELF_EXPLANATORY
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 
 SETTINGS = "/etc/holdfast/pgbackrest-replica.json"
@@ -45,14 +45,14 @@ def refusal(scope: str, connstring: str) -> str:
     """Return why the newest backup is not taken, or an empty string."""
     try:
         identity = primary(connstring)
-        told = subprocess.run(
+        reported = subprocess.run(
             ["pgbackrest", f"--stanza={scope}", "--log-level-console=off", "--output=json", "info"],
             capture_output=True,
             text=True,
             check=True,
             timeout=INFO_SECONDS,
         )
-        return repository.reason_against_copy(repository.parse(told.stdout, scope), *identity)
+        return repository.reason_against_copy(repository.parse(reported.stdout, scope), *identity)
     except (psycopg2.Error, OSError, subprocess.SubprocessError, Refusal) as error:
         return str(error).strip()
 
@@ -73,12 +73,12 @@ def main() -> int:
         f"--stanza={options.scope}",
         f"--pg1-path={options.datadir}",
         "--type=standby",
-        TELLING,
+        SELF_EXPLANATORY,
         "restore",
     ]
-    status, told = follow(command, "Copying data from the newest backup")
+    status, reported = follow(command, "Copying data from the newest backup")
     if status:
-        print(told, file=sys.stderr)
+        print(reported, file=sys.stderr)
         return 1
     with open(SETTINGS, encoding="utf-8") as stream:
         wal_dir = json.load(stream)["wal_dir"]

@@ -38,8 +38,8 @@ CONFIG = f"{FOLDER}/pgbouncer-hold.json"
 REPORT = f"{FOLDER}/pgbouncer-hold-report.json"
 # There while a pause is this program's: the pause of somebody else is not lifted, and the databases in it were paused before.
 MARK = f"{FOLDER}/pgbouncer-hold-paused"
-LOOK_SECONDS = 0.1
-ARMED_LOOK_SECONDS = 0.05
+POLL_SECONDS = 0.1
+ARMED_POLL_SECONDS = 0.05
 ANSWER_SECONDS = 2.0
 
 stopping = threading.Event()
@@ -89,7 +89,7 @@ class Pools:
         with connect(self._socket, self._user, seconds) as console:
 
             def ask(command: str) -> list[dict[str, str | None]]:
-                console.limit(max(LOOK_SECONDS, deadline - time.monotonic()))
+                console.limit(max(POLL_SECONDS, deadline - time.monotonic()))
                 return console.rows(command)
 
             if ended := pause_all(ask, Refusal):
@@ -101,7 +101,7 @@ class Pools:
             while not stopping.is_set() and time.monotonic() < deadline:
                 if is_paused(console) is not False:
                     return True
-                stopping.wait(ARMED_LOOK_SECONDS)
+                stopping.wait(ARMED_POLL_SECONDS)
         return False
 
     def resume(self, before: list[str]) -> bool:
@@ -142,7 +142,7 @@ class Watch:
             # It says that it is not a primary, or says nothing.
             return False
 
-    def look(self) -> Step:
+    def inspect(self) -> Step:
         """Return the next step.
 
         The old leader is not asked: it gave the lock away after its PostgreSQL had ended, and while it ends it answers late.
@@ -160,7 +160,7 @@ class Watch:
             print(f"HAProxy does not tell its servers: {error}", file=sys.stderr)
             return []
 
-    def tell(self, step: Step) -> None:
+    def publish(self, step: Step) -> None:
         """Tell HAProxy what its next checks would find."""
         commands = [f"set server {self._backend}/{step.up} health up"] if step.up else []
         commands += [f"set server {self._backend}/{name} health down" for name in step.down]
@@ -174,18 +174,18 @@ class Watch:
 
 def wait(watch: Watch | None, deadline: float) -> str:
     """Wait until the pools can continue; return why."""
-    told = False
+    reported = False
     while not stopping.is_set():
         if time.monotonic() >= deadline:
             return "the time was over"
-        step = watch.look() if watch else Step()
+        step = watch.inspect() if watch else Step()
         if step.resume:
             return "new primary"
-        if watch and (step.up or step.down) and not told:
-            watch.tell(step)
-            told = True
+        if watch and (step.up or step.down) and not reported:
+            watch.publish(step)
+            reported = True
             continue
-        stopping.wait(LOOK_SECONDS)
+        stopping.wait(POLL_SECONDS)
     return "asked to"
 
 

@@ -20,8 +20,8 @@ from pathlib import Path
 REQUEST = Path("/run/holdfast/pgbouncer-takeover")
 SERVE = Path("/usr/local/lib/holdfast/pgbouncer/pgbouncer-serve")
 LISTEN_SECONDS = 10.0
-LOOK_SECONDS = 0.1
-DRAIN_LOOK_SECONDS = 5.0
+POLL_SECONDS = 0.1
+DRAIN_POLL_SECONDS = 5.0
 
 
 def is_asked_for(pid: int) -> bool:
@@ -47,11 +47,11 @@ def wait_listening(console: Path, pid: int) -> str:
         if time.monotonic() >= deadline:
             os.kill(pid, signal.SIGQUIT)
             return f"the new process does not listen after {LISTEN_SECONDS:g} s"
-        time.sleep(LOOK_SECONDS)
+        time.sleep(POLL_SECONDS)
     return ""
 
 
-def tell_systemd(pid: int) -> None:
+def notify_systemd(pid: int) -> None:
     """Say who the main process is now (man 3 sd_notify), and wait until systemd has read it (BARRIER=1)."""
     address = os.environ["NOTIFY_SOCKET"].replace("@", "\0", 1)
     reader, writer = os.pipe()
@@ -75,7 +75,7 @@ def end_in_time(old: int, seconds: float) -> None:
             with contextlib.suppress(ProcessLookupError):
                 os.kill(old, signal.SIGINT)
             break
-        time.sleep(DRAIN_LOOK_SECONDS)
+        time.sleep(DRAIN_POLL_SECONDS)
     os._exit(0)
 
 
@@ -99,7 +99,7 @@ def take_over(folder: Path, old: int) -> int:
         print(f"{problem}, the old one continues", file=sys.stderr)
         return 1
     publish(folder, new)
-    tell_systemd(new)
+    notify_systemd(new)
     # TERM, which PgBouncer before 1.23 does not have for this: no new connections, wait for clients.
     os.kill(old, signal.Signals[f"SIG{os.environ['PGBOUNCER_DRAIN_SIGNAL']}"])
     end_in_time(old, float(os.environ["PGBOUNCER_DRAIN_SECONDS"]))

@@ -29,7 +29,7 @@ SETTINGS = "/etc/holdfast/pgbouncer-renew.json"
 # What was stored when the pools were last right. Gone after a boot, like the pools' connections.
 SEEN = "/run/holdfast-pgbouncer-renew/seen.json"
 # As whom PgBouncer and this program run.
-LOOK_SECONDS = 1.0
+POLL_SECONDS = 1.0
 REST_SECONDS = 2.0
 CONNECT_SECONDS = 5
 # Certificates and the password may be others than before.
@@ -76,7 +76,7 @@ class Renewer:
             deadline = time.monotonic() + CONNECTION_SECONDS
             while time.monotonic() < deadline:
                 self.see(read(connection))
-                time.sleep(LOOK_SECONDS)
+                time.sleep(POLL_SECONDS)
 
     def see(self, found: Rows) -> None:
         """Renew the pools of databases whose settings have changed; remember them when that is done. Raises Refusal and OSError."""

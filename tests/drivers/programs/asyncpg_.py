@@ -80,7 +80,7 @@ class Asyncpg(Client):
         found = []
 
         async def work():
-            await link.add_listener("drivers", lambda *told: found.append(told))
+            await link.add_listener("drivers", lambda *reported: found.append(reported))
             await asyncio.to_thread(notify)
             await asyncio.sleep(1)
 

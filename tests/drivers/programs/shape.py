@@ -53,7 +53,7 @@ class Tally:
                 self.wrong += 1
         return True
 
-    def tell(self) -> None:
+    def publish(self) -> None:
         """Print it."""
         print(json.dumps({key: value for key, value in vars(self).items() if not key.startswith("_")}), flush=True)
 

@@ -41,7 +41,7 @@ def test_a_copy_with_its_keyed_digest_is_good_and_comes_back_as_it_was(tmp_path)
     assert [found.problems for found in far.read("logical")] == [()]
     fetched = far.get("logical", LABEL, str(tmp_path / "back"))
     assert store.describe(fetched) == store.describe(str(tmp_path / "true/logical" / LABEL))
-    assert not store.look(str(tmp_path / "back"), "logical", LABEL, deep=True).problems
+    assert not store.inspect(str(tmp_path / "back"), "logical", LABEL, deep=True).problems
 
 
 @pytest.mark.parametrize(("key", "words"), [("theirs", "has a wrong manifest.hmac"), ("", "has no manifest.hmac")])

@@ -80,14 +80,14 @@ class Member:
                 where = "received_location" if member.role == "replica" else "location"
                 # As Patroni 3.0 to 4.1 tell it: without an answer of PostgreSQL they say what they remember.
                 answered = member.state == "running"
-                told = {
+                reported = {
                     "state": member.state,
                     **({"postmaster_start_time": "2026-12-22 01:16:56.014360+00:00"} if answered else {}),
                     "role": member.role,
                     "xlog": {where: 67419584},
                     "patroni": {"name": "node1"},
                 }
-                body = json.dumps(told).encode()
+                body = json.dumps(reported).encode()
                 self.send_response(200)
                 self.end_headers()
                 self.wfile.write(body)
@@ -153,7 +153,7 @@ def balancer(program: str, folder: pathlib.Path, section: str) -> Iterator[Calla
     )
     process = subprocess.Popen([program, "-db", "-f", str(folder / "haproxy.cfg")], stderr=subprocess.DEVNULL)
 
-    def told() -> dict[str, str]:
+    def reported() -> dict[str, str]:
         with socket.socket(socket.AF_UNIX) as link:
             link.connect(str(admin))
             link.sendall(b"show stat\n")
@@ -161,7 +161,7 @@ def balancer(program: str, folder: pathlib.Path, section: str) -> Iterator[Calla
 
     try:
         awaited(admin.exists, 30)
-        yield told
+        yield reported
     finally:
         process.terminate()
         process.wait()
@@ -182,8 +182,8 @@ def watched(
     """Run a member and HAProxy before it; gives both: the member to change, and what HAProxy says of it."""
     port, check = free_ports(2)
     section = backend(rendered, folder, check, port)
-    with Member(check, folder) as member, balancer(haproxy, folder, section) as told:
-        yield member, told
+    with Member(check, folder) as member, balancer(haproxy, folder, section) as reported:
+        yield member, reported
 
 
 @pytest.fixture
@@ -193,23 +193,23 @@ def authority(tmp_path: pathlib.Path) -> Authority:
     return made
 
 
-def checked(told: dict[str, str]) -> bool:
+def checked(reported: dict[str, str]) -> bool:
     """Whether a check has ended: without one a server counts as up and says INI, with `* ` before it while the first one runs."""
-    return told["check_status"].startswith("L")
+    return reported["check_status"].startswith("L")
 
 
 def test_a_leader_that_is_still_in_recovery_gets_no_connection(
     haproxy: str, rendered: pathlib.Path, tmp_path: pathlib.Path, authority: Authority
 ) -> None:
     authority.issue("haproxy", NOW + datetime.timedelta(days=1))
-    with watched(haproxy, rendered, tmp_path) as (member, told):
-        awaited(lambda: checked(told()), 30)
-        assert told()["status"].startswith("DOWN"), told()
+    with watched(haproxy, rendered, tmp_path) as (member, reported):
+        awaited(lambda: checked(reported()), 30)
+        assert reported()["status"].startswith("DOWN"), reported()
         for role in ("primary", "master"):
             member.role = role
-            awaited(lambda: told()["status"] == "UP", 30)
+            awaited(lambda: reported()["status"] == "UP", 30)
             member.role = "replica"
-            awaited(lambda: told()["status"] == "DOWN", 30)
+            awaited(lambda: reported()["status"] == "DOWN", 30)
 
 
 def test_a_leader_that_stops_gets_no_connection(
@@ -217,11 +217,11 @@ def test_a_leader_that_stops_gets_no_connection(
 ) -> None:
     """Without its store a leader stops, which may take long, and starts again to be read: before the next check writers would find it."""
     authority.issue("haproxy", NOW + datetime.timedelta(days=1))
-    with watched(haproxy, rendered, tmp_path) as (member, told):
+    with watched(haproxy, rendered, tmp_path) as (member, reported):
         member.role = "primary"
-        awaited(lambda: told()["status"] == "UP" and checked(told()), 30)
+        awaited(lambda: reported()["status"] == "UP" and checked(reported()), 30)
         member.state = "stopping"
-        awaited(lambda: told()["status"] == "DOWN", 30)
+        awaited(lambda: reported()["status"] == "DOWN", 30)
 
 
 def test_a_certificate_that_has_run_out_shows_while_haproxy_runs(
@@ -231,8 +231,8 @@ def test_a_certificate_that_has_run_out_shows_while_haproxy_runs(
     # Time in which a busy machine starts HAProxy, too. A certificate knows whole seconds only.
     end = (datetime.datetime.now(datetime.UTC) + datetime.timedelta(seconds=20)).replace(microsecond=0)
     authority.issue("haproxy", end)
-    with watched(haproxy, rendered, tmp_path) as (member, told):
+    with watched(haproxy, rendered, tmp_path) as (member, reported):
         member.role = "primary"
-        awaited(lambda: told()["status"] == "UP" and checked(told()), 19)
+        awaited(lambda: reported()["status"] == "UP" and checked(reported()), 19)
         awaited(lambda: datetime.datetime.now(datetime.UTC) > end, 30)
-        awaited(lambda: told()["status"] == "DOWN", 30)
+        awaited(lambda: reported()["status"] == "DOWN", 30)

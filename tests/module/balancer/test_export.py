@@ -58,5 +58,5 @@ def test_what_was_changed_comes_back(suite: str, certificates: pathlib.Path, tmp
 def test_the_life_of_connections_is_not_seen_where_all_pools_are_of_sessions(
     suite: str, certificates: pathlib.Path, tmp_path: pathlib.Path
 ) -> None:
-    wish = {"pgbouncer_pool_mode": "session"}
-    assert planned(render(suite, certificates, tmp_path, **wish)).variables == wish
+    desired = {"pgbouncer_pool_mode": "session"}
+    assert planned(render(suite, certificates, tmp_path, **desired)).variables == desired

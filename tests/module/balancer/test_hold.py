@@ -141,7 +141,9 @@ class Balancer:
     def await_up(self, backend: str, *names: str) -> None:
         """Wait until these servers of a backend count as up, and no other one."""
         deadline = time.monotonic() + 30
-        while {name for name, told in self.servers(backend).items() if told["status"].startswith("UP")} != set(names):
+        while {name for name, reported in self.servers(backend).items() if reported["status"].startswith("UP")} != set(
+            names
+        ):
             assert time.monotonic() < deadline, self.servers(backend)
             time.sleep(0.02)
 

@@ -92,5 +92,5 @@ def test_haproxy_starts_with_the_descriptors_that_it_gets(
 ) -> None:
     configure(suite, certificates, tmp_path, 4000)
     with running(haproxy, tmp_path, 4096):
-        told = dict(line.split(": ", 1) for line in ask(tmp_path, "show info").splitlines() if ": " in line)
-    assert 1900 < int(told["Maxconn"]) < 2048
+        reported = dict(line.split(": ", 1) for line in ask(tmp_path, "show info").splitlines() if ": " in line)
+    assert 1900 < int(reported["Maxconn"]) < 2048

@@ -15,8 +15,8 @@ pytestmark = pytest.mark.core
 def test_where_no_cluster_runs_there_is_nothing_to_join(etcd: Etcd) -> None:
     for name in ("a", "b"):
         etcd.reserve(name)
-    told = run_module("etcd_member", etcd.asked("a", "joined", data_dir=str(etcd.data("a")), timeout=1))
-    assert (told["changed"], told["cluster_found"], told["starts_as"]) == (False, False, "")
+    reported = run_module("etcd_member", etcd.asked("a", "joined", data_dir=str(etcd.data("a")), timeout=1))
+    assert (reported["changed"], reported["cluster_found"], reported["starts_as"]) == (False, False, "")
 
 
 def test_a_member_joins_votes_loses_its_data_and_leaves(etcd: Etcd) -> None:
@@ -25,11 +25,11 @@ def test_a_member_joins_votes_loses_its_data_and_leaves(etcd: Etcd) -> None:
     joined = etcd.asked("d", "joined", data_dir=str(etcd.data("d")))
     left = etcd.asked("d", "absent")
 
-    told = run_module("etcd_member", joined, check=True)
-    assert told["changed"]
+    reported = run_module("etcd_member", joined, check=True)
+    assert reported["changed"]
     assert len(etcd.members()) == 3
     done = run_module("etcd_member", joined)
-    assert done["steps"] == told["steps"] == [f"add d ({etcd.peers['d']}) as a learner"]
+    assert done["steps"] == reported["steps"] == [f"add d ({etcd.peers['d']}) as a learner"]
     assert etcd.members()[etcd.peers["d"]] == "true"
     again = run_module("etcd_member", joined)
     assert (again["changed"], again["starts_as"]) == (False, done["starts_as"])

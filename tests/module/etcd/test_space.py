@@ -46,8 +46,8 @@ def options(etcd: Etcd) -> dict[str, Any]:
 
 def test_a_full_cluster_takes_writes_again(etcd: Etcd, options: dict[str, Any]) -> None:
     assert not etcd.decides()
-    told = run_module("etcd_space", options, check=True)
-    assert told["changed"] and not etcd.decides()
+    reported = run_module("etcd_space", options, check=True)
+    assert reported["changed"] and not etcd.decides()
     # What an operator does first: alone it does not last. A member's store may have a page more room than those of the others.
     assert etcd.control("alarm", "disarm").returncode == 0
     fill(etcd, "/more")

@@ -69,9 +69,9 @@ def test_what_is_no_public_key_is_refused_and_not_repeated(server, store):
     server.make("source", STORE)
     key = new_key()
     private = key.identity.split()[-1]
-    told = fail_module("event_store_export", server.arguments("source", store.folder, "a", recipients=[private]))
-    assert "recipient 1 is not a public key of age" in told
-    assert private not in told
+    reported = fail_module("event_store_export", server.arguments("source", store.folder, "a", recipients=[private]))
+    assert "recipient 1 is not a public key of age" in reported
+    assert private not in reported
     mistyped = key.recipient[:-1] + ("q" if key.recipient[-1] != "q" else "p")
     with pytest.raises(Refusal, match=r"checksum.*Nothing was written"):
         store.export("source", recipients=(mistyped,))

@@ -48,7 +48,7 @@ def host(server, folder, monkeypatch):
     (folder / "backup").mkdir()
     (folder / "backup").chmod(0o711)
     leader = Member("node1", "leader", "running", host="127.0.0.1")
-    monkeypatch.setattr(contexts, "look", lambda _context: Cluster((leader,)))
+    monkeypatch.setattr(contexts, "inspect", lambda _context: Cluster((leader,)))
     monkeypatch.setattr(job.logical, "environment", lambda _context, _password="": {})
     return Context(
         {
@@ -138,14 +138,14 @@ def test_an_archive_comes_back_by_its_name(server, host):
     server.make("source", f"{NEW}/guid")
     server.make("target", f"{NEW}/guid", rows=False)
     job.make(host, {"database": "source", "archive": "orders"})
-    wish = {"database": "target", "archive": "orders"}
-    assert job.bring(host, wish, check=True)["changed"]
-    assert (job.bring(host, wish)["inserted"], job.bring(host, wish)["changed"]) == (86, False)
+    desired = {"database": "target", "archive": "orders"}
+    assert job.bring(host, desired, check=True)["changed"]
+    assert (job.bring(host, desired)["inserted"], job.bring(host, desired)["changed"]) == (86, False)
     assert server.tables("target") == server.tables("source")
 
 
 @pytest.mark.parametrize(
-    ("wish", "words"),
+    ("desired", "words"),
     [
         ({"archive": "a"}, "the database of the store is not named"),
         ({"database": "a", "archive": "A b"}, "allowed are up to 63 lower case letters"),
@@ -156,6 +156,6 @@ def test_an_archive_comes_back_by_its_name(server, host):
         ({"database": "nowhere", "archive": "a"}, "failed on every member: node1: .*does not exist"),
     ],
 )
-def test_what_can_not_be_exported_is_refused_in_words(host, wish, words):
+def test_what_can_not_be_exported_is_refused_in_words(host, desired, words):
     with pytest.raises(Refusal, match=words):
-        job.make(host, wish)
+        job.make(host, desired)

@@ -23,10 +23,10 @@ _LASTING = re.compile(r'COMMIT|SELECT setval|(\\copy|INSERT INTO|UPDATE) "events
 
 def is_killed(store, monkeypatch, writes, **options):
     """Run an import that dies as soon as so many of its writes last; return whether it came that far."""
-    told, in_transaction, lasting = Session._told, set(), []
+    reported, in_transaction, lasting = Session._reported, set(), []
 
     def dying(session, text):
-        answer = told(session, text)
+        answer = reported(session, text)
         if text.startswith("BEGIN"):
             in_transaction.add(session)
         if text.startswith("COMMIT"):
@@ -38,7 +38,7 @@ def is_killed(store, monkeypatch, writes, **options):
         return answer
 
     with monkeypatch.context() as patch:
-        patch.setattr(Session, "_told", dying)
+        patch.setattr(Session, "_reported", dying)
         try:
             store.load("target", **options)
         except InterruptedError:

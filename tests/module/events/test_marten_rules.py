@@ -17,7 +17,7 @@ import pytest
 from ansible_collections.holdfast.persistence.plugins.module_utils.events import export, load, references
 from ansible_collections.holdfast.persistence.plugins.module_utils.events.export import Order, Place
 from ansible_collections.holdfast.persistence.plugins.module_utils.events.psql import Session
-from ansible_collections.holdfast.persistence.plugins.module_utils.events.target import Wish
+from ansible_collections.holdfast.persistence.plugins.module_utils.events.target import DesiredState
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 from event_stores import NEW, PROGRESS, middle, without_rows
 from run_module import fail_module, start
@@ -253,9 +253,9 @@ def test_only_the_owner_rebuilds_keys(server, store):
     found, path = export.load(str(store.folder), export.require(str(store.folder), "a"))
     importer = dataclasses.replace(store.reach("target"), user="importer")
     with pytest.raises(Refusal, match="rebuild_keys needs the owner of the tables"):
-        load.load(importer, found, path, Wish("events", rebuild_keys=True))
+        load.load(importer, found, path, DesiredState("events", rebuild_keys=True))
     # What facts of Marten demand of an import's role is enough for all else.
-    assert load.load(importer, found, path, Wish("events")).inserted == 86
+    assert load.load(importer, found, path, DesiredState("events")).inserted == 86
     assert server.tables("target") == server.tables("source")
     server.drop("target")
     server.run("postgres", "DROP ROLE importer")

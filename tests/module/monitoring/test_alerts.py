@@ -151,7 +151,7 @@ def promtool() -> str:
     return str(unpack("trixie", "prometheus", "promtool") / "run/promtool")
 
 
-def judge(promtool: str, folder: Path, *tests: dict[str, Any], interval: str) -> None:
+def evaluate(promtool: str, folder: Path, *tests: dict[str, Any], interval: str) -> None:
     """Let promtool run tests over the alerts of the timing profile `fast`."""
     (folder / "alerts.yml").write_text(yaml.safe_dump(rule_file(TIMING, "https://example.org/runbooks")))
     content = {"rule_files": ["alerts.yml"], "evaluation_interval": interval, "tests": list(tests)}
@@ -173,7 +173,7 @@ def test_each_fires_for_its_cause_and_ends_with_it(promtool: str, tmp_path: Path
         "input_series": [series_of(name, series) for name, cause in CAUSES.items() for series in cause],
         "promql_expr_test": [firing(name, *moment) for name in CAUSES for moment in moments],
     }
-    judge(promtool, tmp_path, test, interval="1m")
+    evaluate(promtool, tmp_path, test, interval="1m")
 
 
 @pytest.mark.parametrize(
@@ -192,23 +192,23 @@ def test_what_only_our_own_metrics_see_fires_too(promtool: str, tmp_path: Path, 
         "input_series": [series_of(name, series) for series in cause],
         "promql_expr_test": [firing(name, WELL - 1, False), firing(name, WELL + BAD - 1, True)],
     }
-    judge(promtool, tmp_path, test, interval="1m")
+    evaluate(promtool, tmp_path, test, interval="1m")
 
 
 @pytest.mark.parametrize(
-    ("playbook", "told"),
+    ("playbook", "reported"),
     [("site.yml", True), ("holdfast.persistence.site", True), ("switchover.yml", True), ("update.yml", False)],
 )
 def test_only_work_that_takes_hosts_away_hides_a_lost_one(
-    promtool: str, tmp_path: Path, playbook: str, told: bool
+    promtool: str, tmp_path: Path, playbook: str, reported: bool
 ) -> None:
     cause = [*CAUSES["HostDown"], (f'holdfast_operation_running{{playbook="{playbook}"}}', 1, 1)]
     test = {
         "interval": "1m",
         "input_series": [series_of("HostDown", series) for series in cause],
-        "promql_expr_test": [firing("HostDown", WELL + 3, told)],
+        "promql_expr_test": [firing("HostDown", WELL + 3, reported)],
     }
-    judge(promtool, tmp_path, test, interval="1m")
+    evaluate(promtool, tmp_path, test, interval="1m")
 
 
 def steps(*values: tuple[Any, int]) -> str:
@@ -257,4 +257,4 @@ def test_none_speaks_in_a_planned_switchover(promtool: str, tmp_path: Path) -> N
             for seconds in range(19 * 60, 35 * 60, 15)
         ],
     }
-    judge(promtool, tmp_path, test, interval="15s")
+    evaluate(promtool, tmp_path, test, interval="15s")

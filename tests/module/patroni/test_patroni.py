@@ -18,7 +18,7 @@ from typing import Any
 import pytest
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls.certificates import (
     Authority,
-    Wish,
+    DesiredState,
     certificate_pem,
     issue,
     leaf_pem,
@@ -125,7 +125,9 @@ def files(tmp_path_factory: pytest.TempPathFactory) -> Path:
         key = make_key()
         authority = Authority((make_authority("lab", key, now, 1),), key)
         (folder / authority_file).write_bytes(certificate_pem(authority.certificates))
-        (folder / leaf_file).write_bytes(leaf_pem(issue(Wish("lab", "node1", ("127.0.0.1",)), authority, now, 1)))
+        (folder / leaf_file).write_bytes(
+            leaf_pem(issue(DesiredState("lab", "node1", ("127.0.0.1",)), authority, now, 1))
+        )
     return folder
 
 
@@ -151,22 +153,22 @@ def connection(files: Path, patroni: Patroni) -> dict[str, Any]:
 
 
 def test_config_check_mode_change_and_repeat(patroni: Patroni, connection: dict[str, Any]) -> None:
-    wish = {**connection, "config": {"postgresql": {"parameters": {"work_mem": "8MB"}}}}
+    desired = {**connection, "config": {"postgresql": {"parameters": {"work_mem": "8MB"}}}}
     before = copy.deepcopy(patroni.config)
 
-    told = run_module("patroni_config", wish, check=True)
-    assert told["changed"]
+    reported = run_module("patroni_config", desired, check=True)
+    assert reported["changed"]
     assert patroni.config == before
     assert not patroni.patches
 
-    done = run_module("patroni_config", wish)
+    done = run_module("patroni_config", desired)
     assert done["changed"]
-    assert done["diff"] == told["diff"]
+    assert done["diff"] == reported["diff"]
     assert patroni.patches == [{"postgresql": {"parameters": {"work_mem": "8MB"}}}]
     assert done["config"] == patroni.config
     assert done["pending_restart"] == ["node1"]
 
-    assert not run_module("patroni_config", wish)["changed"]
+    assert not run_module("patroni_config", desired)["changed"]
     assert len(patroni.patches) == 1
 
 
@@ -205,8 +207,8 @@ def test_a_change_sends_the_password_and_waits_until_the_member_has_read_it(
     config.write_text(json.dumps({"restapi": {"authentication": {"username": "holdfast", "password": "new one"}}}))
     patroni.login = "holdfast:old one"
     threading.Timer(2, lambda: setattr(patroni, "login", "holdfast:new one")).start()
-    wish = {**connection, "config_file": str(config), "config": {"ttl": 30}}
-    assert run_module("patroni_config", wish)["changed"]
+    desired = {**connection, "config_file": str(config), "config": {"ttl": 30}}
+    assert run_module("patroni_config", desired)["changed"]
     assert patroni.patches == [{"ttl": 30}]
 
 
@@ -226,8 +228,8 @@ def test_cluster_info_waits(patroni: Patroni, connection: dict[str, Any]) -> Non
 
 def test_cluster_info_waits_for_the_configuration(patroni: Patroni, connection: dict[str, Any]) -> None:
     patroni.unconfigured = 2
-    told = run_module("patroni_cluster_info", {**connection, "expect": {"members": ["node1"]}, "wait": 30})
-    assert told["config"] == patroni.config
+    reported = run_module("patroni_cluster_info", {**connection, "expect": {"members": ["node1"]}, "wait": 30})
+    assert reported["config"] == patroni.config
 
 
 def test_cluster_info_says_what_is_not_as_expected(connection: dict[str, Any]) -> None:
@@ -242,13 +244,13 @@ def test_no_answer_is_unmet(patroni: Patroni, connection: dict[str, Any]) -> Non
 
 
 def test_an_untrusted_member_is_not_waited_for(files: Path, connection: dict[str, Any]) -> None:
-    wish = {**connection, "ca_cert": str(files / "stranger.crt"), "wait": 600, "expect": {"members": ["node1"]}}
-    assert "its certificate is not trusted" in fail_module("patroni_cluster_info", wish)
+    desired = {**connection, "ca_cert": str(files / "stranger.crt"), "wait": 600, "expect": {"members": ["node1"]}}
+    assert "its certificate is not trusted" in fail_module("patroni_cluster_info", desired)
 
 
 def test_a_client_certificate_of_a_stranger_is_refused(files: Path, connection: dict[str, Any]) -> None:
-    wish = {**connection, "client_cert": str(files / "stranger.pem")}
-    assert "no answer" in fail_module("patroni_cluster_info", wish)
+    desired = {**connection, "client_cert": str(files / "stranger.pem")}
+    assert "no answer" in fail_module("patroni_cluster_info", desired)
 
 
 def data_directory(path: Path, system: str = SYSTEM, version: str = "17") -> Path:

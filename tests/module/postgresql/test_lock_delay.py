@@ -39,10 +39,10 @@ def test_locks_of_sessions_and_of_lasting_transactions_are_found(cluster):
 
 
 def test_locks_outlast_a_promotion_and_go_by_themselves(standby):
-    wish = {"locks": LOCKS, "socket_dir": str(standby.folder), "port": standby.port, "seconds": SECONDS}
-    run_module("_postgresql_lock_delay", {**wish, "patience": SECONDS})
+    desired = {"locks": LOCKS, "socket_dir": str(standby.folder), "port": standby.port, "seconds": SECONDS}
+    run_module("_postgresql_lock_delay", {**desired, "patience": SECONDS})
     standby.wait(FREE)
-    assert run_module("_postgresql_lock_delay", wish)["kept"] == 3
+    assert run_module("_postgresql_lock_delay", desired)["kept"] == 3
     with connect(standby) as asking:
         assert lock_delay.held(asking.cursor()) == LOCKS
     begun = time.monotonic()

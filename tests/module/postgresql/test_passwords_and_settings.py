@@ -9,7 +9,7 @@ import psycopg
 import pytest
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls.certificates import (
     Authority,
-    Wish,
+    DesiredState,
     issue,
     leaf_pem,
     make_authority,
@@ -160,10 +160,10 @@ def stranger():
     """A client certificate of an authority that the server does not know."""
     now, key = datetime.datetime.now(datetime.UTC), make_key()
     authority = Authority((make_authority("else", key, now, 10),), key)
-    return leaf_pem(issue(Wish("else", "", (), ("client",)), authority, now, 1)).decode()
+    return leaf_pem(issue(DesiredState("else", "", (), ("client",)), authority, now, 1)).decode()
 
 
-def look(cluster, *, patience=0, **options):
+def inspect(cluster, *, patience=0, **options):
     endpoints = options.pop("endpoints", [endpoint(cluster)])
     return run_module(
         "_tls_check",
@@ -172,15 +172,15 @@ def look(cluster, *, patience=0, **options):
 
 
 def test_a_server_that_uses_its_certificate(cluster):
-    assert look(cluster) == {}
-    assert look(cluster, trusted=cluster.authority.pem.read_text()) == {}
-    assert look(cluster, distrusted=stranger()) == {}
+    assert inspect(cluster) == {}
+    assert inspect(cluster, trusted=cluster.authority.pem.read_text()) == {}
+    assert inspect(cluster, distrusted=stranger()) == {}
 
 
 def test_what_it_trusts_is_seen(cluster):
-    (found,) = look(cluster, trusted=stranger()).values()
+    (found,) = inspect(cluster, trusted=stranger()).values()
     assert found.startswith("it does not trust the new authority yet")
-    assert list(look(cluster, distrusted=cluster.authority.pem.read_text()).values()) == [
+    assert list(inspect(cluster, distrusted=cluster.authority.pem.read_text()).values()) == [
         "it still trusts the old authority"
     ]
 
@@ -189,8 +189,8 @@ def test_another_certificate_than_its_file_has_is_seen(cluster, tmp_path):
     other = tmp_path / "other.pem"
     now, key = datetime.datetime.now(datetime.UTC), make_key()
     authority = Authority((make_authority("else", key, now, 10),), key)
-    other.write_bytes(leaf_pem(issue(Wish("else", "x"), authority, now, 1)))
-    (found,) = look(cluster, endpoints=[endpoint(cluster, certificate=str(other))]).values()
+    other.write_bytes(leaf_pem(issue(DesiredState("else", "x"), authority, now, 1)))
+    (found,) = inspect(cluster, endpoints=[endpoint(cluster, certificate=str(other))]).values()
     assert "cannot connect" in found or "it refuses" in found or "another certificate" in found
 
 

@@ -33,8 +33,13 @@ def declare(tier, bouncer):
         "ca_cert": access["sslrootcert"], "client_cert": access["sslcert"],
     }  # fmt: skip
 
-    def run(*, check: bool = False, **wish):
-        words = {"login_unix_socket": str(tier.primary.folder), "login_port": tier.primary.port, "pools": pools, **wish}
+    def run(*, check: bool = False, **desired):
+        words = {
+            "login_unix_socket": str(tier.primary.folder),
+            "login_port": tier.primary.port,
+            "pools": pools,
+            **desired,
+        }
         return run_module("postgresql_session_defaults", words, check=check)
 
     return run
@@ -73,8 +78,8 @@ def test_a_client_of_the_pool_has_them_at_once_without_an_error(tier, bouncer, d
 
 
 def test_a_role_in_one_database(tier, bouncer, declare):
-    wish = [{"name": OWNER, "database_settings": {DATABASE: {"default_transaction_read_only": True}}}]
-    assert declare(roles=wish)["changes"] == [
+    desired = [{"name": OWNER, "database_settings": {DATABASE: {"default_transaction_read_only": True}}}]
+    assert declare(roles=desired)["changes"] == [
         f"role {OWNER} in database {DATABASE}: default_transaction_read_only = on"
     ]
     with connect(tier, bouncer) as client:
@@ -99,10 +104,10 @@ def test_what_cannot_be_set_is_refused_and_nothing_is(tier, declare, settings, s
 
 
 def test_a_database_that_is_only_to_be_made(declare):
-    wish = [{"name": "to_come", "settings": {"jit": True}}]
-    assert declare(databases=wish, check=True)["changes"] == ["database to_come: jit"]
+    desired = [{"name": "to_come", "settings": {"jit": True}}]
+    assert declare(databases=desired, check=True)["changes"] == ["database to_come: jit"]
     with pytest.raises(ModuleFailedError, match="database to_come does not exist"):
-        declare(databases=wish)
+        declare(databases=desired)
 
 
 def test_without_a_console_nothing_is_changed(tier, bouncer, declare):

@@ -46,7 +46,7 @@ def program() -> ModuleType:
 
 
 @pytest.fixture
-def look(tier, bouncer, program, tmp_path):
+def inspect(tier, bouncer, program, tmp_path):
     """Let a program that was just started look once; it remembers what it did."""
     settings = {
         "port": tier.front, "console": bouncer.socket, "userlist": bouncer.folder / "userlist.txt",
@@ -67,12 +67,12 @@ def connect(tier: Tier, bouncer: Bouncer, user: str = OWNER) -> psycopg.Connecti
 
 
 @pytest.mark.parametrize("name", DRIVERS)
-def test_a_driver_is_right_on_its_pool_and_after_a_migration_that_renews_it(tier, bouncer, look, name):
+def test_a_driver_is_right_on_its_pool_and_after_a_migration_that_renews_it(tier, bouncer, inspect, name):
     install_python()
 
     def migrated() -> None:
         tier.execute(RENEW)
-        look()
+        inspect()
 
     found = run(tier, [PYTHON, name], bouncer.port, database=DRIVERS[name], count=40, altered=migrated)
     assert [(check, found.checks[check].wrong, found.checks[check].errors) for check in CHECKS] == [
@@ -80,18 +80,18 @@ def test_a_driver_is_right_on_its_pool_and_after_a_migration_that_renews_it(tier
     ]
 
 
-def test_a_wish_counts_when_the_migration_commits_and_once(tier, bouncer, look, capsys):
-    look()
+def test_a_wish_counts_when_the_migration_commits_and_once(tier, bouncer, inspect, capsys):
+    inspect()
     capsys.readouterr()
     with connect(tier, bouncer) as client:
         client.execute("BEGIN")
         client.execute(RENEW)
-        look()
+        inspect()
         assert capsys.readouterr().out == ""
         client.execute("COMMIT")
-        look()
+        inspect()
         assert capsys.readouterr().out == f"settings changed, new connections for {DATABASE}\n"
-        look()
+        inspect()
         assert capsys.readouterr().out == ""
 
 
@@ -108,9 +108,9 @@ def test_what_clients_left_on_connections_is_found(tier, bouncer):
 
     def left() -> list[str]:
         asked = {"clients": {"candidates": [{}], "options": {"pools": pools}}}
-        told = run_module("_status", {"questions": json.dumps(asked)})["answers"]["clients"]
-        assert told["errors"] == []
-        return [finding["found"] for finding in told["result"]["findings"]]
+        reported = run_module("_status", {"questions": json.dumps(asked)})["answers"]["clients"]
+        assert reported["errors"] == []
+        return [finding["found"] for finding in reported["result"]["findings"]]
 
     def held() -> list[str]:
         servers = run_module("pgbouncer_info", {"socket": bouncer.socket, "user": USER})["servers"]

@@ -200,7 +200,7 @@ def test_replicas_are_built_of_their_own_files_and_stream(members: list[Member])
     before = {table: primary.ask(DIGEST.format(table)) for table in ("numbers", "names")}
     plan = upgraded(members)
     assert [item["name"] for item in plan["moved"]] == ["public.names_pkey"]
-    assert late.step("look")["state"]["late"] is True
+    assert late.step("inspect")["state"]["late"] is True
     assert not late.data(17).exists()
     # The large table is one file with two names, on the replica as well.
     path = next(
@@ -250,10 +250,10 @@ def test_a_killed_upgrade_continues_and_all_of_it_can_go_back(members: list[Memb
     for member in (primary, replica):
         assert (member.data(17) / "pg_wal").resolve() == member.wal
     for member in (primary, replica):
-        assert member.step("look")["can_lead_back"]
+        assert member.step("inspect")["can_lead_back"]
         member.step("back")
         member.step("forget")
-        assert member.step("look")["state"] == {}
+        assert member.step("inspect")["state"] == {}
         assert not member.data(17).exists()
         assert (member.data(15) / "pg_wal").resolve() == member.wal
     primary.start(15)

@@ -120,11 +120,11 @@ def test_what_replication_does_not_carry_is_named_at_once(cluster: Cluster, kept
     cluster.ask(PRIMARY, "CREATE UNLOGGED TABLE passing AS SELECT 1 AS id", dbname="shop")
     cluster.ask(PRIMARY, "SELECT lo_from_bytea(4711, 'x')", dbname="shop")
     found = step(cluster, PRIMARY, "plan", lead=True)
-    told = " ".join(found["problems"])
+    reported = " ".join(found["problems"])
     assert len(found["problems"]) == 3
-    assert "public.loose in shop has no primary key, and its columns value can't be compared" in told
-    assert "shop has 1 large objects" in told
-    assert "shop has the unlogged tables public.passing" in told
+    assert "public.loose in shop has no primary key, and its columns value can't be compared" in reported
+    assert "shop has 1 large objects" in reported
+    assert "shop has the unlogged tables public.passing" in reported
     assert set(found["plan"]["keyless"]) == {"postgres: public.other", "shop: public.loose", "shop: public.notes"}
     cluster.ask(PRIMARY, "DROP TABLE loose, passing; SELECT lo_unlink(4711)", dbname="shop")
     kept["plan"] = found["plan"]

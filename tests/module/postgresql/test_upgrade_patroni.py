@@ -57,7 +57,7 @@ def test_the_new_version_leads_and_any_replica_leads_back(cluster: Cluster) -> N
     assert cluster.ask("n2", DIGEST) == before
     # The settings that only the new version has came without a restart.
     assert cluster.ask("n1", "SHOW reserved_connections") == "5"
-    assert [cluster.step(name, "look")["can_lead_back"] for name in NAMES] == [False, False, True]
+    assert [cluster.step(name, "inspect")["can_lead_back"] for name in NAMES] == [False, False, True]
     for name in ("n1", "n2"):
         cluster.stop(name)
     for name in NAMES:

@@ -32,7 +32,7 @@ def test_what_is_away_hides_nothing_else(tmp_path: Path) -> None:
         files = {"ca_cert": etcd.connection.ca_cert, "client_cert": etcd.connection.client_cert}
         with ValkeyServers("8.1", 2, secure=True) as valkey:
             nodes = [{"host": "127.0.0.1", "port": port} for port in (silent, *valkey.ports)]
-            told = ask(
+            reported = ask(
                 etcd={"endpoints": list(etcd.clients.values()), **files},
                 valkey={**valkey.login, "candidates": nodes},
                 haproxy={"socket": str(tmp_path / "nowhere.sock")},
@@ -41,16 +41,16 @@ def test_what_is_away_hides_nothing_else(tmp_path: Path) -> None:
             )
     finally:
         etcd.close()
-    assert [member["name"] for member in told["etcd"]["result"]["cluster"]["members"]] == ["n1"]
-    assert told["valkey"]["answered_by"] == f"127.0.0.1:{valkey.ports[0]}"
-    assert [node["port"] for node in told["valkey"]["result"]["nodes"]] == [valkey.ports[0]]
-    (error,) = told["valkey"]["errors"]
+    assert [member["name"] for member in reported["etcd"]["result"]["cluster"]["members"]] == ["n1"]
+    assert reported["valkey"]["answered_by"] == f"127.0.0.1:{valkey.ports[0]}"
+    assert [node["port"] for node in reported["valkey"]["result"]["nodes"]] == [valkey.ports[0]]
+    (error,) = reported["valkey"]["errors"]
     assert error.startswith(f"127.0.0.1:{silent}: ")
-    assert told["haproxy"] == {
+    assert reported["haproxy"] == {
         "answered_by": "", "errors": [f"{tmp_path}/nowhere.sock: No such file or directory"], "result": {},
     }  # fmt: skip
-    assert told["served"]["result"] == {"problems": {}}
-    assert told["programs"]["result"]["no-such-program"]["exists"] is False
+    assert reported["served"]["result"] == {"problems": {}}
+    assert reported["programs"]["result"]["no-such-program"]["exists"] is False
 
 
 def test_what_cannot_be_meant_is_refused() -> None:

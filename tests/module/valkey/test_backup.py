@@ -146,7 +146,7 @@ def test_one_moment_of_all_shards_into_any_number(
             assert {sample["database"] for sample in shard["samples"]} <= set(range(databases))
         sampled = {sample["database"] for shard in manifest["position"]["shards"] for sample in shard["samples"]}
         assert sampled == set(range(databases))
-        assert not store.look(str(tmp_path), "valkey", made["label"], deep=True).problems
+        assert not store.inspect(str(tmp_path), "valkey", made["label"], deep=True).problems
         assert all(path.stat().st_mode & 0o077 == 0 for path in Path(made["folder"]).rglob("*.rdb"))
     for number in shapes:
         with ValkeyServers(version, number, secure, SETTINGS, databases) as servers:
@@ -184,8 +184,8 @@ def copied(backup: tuple[Path, str, dict[str, int]], folder: Path) -> Path:
     return folder / "valkey" / backup[1]
 
 
-@pytest.mark.parametrize("told", [True, False], ids=["manifest", "settings"])
-def test_a_cluster_with_fewer_databases_is_refused(tmp_path: Path, told: bool) -> None:
+@pytest.mark.parametrize("reported", [True, False], ids=["manifest", "settings"])
+def test_a_cluster_with_fewer_databases_is_refused(tmp_path: Path, reported: bool) -> None:
     """Before the first key; a manifest that does not say which databases have keys stands for all that its servers had."""
     with ValkeyServers("9.1", 3, settings=SETTINGS, databases=4) as servers:
         form(servers)
@@ -196,11 +196,11 @@ def test_a_cluster_with_fewer_databases_is_refused(tmp_path: Path, told: bool) -
         made = run_module("valkey_backup", where(servers, tmp_path))
     path = Path(made["folder"]) / "manifest.json"
     manifest = json.loads(path.read_text())
-    if not told:
+    if not reported:
         for shard in manifest["position"]["shards"]:
             del shard["databases"]
         path.write_text(json.dumps(manifest))
-    needed = 3 if told else 4
+    needed = 3 if reported else 4
     with ValkeyServers("9.1", 3, settings=SETTINGS, databases=needed - 1) as servers:
         form(servers)
         for check in (True, False):
@@ -256,20 +256,20 @@ def test_keys_that_are_there_are_kept_aside_and_come_back(
         for number in range(100):
             client.set(f"old:{number}", number)
         client.set("own:end", "soon", px=DAY)
-        wish = restoring(servers, tmp_path, label=backup[1])
-        assert "holds 101 keys" in fail_module("valkey_restore", wish)
-        done = run_module("valkey_restore", {**wish, "existing": "replace"})
+        desired = restoring(servers, tmp_path, label=backup[1])
+        assert "holds 101 keys" in fail_module("valkey_restore", desired)
+        done = run_module("valkey_restore", {**desired, "existing": "replace"})
         assert done["before"] > backup[1]
         check_restored(servers, backup[2])
         assert client.get("old:7") == "7"
-        assert run_module("valkey_restore", {**wish, "action": "back"})["remaining"] == 0
+        assert run_module("valkey_restore", {**desired, "action": "back"})["remaining"] == 0
         assert sum(int(size) for size in servers.all("DBSIZE").values()) == 101
-        done = run_module("valkey_restore", {**wish, "existing": "flush"})
+        done = run_module("valkey_restore", {**desired, "existing": "flush"})
         check_restored(servers, backup[2])
         assert client.get("old:7") is None
-        run_module("valkey_restore", {**wish, "action": "back"})
+        run_module("valkey_restore", {**desired, "action": "back"})
         assert client.get("old:7") == "7"
-        assert "was undone already" in fail_module("valkey_restore", {**wish, "action": "back"})
+        assert "was undone already" in fail_module("valkey_restore", {**desired, "action": "back"})
         client.close()
 
 
@@ -279,11 +279,11 @@ def test_a_user_with_the_least_rights_is_enough(tmp_path: Path) -> None:
         form(servers)
         fill(servers)
         servers.all("ACL", "SETUSER", "backup", "on", ">word", *RULES["backup"].split())
-        wish = where(servers, tmp_path, username="backup", password="word")
-        assert run_module("valkey_backup", wish)["key_count"] > KEYS
-        assert run_module("valkey_backup", {**wish, "kind": "aof"})["key_count"] > KEYS
+        desired = where(servers, tmp_path, username="backup", password="word")
+        assert run_module("valkey_backup", desired)["key_count"] > KEYS
+        assert run_module("valkey_backup", {**desired, "kind": "aof"})["key_count"] > KEYS
         servers.all("ACL", "SETUSER", "backup", "-psync")
-        assert "PSYNC" in fail_module("valkey_backup", wish)
+        assert "PSYNC" in fail_module("valkey_backup", desired)
         assert len(store.names(str(tmp_path), "valkey")) == 2
 
 
@@ -304,15 +304,15 @@ def test_killed_backups_leave_nothing_that_looks_good(tmp_path: Path) -> None:
     with ValkeyServers("8.1", 3, settings=SETTINGS) as servers:
         form(servers)
         fill(servers)
-        wish = where(servers, tmp_path)
+        desired = where(servers, tmp_path)
         begin = time.monotonic()
-        run_module("valkey_backup", wish)
+        run_module("valkey_backup", desired)
         usual = time.monotonic() - begin
         killed = 0
         with Steps(servers) as steps:
             for _number in range(10 * KILLS):
                 seconds = chance.uniform(0.2, usual)
-                if kill_after(start("valkey_backup", wish), seconds):
+                if kill_after(start("valkey_backup", desired), seconds):
                     killed += 1
                 else:
                     usual = seconds
@@ -326,7 +326,7 @@ def test_killed_backups_leave_nothing_that_looks_good(tmp_path: Path) -> None:
                 if killed == KILLS:
                     break
         assert killed == KILLS
-        run_module("valkey_backup", wish)
+        run_module("valkey_backup", desired)
         assert not [name for name in store.names(str(tmp_path), "valkey") if name.endswith(".partial")]
 
 
@@ -338,13 +338,13 @@ def test_killed_restores_go_on(backup: tuple[Path, str, dict[str, int]], tmp_pat
     for _number in range(20 * KILLS):
         with ValkeyServers("9.1", 4, settings=SETTINGS) as servers:
             form(servers)
-            wish = restoring(servers, tmp_path, label=backup[1])
+            desired = restoring(servers, tmp_path, label=backup[1])
             for _again in range(3):
-                if not kill_after(start("valkey_restore", wish), chance.uniform(0.2, 1.2)):
+                if not kill_after(start("valkey_restore", desired), chance.uniform(0.2, 1.2)):
                     break
                 killed += 1
             rounds = 1
-            while (result := last(wish))["remaining"]:
+            while (result := last(desired))["remaining"]:
                 rounds += 1
                 assert rounds < 100
             check_restored(servers, backup[2])
@@ -356,10 +356,10 @@ def test_killed_restores_go_on(backup: tuple[Path, str, dict[str, int]], tmp_pat
     assert left(str(tmp_path / "valkey" / backup[1])) == []
 
 
-def last(wish: dict[str, Any]) -> dict[str, Any]:
+def last(desired: dict[str, Any]) -> dict[str, Any]:
     """Run a restore for a moment. A run that was killed after its end left nothing to do: the cluster is full then."""
     try:
-        return finish(start("valkey_restore", {**wish, "time_budget": 0.1}))
+        return finish(start("valkey_restore", {**desired, "time_budget": 0.1}))
     except ModuleFailedError as error:
         if "the cluster holds" not in str(error):
             raise
@@ -374,10 +374,10 @@ def test_a_failed_restore_leaves_nothing(backup: tuple[Path, str, dict[str, int]
         version = f'"{servers.programs}/valkey-server" --version'
         program.write_text(f'#!/bin/sh\n[ "$1" = --version ] && exec {version}\necho no such luck\nexit 1\n')
         program.chmod(0o755)
-        told = fail_module(
+        reported = fail_module(
             "valkey_restore", {**restoring(servers, tmp_path, label=backup[1]), "server_program": str(program)}
         )
-        assert "did not start: no such luck" in told
+        assert "did not start: no such luck" in reported
         assert left(str(tmp_path / "valkey" / backup[1])) == []
 
 
@@ -387,9 +387,9 @@ def test_a_restore_that_lost_the_cluster_says_what_it_keeps(
     copied(backup, tmp_path)
     with ValkeyServers("9.1", 3, settings=SETTINGS) as servers:
         form(servers)
-        wish = restoring(servers, tmp_path, label=backup[1], parallel=1)
+        desired = restoring(servers, tmp_path, label=backup[1], parallel=1)
         folder = str(tmp_path / "valkey" / backup[1])
-        running = start("valkey_restore", wish)
+        running = start("valkey_restore", desired)
         while not left(folder):
             assert running.poll() is None
             time.sleep(0.005)
@@ -410,11 +410,11 @@ def test_an_unfinished_restore_goes_back_to_nothing(backup: tuple[Path, str, dic
     copied(backup, tmp_path)
     with ValkeyServers("9.1", 3, settings=SETTINGS) as servers:
         form(servers)
-        wish = restoring(servers, tmp_path, label=backup[1], time_budget=0.01)
-        run_module("valkey_restore", wish)
-        run_module("valkey_restore", {**wish, "action": "back"})
+        desired = restoring(servers, tmp_path, label=backup[1], time_budget=0.01)
+        run_module("valkey_restore", desired)
+        run_module("valkey_restore", {**desired, "action": "back"})
         assert set(servers.all("DBSIZE").values()) == {"0"}
-        assert "no restore was begun" in fail_module("valkey_restore", {**wish, "action": "back"})
+        assert "no restore was begun" in fail_module("valkey_restore", {**desired, "action": "back"})
 
 
 def test_a_server_that_died_meanwhile_begins_again(backup: tuple[Path, str, dict[str, int]], tmp_path: Path) -> None:
@@ -422,14 +422,14 @@ def test_a_server_that_died_meanwhile_begins_again(backup: tuple[Path, str, dict
     copied(backup, tmp_path)
     with ValkeyServers("9.1", 3, settings=SETTINGS) as servers:
         form(servers)
-        wish = restoring(servers, tmp_path, label=backup[1], parallel=1)
-        while not run_module("valkey_restore", {**wish, "time_budget": 0.01})["key_count"]:
+        desired = restoring(servers, tmp_path, label=backup[1], parallel=1)
+        while not run_module("valkey_restore", {**desired, "time_budget": 0.01})["key_count"]:
             continue
         state = json.loads((tmp_path / "restore/valkey.json").read_text())
         assert [part["cursor"] for part in state["parts"].values() if part["cursor"]]
         for folder in left(str(tmp_path / "valkey" / backup[1])):
             cli = [str(servers.programs / "valkey-cli"), "-s", f"{folder}/s", "INFO", "server"]
-            told = subprocess.run(cli, capture_output=True, text=True, check=True).stdout
-            os.kill(int(re.search(r"process_id:(\d+)", told)[1]), signal.SIGKILL)  # type: ignore[index]
-        assert run_module("valkey_restore", wish)["remaining"] == 0
+            reported = subprocess.run(cli, capture_output=True, text=True, check=True).stdout
+            os.kill(int(re.search(r"process_id:(\d+)", reported)[1]), signal.SIGKILL)  # type: ignore[index]
+        assert run_module("valkey_restore", desired)["remaining"] == 0
         check_restored(servers, backup[2])

@@ -295,17 +295,17 @@ def test_a_killed_slot_move_is_finished(secure: bool) -> None:
         slot = servers.cli(owner, "CLUSTER", "KEYSLOT", "{a}")
         index = next(i for i, port in enumerate(six) if port != owner and "master" in servers.cli(port, "ROLE"))
         pinned = [{**n, "slots": slot if i == index else ""} for i, n in enumerate(servers.nodes(ports=six))]
-        wish = {"nodes": pinned, **servers.login}
+        desired = {"nodes": pinned, **servers.login}
         target = Client(Endpoint("127.0.0.1", six[index]), Options(**servers.login))
         # Slowly: the slot has not moved before the kill.
-        process = start("valkey_cluster", {**wish, "keys_per_second": 2000})
+        process = start("valkey_cluster", {**desired, "keys_per_second": 2000})
         wait_for(lambda: "-<-" in target.call("CLUSTER", "NODES") and target.call("DBSIZE") > 0, pause=0.001)
         process.kill()
         process.communicate()
         assert any("[" in view for view in _views(servers))
         found = run_module("valkey_replication_check", arguments(servers, fail_on="none"))
         assert "slots_open" in {finding["rule"] for finding in found["findings"]}
-        finished = run_module("valkey_cluster", wish)
+        finished = run_module("valkey_cluster", desired)
         assert any(line.startswith(("finish ", "clear ")) for line in finished["done"]), finished["done"]
         servers.witness()
         total = sum(node["key_count"] for node in _info(servers)["nodes"] if node["role"] == "primary")

@@ -181,8 +181,11 @@ def test_users_that_the_server_refuses_stay_as_they_were(running: Host) -> None:
     before = (running.folder / "users.acl").read_text()
     users = running.ask("ACL", "LIST")
     running.users = running.users.replace("off", "off +ping") + "user new on >secret\nuser broken on >secret nonsense\n"
-    told = fail_module("_valkey_config", running.arguments())
-    assert f"valkey {running.port}: " in told and "Correct valkey_users; the servers keep the users they had" in told
+    reported = fail_module("_valkey_config", running.arguments())
+    assert (
+        f"valkey {running.port}: " in reported
+        and "Correct valkey_users; the servers keep the users they had" in reported
+    )
     assert (running.folder / "users.acl").read_text() == before
     assert running.ask("ACL", "LIST") == users
 
@@ -202,8 +205,8 @@ def test_an_old_server_gets_one_by_one_the_users_that_a_start_would_give_it(runn
 
 def test_an_unknown_setting_is_refused_before_anything_changes(running: Host) -> None:
     running.settings = {"maxmemory-polici": "allkeys-lru"}
-    told = fail_module("_valkey_config", running.arguments())
-    assert "has no setting maxmemory-polici. Did you mean maxmemory-policy?" in told
+    reported = fail_module("_valkey_config", running.arguments())
+    assert "has no setting maxmemory-polici. Did you mean maxmemory-policy?" in reported
     assert "polici" not in running.config_file.read_text()
 
 
@@ -218,8 +221,8 @@ def test_fewer_databases_than_hold_keys_are_refused_before_anything_changes(host
     assert host.ask("-n", "2", "SET", "key", "value") == "OK"
     text = host.config_file.read_text()
     host.settings["cluster-databases"] = "2"
-    told = fail_module("_valkey_config", host.arguments())
-    assert "cluster-databases 2 is too few, database 2 holds keys. Nothing was changed. Set it to 3 or more" in told
+    reported = fail_module("_valkey_config", host.arguments())
+    assert "cluster-databases 2 is too few, database 2 holds keys. Nothing was changed. Set it to 3 or more" in reported
     assert host.config_file.read_text() == text
     host.settings["cluster-databases"] = "3"
     assert entry(configure(host))["restart"] == ["cluster-databases"]

@@ -38,17 +38,17 @@ def test_planned_failover_loses_nothing(version: str, secure: bool) -> None:
         replica = next(node for node in nodes if node["role"] == "replica")
         old = next(node for node in nodes if node["name"] == replica["primary"])
         valkey_load.fill(servers.ports[0], KEYS, 0, servers.login)
-        wish = entry(servers, target=where(replica))
+        desired = entry(servers, target=where(replica))
         with valkey_load.Load(servers.ports[0], KEYS, servers.login) as load:
-            planned = run_module("valkey_failover", wish, check=True)
+            planned = run_module("valkey_failover", desired, check=True)
             assert planned["changed"]
             assert not planned["risk"]
             assert f"{where(replica)} replica of {where(old)}" in planned["diff"]["before"]
             assert "master" in servers.cli(int(where(old).split(":")[1]), "ROLE")
-            done = run_module("valkey_failover", wish)
+            done = run_module("valkey_failover", desired)
             assert (done["promoted"], done["primary"]) == (where(replica), where(old))
             assert done["diff"] == planned["diff"]
-            assert not run_module("valkey_failover", wish)["changed"]
+            assert not run_module("valkey_failover", desired)["changed"]
             back = run_module("valkey_failover", entry(servers, away_from=where(replica)))
             assert back["promoted"] == where(old)
             assert not run_module("valkey_failover", entry(servers, away_from=where(replica)))["changed"]
@@ -68,12 +68,12 @@ def test_without_the_primary_only_by_choice() -> None:
         )
         old = next(node for node in nodes if node["name"] == replica["primary"])
         port = int(where(replica).split(":")[1])
-        wish = {"host": "127.0.0.1", "port": port, "target": where(replica)}
-        assert "is not a member of the cluster" in fail_module("valkey_failover", {**wish, "target": "127.0.0.1:1"})
+        desired = {"host": "127.0.0.1", "port": port, "target": where(replica)}
+        assert "is not a member of the cluster" in fail_module("valkey_failover", {**desired, "target": "127.0.0.1:1"})
         servers.kill(int(where(old).split(":")[1]))
         wait_for(lambda: re.search(rf"{old['id']} \S+ master,fail,", servers.cli(port, "CLUSTER", "NODES")) is not None)
-        assert "does not answer" in fail_module("valkey_failover", wish)
-        forced = {**wish, "mode": "force"}
+        assert "does not answer" in fail_module("valkey_failover", desired)
+        forced = {**desired, "mode": "force"}
         assert "What may be lost: slots" in fail_module("valkey_failover", forced)
         assert run_module("valkey_failover", forced, check=True)["risk"]
         assert "slave" in servers.cli(port, "ROLE")
@@ -94,12 +94,12 @@ def test_takeover_without_a_majority() -> None:
         for node in lost:
             servers.kill(int(where(node).split(":")[1]))
         port = int(where(replica).split(":")[1])
-        wish = {"host": "127.0.0.1", "port": port, "target": where(replica)}
+        desired = {"host": "127.0.0.1", "port": port, "target": where(replica)}
         wait_for(lambda: servers.cli(port, "CLUSTER", "NODES").count("master,fail") == 2)
-        message = fail_module("valkey_failover", {**wish, "mode": "force", "confirm_loss": True})
+        message = fail_module("valkey_failover", {**desired, "mode": "force", "confirm_loss": True})
         assert "so no majority can vote" in message
-        assert "nobody votes" in run_module("valkey_failover", {**wish, "mode": "takeover"}, check=True)["risk"]
-        run_module("valkey_failover", {**wish, "mode": "takeover", "confirm_loss": True})
+        assert "nobody votes" in run_module("valkey_failover", {**desired, "mode": "takeover"}, check=True)["risk"]
+        run_module("valkey_failover", {**desired, "mode": "takeover", "confirm_loss": True})
         assert "master" in servers.cli(port, "ROLE")
 
 
@@ -110,10 +110,10 @@ def test_a_lag_that_stays_too_big_changes_nothing() -> None:
         replica = next(node for node in nodes if node["role"] == "replica")
         old = next(node for node in nodes if node["name"] == replica["primary"])
         port, primary = int(where(replica).split(":")[1]), int(where(old).split(":")[1])
-        wish = {"host": "127.0.0.1", "port": primary, "target": where(replica), "max_lag": 0, "wait_timeout": 1}
+        desired = {"host": "127.0.0.1", "port": primary, "target": where(replica), "max_lag": 0, "wait_timeout": 1}
         with valkey_load.Load(servers.ports[0], 10):
             servers.processes[port].send_signal(signal.SIGSTOP)
-            message = fail_module("valkey_failover", {**wish, "timeout": 1})
+            message = fail_module("valkey_failover", {**desired, "timeout": 1})
             servers.processes[port].send_signal(signal.SIGCONT)
         assert "does not answer" in message or "behind after" in message or "no answer" in message
         assert "master" in servers.cli(primary, "ROLE")
@@ -125,15 +125,15 @@ def test_a_lost_machine_is_forgotten_everywhere() -> None:
         hosts = run_module("valkey_cluster", {"nodes": servers.nodes(4)})["nodes"]
         assert len(hosts) == 8
         lost = [node for node in servers.nodes(4) if node["host"] == "node4"]
-        wish = {"nodes": [node for node in servers.nodes(4) if node["host"] != "node4"], "gone": lost}
-        assert "still answers" in fail_module("valkey_forget", wish)
+        desired = {"nodes": [node for node in servers.nodes(4) if node["host"] != "node4"], "gone": lost}
+        assert "still answers" in fail_module("valkey_forget", desired)
         for node in lost:
             servers.kill(node["port"])
-        done = run_module("valkey_forget", wish)
+        done = run_module("valkey_forget", desired)
         assert len(done["forgotten"]) == 2
-        for node in wish["nodes"]:
+        for node in desired["nodes"]:
             assert len(servers.cli(node["port"], "CLUSTER", "NODES").splitlines()) == 6
-        assert not run_module("valkey_forget", wish)["changed"]
+        assert not run_module("valkey_forget", desired)["changed"]
 
 
 def test_rolling_upgrade_from_8_1_to_9_1_on_the_same_data() -> None:

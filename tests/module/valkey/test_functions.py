@@ -19,7 +19,7 @@ def library(name: str, answer: int) -> str:
     return f"#!lua name={name}\nserver.register_function('{name}', function(keys) return {answer} end)"
 
 
-def wish(servers: ValkeyServers, weights: list[int]) -> dict[str, object]:
+def desired(servers: ValkeyServers, weights: list[int]) -> dict[str, object]:
     """Primaries only, each server a host."""
     nodes = [
         {**node, "host": f"host{n}", "zone": "", "weight": weight}
@@ -61,20 +61,20 @@ class Calls(threading.Thread):
 def test_a_new_shard_has_the_functions_before_its_first_slot(version: str, way: str) -> None:
     """Under a client that calls them; stale code that the new server brings along is replaced; by valkey_slots as well."""
     with ValkeyServers(version, 4, settings=SETTINGS) as servers:
-        run_module("valkey_cluster", wish(servers, [1, 1, 1, 0]))
+        run_module("valkey_cluster", desired(servers, [1, 1, 1, 0]))
         valkey_load.fill(servers.ports[0], KEYS, 0)
         new = servers.ports[3]
         for port in servers.ports[:3]:
             servers.cli(port, "FUNCTION", "LOAD", library("one", 1))
             servers.cli(port, "FUNCTION", "LOAD", library("two", 2))
         servers.cli(new, "FUNCTION", "LOAD", library("one", 0))
-        planned = run_module("valkey_cluster", wish(servers, [1, 1, 1, 1]), check=True)
+        planned = run_module("valkey_cluster", desired(servers, [1, 1, 1, 1]), check=True)
         assert {"load library one on host3:" + str(new), "load library two on host3:" + str(new)} <= set(
             planned["plan"]
         )
         assert "two" not in servers.cli(new, "FUNCTION", "LIST")
         with Calls(servers) as calls:
-            grown = run_module("valkey_cluster", wish(servers, [1, 1, 1, 1]))
+            grown = run_module("valkey_cluster", desired(servers, [1, 1, 1, 1]))
         assert calls.errors == []
         assert calls.done > 100
         assert (grown["migration"], grown["slots_moved"]) == (way, 4096)
@@ -82,10 +82,10 @@ def test_a_new_shard_has_the_functions_before_its_first_slot(version: str, way: 
             codes = servers.all("FUNCTION", "LIST", "LIBRARYNAME", name, "WITHCODE").values()
             assert len(set(codes)) == 1
             assert f"return {answer}" in next(iter(codes))
-        again = run_module("valkey_cluster", wish(servers, [1, 1, 1, 1]))
+        again = run_module("valkey_cluster", desired(servers, [1, 1, 1, 1]))
         assert not again["changed"]
 
-        run_module("valkey_cluster", wish(servers, [1, 1, 1, 0]))
+        run_module("valkey_cluster", desired(servers, [1, 1, 1, 0]))
         servers.cli(new, "FUNCTION", "FLUSH")
         me = servers.cli(new, "CLUSTER", "MYID")
         entry = {"host": "127.0.0.1", "port": servers.ports[0]}
@@ -97,7 +97,7 @@ def test_a_new_shard_has_the_functions_before_its_first_slot(version: str, way: 
 
         servers.cli(new, "FUNCTION", "DELETE", "two")
         servers.cli(new, "FUNCTION", "LOAD", "REPLACE", library("one", 7))
-        nodes = {**wish(servers, [1, 1, 1, 1]), "fail_on": "none"}
+        nodes = {**desired(servers, [1, 1, 1, 1]), "fail_on": "none"}
         found = run_module("valkey_replication_check", nodes)["findings"]
         assert [(item["rule"], item["where"]) for item in found] == [
             ("functions_missing", f"host3:{new}"),

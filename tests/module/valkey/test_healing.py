@@ -172,14 +172,14 @@ def test_a_drained_primary_that_follows_another_leads_again(version: str) -> Non
     with ValkeyServers(version, 4, settings={"cluster-allow-replica-migration": "yes"}) as servers:
         # It has few slots, which valkey-cli moves one by one.
         nodes = [{**node, "weight": weight} for node, weight in zip(servers.nodes(), (1, 1, 1, 0.01), strict=True)]
-        wish = arguments(servers, nodes=nodes, replicas=0)
-        run_module("valkey_cluster", wish)
+        desired = arguments(servers, nodes=nodes, replicas=0)
+        run_module("valkey_cluster", desired)
         first, last = servers.ports[0], servers.ports[-1]
         words = ["--cluster", "rebalance", f"127.0.0.1:{first}", "--cluster-weight", f"{identity(servers, last)}=0"]
         servers.cli(0, *words)
         wait_for(lambda: "slave" in servers.cli(last, "ROLE"))
-        result = run_module("valkey_cluster", wish)
+        result = run_module("valkey_cluster", desired)
         assert any(line.startswith("reset replica") for line in result["done"])
         servers.witness()
         assert len(primaries(servers)) == 4
-        assert not run_module("valkey_cluster", wish)["changed"]
+        assert not run_module("valkey_cluster", desired)["changed"]

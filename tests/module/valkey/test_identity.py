@@ -41,8 +41,8 @@ def start(servers: ValkeyServers, *ports: int) -> None:
 def test_identities_come_back(version: str, secure: bool) -> None:
     """Damaged, missing and emptied files, of primaries with all their data and of a replica; nobody loses an id, a slot or a key."""
     with ValkeyServers(version, 6, secure, {"appendonly": "yes", "cluster-require-full-coverage": "no"}) as servers:
-        wish = {"nodes": servers.nodes(), **servers.login}
-        formed = run_module("valkey_cluster", wish)
+        desired = {"nodes": servers.nodes(), **servers.login}
+        formed = run_module("valkey_cluster", desired)
         valkey_load.fill(servers.ports[0], KEYS, 0, servers.login)
         ids = {int(node["name"].rpartition(":")[2]): node["id"] for node in formed["nodes"]}
         primaries = [port for port in servers.ports if "master" in servers.cli(port, "ROLE")]
@@ -61,18 +61,18 @@ def test_identities_come_back(version: str, secure: bool) -> None:
         damaged = file_of(servers, primaries[1])
         damaged.write_bytes(damaged.read_bytes()[:40] + b"\xff\x00")
         file_of(servers, replica).unlink()
-        told = run_module("_valkey_identity", arguments(servers, *lost), check=True)
-        assert told["made"] == {str(port): ids[port] for port in lost}
+        reported = run_module("_valkey_identity", arguments(servers, *lost), check=True)
+        assert reported["made"] == {str(port): ids[port] for port in lost}
         assert not file_of(servers, replica).exists()
-        assert run_module("_valkey_identity", arguments(servers, *lost))["made"] == told["made"]
+        assert run_module("_valkey_identity", arguments(servers, *lost))["made"] == reported["made"]
         assert len(list(damaged.parent.glob("nodes.conf.damaged-*"))) == 1
         start(servers, *lost)
-        run_module("valkey_cluster", wish)
+        run_module("valkey_cluster", desired)
         servers.witness()
         assert {port: servers.cli(port, "CLUSTER", "MYID") for port in servers.ports} == ids
         assert valkey_load.missing(servers.ports[0], KEYS, 0, servers.login) == []
         assert not run_module("_valkey_identity", arguments(servers, *servers.ports))["changed"]
-        assert not run_module("valkey_cluster", wish)["changed"]
+        assert not run_module("valkey_cluster", desired)["changed"]
 
 
 def test_what_would_lose_data_is_refused() -> None:

@@ -19,7 +19,7 @@ SETTINGS = {"maxmemory": "0", "cluster-allow-replica-migration": "no"}
 KILLS = int(os.environ.get("HOLDFAST_KILLS", "3"))
 
 
-def wish(servers: ValkeyServers, weights: list[int], **more: object) -> dict[str, object]:
+def desired(servers: ValkeyServers, weights: list[int], **more: object) -> dict[str, object]:
     """Primaries only, with these weights; each server a host."""
     nodes = [
         {**node, "host": f"host{n}", "zone": "", "weight": weight}
@@ -50,11 +50,11 @@ def filled(servers: ValkeyServers) -> tuple[int, int, dict[str, object], int]:
 def test_clients_notice_nothing(version: str, secure: bool, databases: int, way: str) -> None:
     """Slots move there and back under a reading and writing client of all databases: no error, no key lost, the minimum moved."""
     with ValkeyServers(version, 4, secure=secure, settings=SETTINGS, databases=databases) as servers:
-        run_module("valkey_cluster", wish(servers, [1, 1, 1, 0]))
+        run_module("valkey_cluster", desired(servers, [1, 1, 1, 0]))
         data = filled(servers)
         with Load(servers.ports[0], data[0], servers.login, data[3]) as load:
-            grown = run_module("valkey_cluster", wish(servers, [1, 1, 1, 1]))
-            shrunk = run_module("valkey_cluster", wish(servers, [1, 1, 1, 0]))
+            grown = run_module("valkey_cluster", desired(servers, [1, 1, 1, 1]))
+            shrunk = run_module("valkey_cluster", desired(servers, [1, 1, 1, 0]))
         assert load.seen["errors"] == load.seen["wrong"] == []
         assert load.seen["operations"] > 100
         assert grown["slots_moved"] == shrunk["slots_moved"] == 4096
@@ -63,7 +63,7 @@ def test_clients_notice_nothing(version: str, secure: bool, databases: int, way:
         assert (grown["bytes_moved"] > 100_000) == (way == "keys")
         assert missing(servers.ports[0], *data) == []
         servers.witness()
-        assert not run_module("valkey_cluster", wish(servers, [1, 1, 1, 0]))["changed"]
+        assert not run_module("valkey_cluster", desired(servers, [1, 1, 1, 0]))["changed"]
 
 
 def settle(servers: ValkeyServers, arguments: dict[str, object], data: tuple[int, int, dict[str, object], int]) -> int:
@@ -87,15 +87,15 @@ def test_killed_at_any_time_the_next_run_finishes(version: str, databases: int, 
     """Kill a run at a random moment, let the next finish it; again and again on one cluster with data in all databases."""
     chance = random.Random(f"{version} {way}")
     with ValkeyServers(version, 4, settings=SETTINGS, databases=databases) as servers:
-        run_module("valkey_cluster", wish(servers, [1, 1, 1, 0]))
+        run_module("valkey_cluster", desired(servers, [1, 1, 1, 0]))
         data = filled(servers)
         begin = time.monotonic()
-        assert run_module("valkey_cluster", wish(servers, [1, 1, 1, 1]))["migration"] == way
+        assert run_module("valkey_cluster", desired(servers, [1, 1, 1, 1]))["migration"] == way
         whole = time.monotonic() - begin
         assert missing(servers.ports[0], *data) == []
         midway = 0
         for kill in range(KILLS):
-            arguments = wish(servers, [1, 1, 1, kill % 2])
+            arguments = desired(servers, [1, 1, 1, kill % 2])
             process = start("valkey_cluster", arguments)
             time.sleep(chance.uniform(0.1, whole))
             process.kill()
@@ -138,9 +138,9 @@ def test_what_a_killed_valkey_cli_left_is_finished(version: str) -> None:
 def test_what_servers_fail_to_move_is_moved_by_keys() -> None:
     """Servers that can't log in at each other fail every job; key by key they log in as we do."""
     with ValkeyServers("9.1", 4, secure=True, settings={**SETTINGS, "primaryauth": "not-it"}) as servers:
-        run_module("valkey_cluster", wish(servers, [1, 1, 1, 0]))
+        run_module("valkey_cluster", desired(servers, [1, 1, 1, 0]))
         data = filled(servers)
-        result = run_module("valkey_cluster", wish(servers, [1, 1, 1, 1]))
+        result = run_module("valkey_cluster", desired(servers, [1, 1, 1, 1]))
         assert (result["migration"], result["slots_moved"], result["remaining"]) == ("keys", 4096, 0)
         assert 0 < len(result["notes"]) < 50
         assert all("were not moved atomically" in note for note in result["notes"])
@@ -151,11 +151,11 @@ def test_what_servers_fail_to_move_is_moved_by_keys() -> None:
 def test_limits_are_kept() -> None:
     """A rate is not exceeded; a big key goes alone; a latency limit still gets there."""
     with ValkeyServers("8.1", 4, settings=SETTINGS) as servers:
-        run_module("valkey_cluster", wish(servers, [1, 1, 1, 0]))
+        run_module("valkey_cluster", desired(servers, [1, 1, 1, 0]))
         fill(servers.ports[0], STRINGS, HASHES)
-        slow = run_module("valkey_cluster", wish(servers, [8, 8, 8, 1], keys_per_second=500))
+        slow = run_module("valkey_cluster", desired(servers, [8, 8, 8, 1], keys_per_second=500))
         assert 0 < slow["keys_per_second"] <= 650
-        guarded = run_module("valkey_cluster", wish(servers, [1, 1, 1, 1], max_p99=5))
+        guarded = run_module("valkey_cluster", desired(servers, [1, 1, 1, 1], max_p99=5))
         assert guarded["remaining"] == 0
         assert missing(servers.ports[0], STRINGS, HASHES) == []
         servers.witness()
@@ -169,15 +169,15 @@ def test_several_databases_are_moved_as_they_are_or_not_at_all() -> None:
         servers.databases = 2
         servers.start(small)
         servers.wait(small)
-        run_module("valkey_cluster", wish(servers, [1, 1, 1, 0]))
+        run_module("valkey_cluster", desired(servers, [1, 1, 1, 0]))
         fill(servers.ports[0], 300, 0, databases=2)
         assert "atomic is for clusters with one database" in fail_module(
-            "valkey_cluster", wish(servers, [1, 1, 1, 1], migration="atomic")
+            "valkey_cluster", desired(servers, [1, 1, 1, 1], migration="atomic")
         )
-        assert run_module("valkey_cluster", wish(servers, [1, 1, 1, 1]))["migration"] == "keys"
-        run_module("valkey_cluster", wish(servers, [1, 1, 1, 0]))
+        assert run_module("valkey_cluster", desired(servers, [1, 1, 1, 1]))["migration"] == "keys"
+        run_module("valkey_cluster", desired(servers, [1, 1, 1, 0]))
         fill(servers.ports[0], 300, 0, databases=3)
-        message = fail_module("valkey_cluster", wish(servers, [1, 1, 1, 1]))
+        message = fail_module("valkey_cluster", desired(servers, [1, 1, 1, 1]))
         assert "has keys in database 2, but host3" in message
         assert "cluster-databases 2" in message
         assert servers.cli(small, "INFO", "keyspace") == "# Keyspace"
@@ -187,10 +187,10 @@ def test_several_databases_are_moved_as_they_are_or_not_at_all() -> None:
 
 def test_impossible_ways_are_refused() -> None:
     with ValkeyServers("8.1", 4, settings=SETTINGS) as servers:
-        run_module("valkey_cluster", wish(servers, [1, 1, 1, 0]))
-        message = fail_module("valkey_cluster", wish(servers, [1, 1, 1, 1], migration="atomic"))
+        run_module("valkey_cluster", desired(servers, [1, 1, 1, 0]))
+        message = fail_module("valkey_cluster", desired(servers, [1, 1, 1, 1], migration="atomic"))
         assert "needs Valkey 9.0 or later" in message
-        assert "keys_per_second" in fail_module("valkey_cluster", wish(servers, [1, 1, 1, 1], keys_per_second=0))
-        assert "max_p99" in fail_module("valkey_cluster", wish(servers, [1, 1, 1, 1], max_p99=-1))
+        assert "keys_per_second" in fail_module("valkey_cluster", desired(servers, [1, 1, 1, 1], keys_per_second=0))
+        assert "max_p99" in fail_module("valkey_cluster", desired(servers, [1, 1, 1, 1], max_p99=-1))
         servers.witness()
         assert int(servers.cli(servers.ports[3], "DBSIZE")) == 0

@@ -32,14 +32,14 @@ def test_a_reshard_of_a_million_keys_says_how_far_it_is(tmp_path: Path) -> None:
         while len(re.findall("connected", servers.cli(source, "CLUSTER", "NODES"))) < 2:
             time.sleep(0.1)
         servers.cli(source, "DEBUG", "POPULATE", str(KEYS))
-        wish = {
+        desired = {
             "host": "127.0.0.1",
             "port": source,
             "layout": [{"node": f"127.0.0.1:{target}", "slots": "0-16383"}],
             "keys_per_second": RATE,
             **servers.login,
         }
-        task = {"name": "Move all slots", "holdfast.persistence.valkey_slots": wish}
+        task = {"name": "Move all slots", "holdfast.persistence.valkey_slots": desired}
         with start_play([task], tmp_path) as playbook:
             assert playbook.stdout is not None
             text = ""
@@ -50,10 +50,10 @@ def test_a_reshard_of_a_million_keys_says_how_far_it_is(tmp_path: Path) -> None:
                         "work"
                     ]
         assert playbook.returncode == 0, text
-        told = [tuple(int(figure.replace(",", "")) for figure in found) for found in LINE.findall(text)]
-        assert len(told) >= 2, text
-        assert told == sorted(told)
-        assert all(0 < slots < 16384 and 0 < keys < KEYS for slots, keys in told)
+        reported = [tuple(int(figure.replace(",", "")) for figure in found) for found in LINE.findall(text)]
+        assert len(reported) >= 2, text
+        assert reported == sorted(reported)
+        assert all(0 < slots < 16384 and 0 < keys < KEYS for slots, keys in reported)
         [work] = [work for work in seen if work["operation"] == "Moving slots"]
         assert (work["total"], work["unit"]) == (16384, "slots")
         assert work["seconds_left"] > 0

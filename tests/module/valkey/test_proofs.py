@@ -17,7 +17,7 @@ PEER = bool(os.environ.get("HOLDFAST_PEER"))
 SLOTS = 16384
 
 # All that a look may ask; whatever else a server has seen was not only looking.
-LOOKS = {
+POLLS = {
     *(
         "auth",
         "client|setinfo",
@@ -34,7 +34,7 @@ OTHERS = {"config|resetstat", "replconf", "psync", "acl|whoami", "role"}
 pytestmark = pytest.mark.full
 
 
-def wish(servers: ValkeyServers, weights: list[float], **more: object) -> dict[str, object]:
+def desired(servers: ValkeyServers, weights: list[float], **more: object) -> dict[str, object]:
     """Primaries only, each on a host of its own."""
     nodes = [
         {**node, "host": f"host{index}", "zone": "", "weight": weight}
@@ -82,10 +82,10 @@ def test_slots_moved_are_the_fewest_that_have_to() -> None:
     """Each step on one cluster; put back by layout, valkey-cli makes the same step and moves as many or more."""
     with ValkeyServers("8.1", 7, settings=SETTINGS) as servers:
         for name, (first, last) in STEPS.items():
-            run_module("valkey_cluster", wish(servers, first))
+            run_module("valkey_cluster", desired(servers, first))
             before = owned(servers)
-            planned = run_module("valkey_cluster", wish(servers, last), check=True)
-            result = run_module("valkey_cluster", wish(servers, last))
+            planned = run_module("valkey_cluster", desired(servers, last), check=True)
+            result = run_module("valkey_cluster", desired(servers, last))
             after = owned(servers)
             weights = dict(zip(servers.ports, last, strict=True))
             count = moved(before, after)
@@ -137,33 +137,33 @@ def test_check_mode_only_looks(version: str) -> None:
         nodes = servers.nodes()
         six = {"nodes": nodes[:6], **servers.login}
 
-        def looks(module: str, arguments: dict[str, object]) -> None:
+        def inspections(module: str, arguments: dict[str, object]) -> None:
             servers.all("CONFIG", "RESETSTAT")
             result = run_module(module, arguments, check=True)
             assert result["changed"]
             assert result["plan"]
             assert result["done"] == []
-            assert seen(servers) <= LOOKS | OTHERS, seen(servers) - LOOKS - OTHERS
+            assert seen(servers) <= POLLS | OTHERS, seen(servers) - POLLS - OTHERS
 
-        looks("valkey_cluster", six)
+        inspections("valkey_cluster", six)
         formed = run_module("valkey_cluster", six)
-        looks("valkey_cluster", {"nodes": nodes, **servers.login})
+        inspections("valkey_cluster", {"nodes": nodes, **servers.login})
         leaving = [{**node, "state": "absent" if index in (0, 3) else "present"} for index, node in enumerate(nodes)]
-        looks("valkey_cluster", {"nodes": leaving, **servers.login})
+        inspections("valkey_cluster", {"nodes": leaving, **servers.login})
         first, second = [node for node in formed["nodes"] if node["role"] == "primary"][:2]
         entry = {"host": "127.0.0.1", "port": servers.ports[0], **servers.login}
-        looks("valkey_slots", {**entry, "weights": {first["id"]: 2}})
-        looks("valkey_slots", {**entry, "drain": [first["id"]]})
+        inspections("valkey_slots", {**entry, "weights": {first["id"]: 2}})
+        inspections("valkey_slots", {**entry, "drain": [first["id"]]})
         ports = {node["id"]: int(node["name"].rpartition(":")[2]) for node in formed["nodes"]}
         slot = first["slots"].split("-")[0]
         servers.cli(ports[first["id"]], "CLUSTER", "SETSLOT", slot, "MIGRATING", second["id"])
-        looks("valkey_cluster", six)
-        looks("valkey_slots", {**entry, "drain": [second["id"]]})
+        inspections("valkey_cluster", six)
+        inspections("valkey_slots", {**entry, "drain": [second["id"]]})
         servers.cli(ports[first["id"]], "CLUSTER", "SETSLOT", slot, "STABLE")
         replica = next(node for node in formed["nodes"] if node["role"] == "replica" and node["host"] == "node1")
         servers.cli(ports[replica["id"]], "CLUSTER", "FAILOVER")
         wait_for(lambda: bool(run_module("valkey_cluster", six, check=True)["plan"]))
-        looks("valkey_cluster", six)
+        inspections("valkey_cluster", six)
 
 
 def test_a_cluster_of_valkey_cli_is_adopted_unchanged() -> None:

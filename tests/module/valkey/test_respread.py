@@ -18,7 +18,7 @@ PROGRAM = ROOT / "roles" / "valkey" / "files" / "valkey_respread.py"
 HOSTS = ("node1", "node2", "node3")
 
 
-def look(servers: ValkeyServers, host: str, folder: Path, quiet: float) -> subprocess.CompletedProcess[str]:
+def inspect(servers: ValkeyServers, host: str, folder: Path, quiet: float) -> subprocess.CompletedProcess[str]:
     """Run the program once on a host."""
     nodes = servers.nodes()
     mine = [node["port"] for node in nodes if node["host"] == host]
@@ -63,7 +63,7 @@ def test_primaries_are_spread_without_a_controller(version: str, secure: bool, t
 
         def spread() -> bool:
             for host in HOSTS:
-                found = look(servers, host, tmp_path, quiet=1.0)
+                found = inspect(servers, host, tmp_path, quiet=1.0)
                 assert found.returncode == 0, found.stderr
                 said.extend(found.stdout.splitlines())
             return bool(said)
@@ -86,9 +86,9 @@ def test_nothing_happens_while_a_node_is_down(tmp_path: Path) -> None:
         servers.kill(port)
         others = [p for p in servers.ports if p != port]
         wait_for(lambda: all("fail" in servers.cli(p, "CLUSTER", "NODES") for p in others))
-        for _look in range(3):
+        for _inspect in range(3):
             for host in HOSTS:
-                found = look(servers, host, tmp_path, quiet=0.0)
+                found = inspect(servers, host, tmp_path, quiet=0.0)
                 assert (found.returncode, found.stdout) == (0, ""), found
         servers.start(port)
         servers.wait(port)

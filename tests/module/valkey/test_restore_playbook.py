@@ -74,8 +74,8 @@ def test_the_playbook_refuses_restores_and_goes_back(tmp_path: Path) -> None:
         valkey_load.fill(servers.ports[0], KEYS, 5, servers.login)
         hosts = inventory(servers, tmp_path)
         nodes = [f"127.0.0.1:{port}" for port in servers.ports]
-        wish = {"nodes": nodes, "cluster": "test", "backup_dir": str(tmp_path / "backups"), **servers.login}
-        made = run_module("valkey_backup", wish)
+        desired = {"nodes": nodes, "cluster": "test", "backup_dir": str(tmp_path / "backups"), **servers.login}
+        made = run_module("valkey_backup", desired)
 
         def play(*words: str) -> tuple[int, str]:
             command = [str(Path(sys.executable).parent / "ansible-playbook"), "--inventory", str(hosts)]

@@ -27,12 +27,12 @@ def test_a_restore_says_how_far_it_is(tmp_path: Path) -> None:
         [port] = servers.ports
         servers.cli(port, "CLUSTER", "ADDSLOTSRANGE", "0", "16383")
         servers.cli(port, "DEBUG", "POPULATE", str(KEYS), "key", "1000")
-        wish = {"nodes": [f"127.0.0.1:{port}"], "cluster": "test", "backup_dir": str(tmp_path), **servers.login}
-        run_module("valkey_backup", wish, timeout=3600)
+        desired = {"nodes": [f"127.0.0.1:{port}"], "cluster": "test", "backup_dir": str(tmp_path), **servers.login}
+        run_module("valkey_backup", desired, timeout=3600)
         task = {
             "name": "Restore",
             "holdfast.persistence.valkey_restore": {
-                **wish,
+                **desired,
                 "existing": "flush",
                 "server_program": str(servers.programs / "valkey-server"),
             },
@@ -41,8 +41,10 @@ def test_a_restore_says_how_far_it_is(tmp_path: Path) -> None:
             assert playbook.stdout is not None
             text = playbook.stdout.read()
         assert playbook.returncode == 0, text
-        told = [(int(done.replace(",", "")), int(total.replace(",", ""))) for done, total, _left in LINE.findall(text)]
-        assert len(told) >= 3, text
-        assert told == sorted(told)
-        assert {total for _done, total in told} == {KEYS}
+        reported = [
+            (int(done.replace(",", "")), int(total.replace(",", ""))) for done, total, _left in LINE.findall(text)
+        ]
+        assert len(reported) >= 3, text
+        assert reported == sorted(reported)
+        assert {total for _done, total in reported} == {KEYS}
         assert int(servers.cli(port, "DBSIZE")) == KEYS

@@ -19,7 +19,7 @@ SETTINGS = {"maxmemory": "0", "cluster-allow-replica-migration": "no"}
 LAYOUT = ["0-5460", "5461-10922", "10923-16383"]
 
 
-def wish(servers: ValkeyServers, **more: object) -> dict[str, object]:
+def desired(servers: ValkeyServers, **more: object) -> dict[str, object]:
     names = {f"127.0.0.1:{port}": f"node{index + 1}:{port}" for index, port in enumerate(servers.ports)}
     return {"host": "127.0.0.1", "port": servers.ports[0], "names": names, **servers.login, **more}
 
@@ -56,7 +56,7 @@ def test_slots_go_where_they_are_assigned(version: str, secure: bool) -> None:
         fill(servers.ports[0], STRINGS, HASHES, servers.login)
         one, two, three, four = names(servers)
         with Load(servers.ports[0], STRINGS, servers.login) as load:
-            doubled = wish(servers, weights={one: 2, two: 2, three: 2, four: 2})
+            doubled = desired(servers, weights={one: 2, two: 2, three: 2, four: 2})
             planned = run_module("valkey_slots", doubled, check=True)
             weighed = run_module("valkey_slots", doubled)
             assert weighed["done"] == planned["plan"]
@@ -70,13 +70,13 @@ def test_slots_go_where_they_are_assigned(version: str, secure: bool) -> None:
             # A pin alone moves nothing else.
             first = int(next(node for node in weighed["nodes"] if node["name"] == two)["slots"].split("-")[0])
             wanted = f"{first} {first + 2}-{first + 4}"
-            pinned = run_module("valkey_slots", wish(servers, pins=[{"node": four, "slots": wanted}]))
+            pinned = run_module("valkey_slots", desired(servers, pins=[{"node": four, "slots": wanted}]))
             assert pinned["slots_moved"] == 4
             assert all(line.endswith(f"{two} -> {four}") for line in pinned["done"])
 
             # Drained node by node id: the others give nothing.
             me = servers.cli(servers.ports[3], "CLUSTER", "MYID")
-            drained = run_module("valkey_slots", wish(servers, drain=[me]))
+            drained = run_module("valkey_slots", desired(servers, drain=[me]))
             assert drained["slots_moved"] == 4100
             assert all(f" {four} -> " in line for line in drained["done"])
             assert counts(drained)[four] == 0
@@ -85,9 +85,9 @@ def test_slots_go_where_they_are_assigned(version: str, secure: bool) -> None:
             layout = [
                 {"node": f"127.0.0.1:{port}", "slots": text} for port, text in zip(servers.ports, LAYOUT, strict=False)
             ]
-            placed = run_module("valkey_slots", wish(servers, layout=layout))
+            placed = run_module("valkey_slots", desired(servers, layout=layout))
             assert [node["slots"] for node in placed["nodes"]] == [*LAYOUT, ""]
-            assert not run_module("valkey_slots", wish(servers, layout=layout))["changed"]
+            assert not run_module("valkey_slots", desired(servers, layout=layout))["changed"]
         assert load.seen["errors"] == load.seen["wrong"] == []
         assert missing(servers.ports[0], STRINGS, HASHES, servers.login) == []
         servers.witness()
@@ -97,7 +97,7 @@ def test_a_time_budget_goes_on_where_it_stopped() -> None:
     with ValkeyServers("8.1", 4, settings=SETTINGS) as servers:
         form(servers, 3)
         fill(servers.ports[0], STRINGS, HASHES)
-        even = wish(servers, weights={names(servers)[3]: 1}, time_budget=0.001)
+        even = desired(servers, weights={names(servers)[3]: 1}, time_budget=0.001)
         moved, left, calls = 0, 4096, 0
         while left:
             result = run_module("valkey_slots", {**even, "time_budget": 0.001 if not calls else 0})
@@ -149,7 +149,7 @@ def servers() -> Iterator[ValkeyServers]:
 def test_bad_input_changes_nothing(servers: ValkeyServers, asked: dict, message: str) -> None:
     called = {str(index + 1): f"node{index + 1}" for index in range(9)}
     given = {
-        **wish(servers),
+        **desired(servers),
         "names": {f"127.0.0.1:{port}": f"node{index + 1}" for index, port in enumerate(servers.ports)},
     }
     for option, value in asked.items():
@@ -176,7 +176,7 @@ def test_data_without_room_stays() -> None:
             used = int(servers.cli(port, "INFO", "memory").split("used_memory:")[1].split()[0])
             servers.cli(port, "CONFIG", "SET", "maxmemory", str(used + 1024 * 1024))
         before = servers.all("DBSIZE")
-        drain = wish(servers, drain=[names(servers)[2]])
+        drain = desired(servers, drain=[names(servers)[2]])
         for check in (True, False):
             message = fail_module("valkey_slots", drain, check=check)
             assert "no room for the data: node1" in message

@@ -25,9 +25,9 @@ def servers(request: pytest.FixtureRequest) -> Iterator[ValkeyServers]:
         yield running
 
 
-def step(servers: ValkeyServers, port: int, name: str, **told: str) -> str:
+def step(servers: ValkeyServers, port: int, name: str, **reported: str) -> str:
     """Run a step of the program for a server; return what it said. told: what systemd says."""
-    environment = {**os.environ, "PYTHONPATH": str(ROOT / ".link"), **told}
+    environment = {**os.environ, "PYTHONPATH": str(ROOT / ".link"), **reported}
     command = [sys.executable, PROGRAM, name, servers.folder / str(port) / "valkey.conf"]
     return subprocess.run(command, env=environment, capture_output=True, text=True, timeout=60, check=True).stdout
 

@@ -5,21 +5,21 @@ from __future__ import annotations
 
 import socket
 
-from ansible_collections.holdfast.persistence.plugins.modules.endpoint_check import is_silent, judge
+from ansible_collections.holdfast.persistence.plugins.modules.endpoint_check import evaluate, is_silent
 
 PLACES = [{"host": host, "port": 7001, "user": "orders"} for host in ("192.0.2.1", "192.0.2.2")]
 
 
 def test_a_host_that_is_down_is_no_problem_where_another_serves() -> None:
-    assert judge(PLACES, ["no answer", ""], [True, False]) == []
-    assert judge(PLACES, ["wrong password", ""], [False, False]) == ["wrong password"]
-    assert judge(PLACES, ["no answer", "wrong password"], [True, False]) == ["no answer", "wrong password"]
-    assert judge(PLACES, ["one", "two"], [True, True]) == ["one", "two"]
+    assert evaluate(PLACES, ["no answer", ""], [True, False]) == []
+    assert evaluate(PLACES, ["wrong password", ""], [False, False]) == ["wrong password"]
+    assert evaluate(PLACES, ["no answer", "wrong password"], [True, False]) == ["no answer", "wrong password"]
+    assert evaluate(PLACES, ["one", "two"], [True, True]) == ["one", "two"]
 
 
 def test_another_databases_login_proves_nothing() -> None:
     places = [{**place, "database": name} for place, name in zip(PLACES, ("orderdb", "reports"), strict=True)]
-    assert judge(places, ["no answer", ""], [True, False]) == ["no answer"]
+    assert evaluate(places, ["no answer", ""], [True, False]) == ["no answer"]
 
 
 def test_who_listens_is_not_silent() -> None:

@@ -8,7 +8,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.apt.availabil
     as_results,
     complaint,
     conflicts,
-    judge,
+    evaluate,
     missing,
     without_candidate,
 )
@@ -68,6 +68,6 @@ def test_a_complaint_is_an_error_before_a_warning() -> None:
 
 
 def test_nothing_is_said_of_lists_that_did_not_come_where_all_packages_are_known() -> None:
-    assert judge([], "Could not connect", "") == []
-    assert judge(["rclone"], "Could not connect", "") == [Unavailable("rclone", "Could not connect")]
-    assert as_results(judge([], "", "a : Depends: b")) == [{"package": "", "reason": "a : Depends: b"}]
+    assert evaluate([], "Could not connect", "") == []
+    assert evaluate(["rclone"], "Could not connect", "") == [Unavailable("rclone", "Could not connect")]
+    assert as_results(evaluate([], "", "a : Depends: b")) == [{"package": "", "reason": "a : Depends: b"}]

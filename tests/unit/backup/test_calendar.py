@@ -88,5 +88,5 @@ def test_any_text_is_taken_or_refused(text):
 @settings(max_examples=60, deadline=None)
 @given(EXPRESSIONS)
 def test_systemd_takes_what_is_taken_and_refuses_what_is_refused(expression):
-    told = subprocess.run(["systemd-analyze", "calendar", "--", expression], capture_output=True, check=False)
-    assert accepted(expression) == (told.returncode == 0), told.stderr.decode()
+    reported = subprocess.run(["systemd-analyze", "calendar", "--", expression], capture_output=True, check=False)
+    assert accepted(expression) == (reported.returncode == 0), reported.stderr.decode()

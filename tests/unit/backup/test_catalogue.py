@@ -64,7 +64,7 @@ def proof(label, verdict="proved", engine="postgresql", moment="2027-01-14T12:00
 
 
 def rules(limits, *found):
-    return {finding.rule for finding in backup_catalog.judge(entries(*found), limits, NOW)}
+    return {finding.rule for finding in backup_catalog.evaluate(entries(*found), limits, NOW)}
 
 
 def test_all_engines_are_in_one_list_the_newest_first():
@@ -106,7 +106,7 @@ def test_the_last_verdict_counts():
 
 def test_a_backup_too_old_or_missing_is_told():
     limits = {"postgresql": backup_catalog.Limits(good=DAY), "valkey": backup_catalog.Limits(good=DAY)}
-    found = backup_catalog.judge(entries(), limits, NOW)
+    found = backup_catalog.evaluate(entries(), limits, NOW)
     assert [finding.where for finding in found if finding.rule == "backup_overdue"] == ["postgresql", "valkey"]
     assert {finding.found for finding in found if finding.where == "valkey"} == {"no good backup"}
 

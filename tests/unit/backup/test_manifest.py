@@ -44,12 +44,12 @@ def test_a_manifest_is_read_as_it_was_written():
     st.dictionaries(st.text(max_size=5), st.integers(), max_size=3),
 )
 def test_any_manifest_that_can_be_written_is_read_the_same(files, position):
-    wish = replace(SET, files=tuple(manifest.File(name, size, DIGEST) for name, size in files), position=position)
+    desired = replace(SET, files=tuple(manifest.File(name, size, DIGEST) for name, size in files), position=position)
     try:
-        text = manifest.dump(wish)
+        text = manifest.dump(desired)
     except Refusal:
         return
-    assert manifest.parse(text) == wish
+    assert manifest.parse(text) == desired
     assert all(not name.startswith(("/", "../")) for name, _size in files)
 
 
@@ -165,19 +165,19 @@ def stored(root, label="20261126T041243Z-full"):
 
 
 def test_a_backup_on_disk_is_one_only_after_it_is_finished(tmp_path):
-    partial, wish = stored(tmp_path)
+    partial, desired = stored(tmp_path)
     assert store.read(str(tmp_path), "logical") == []
-    store.finish(partial, wish)
+    store.finish(partial, desired)
     (found,) = store.read(str(tmp_path), "logical", deep=True)
-    assert found.problems == () and found.manifest == wish
+    assert found.problems == () and found.manifest == desired
 
 
 def test_a_flipped_byte_is_found_by_a_deep_look_only(tmp_path):
     final = store.finish(*stored(tmp_path))
     with open(f"{final}/a.dat", "r+b") as file:
         file.write(b"C")
-    assert store.look(str(tmp_path), "logical", wish_label(final)).problems == ()
-    assert "another content" in store.look(str(tmp_path), "logical", wish_label(final), deep=True).problems[0]
+    assert store.inspect(str(tmp_path), "logical", wish_label(final)).problems == ()
+    assert "another content" in store.inspect(str(tmp_path), "logical", wish_label(final), deep=True).problems[0]
 
 
 def wish_label(path):

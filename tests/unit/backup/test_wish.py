@@ -4,12 +4,12 @@
 from __future__ import annotations
 
 import pytest
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.selection import parse_wish
+from ansible_collections.holdfast.persistence.plugins.module_utils.backup.selection import parse_desired
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 
 
 @pytest.mark.parametrize(
-    ("wish", "word"),
+    ("desired", "word"),
     [
         ({"source": "tape"}, "restore_source 'tape'"),
         ({"source": "logical"}, "restore_database is missing"),
@@ -23,10 +23,10 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.refusal impor
         ({"source": "logical", "database": "a", "when": "now"}, "when is unknown"),
     ],
 )
-def test_what_cannot_be_restored_is_refused(wish, word):
+def test_what_cannot_be_restored_is_refused(desired, word):
     with pytest.raises(Refusal, match=word):
-        parse_wish(wish)
+        parse_desired(desired)
 
 
 def test_a_wish_hides_its_password():
-    assert "secret" not in repr(parse_wish({"source": "logical", "database": "a", "password": "secret"}))
+    assert "secret" not in repr(parse_desired({"source": "logical", "database": "a", "password": "secret"}))

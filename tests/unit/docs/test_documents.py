@@ -103,8 +103,8 @@ def test_every_runbook_is_in_its_index() -> None:
 
 
 def test_every_critical_rule_of_the_check_has_a_runbook() -> None:
-    _intro, _heading, told = (ROOT / "docs/check.md").read_text(encoding="utf-8").partition("## Rules of")
-    rows = re.findall(r"^\| (`\w+`(?:, `\w+`)*) \| [^|]*critical", told, re.MULTILINE)
+    _intro, _heading, reported = (ROOT / "docs/check.md").read_text(encoding="utf-8").partition("## Rules of")
+    rows = re.findall(r"^\| (`\w+`(?:, `\w+`)*) \| [^|]*critical", reported, re.MULTILINE)
     critical = {name for row in rows for name in re.findall(r"`(\w+)`", row)}
     for source in ("etcd/cluster.py", "valkey/rules.py"):
         text = (ROOT / "plugins/module_utils" / source).read_text(encoding="utf-8")

@@ -11,7 +11,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.etcd.cluster 
     Cluster,
     Member,
     Status,
-    judge,
+    evaluate,
     parse_alarms,
     parse_members,
     parse_status,
@@ -36,7 +36,7 @@ THREE = cluster(member(1), member(2), member(3))
 
 
 def rules(found, **options):
-    return {(finding.rule, finding.severity) for finding in judge(found, **options)}
+    return {(finding.rule, finding.severity) for finding in evaluate(found, **options)}
 
 
 def test_answers_of_the_gateway():
@@ -66,7 +66,7 @@ def test_answers_of_the_gateway():
 
 
 def test_healthy_cluster_has_no_findings():
-    assert judge(THREE) == []
+    assert evaluate(THREE) == []
     assert THREE.leader == THREE.members[0]
     assert (THREE.quorum, THREE.margin) == (2, 1)
 
@@ -122,7 +122,7 @@ def test_members_that_formed_clusters_of_their_own_are_seen():
 
 
 def test_alarm_names_its_member():
-    (finding,) = judge(dataclasses.replace(THREE, alarms=(Alarm("2", "NOSPACE"),)))
+    (finding,) = evaluate(dataclasses.replace(THREE, alarms=(Alarm("2", "NOSPACE"),)))
     assert (
         finding.where == "node2"
         and "no failover is possible" in finding.found

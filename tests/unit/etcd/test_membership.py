@@ -8,7 +8,7 @@ import re
 import pytest
 from ansible_collections.holdfast.persistence.plugins.module_utils.etcd.cluster import Cluster, Member, Status
 from ansible_collections.holdfast.persistence.plugins.module_utils.etcd.membership import (
-    Wish,
+    DesiredState,
     initial_cluster,
     plan,
 )
@@ -31,8 +31,8 @@ def member(number, *, up=True, started=True, learner=False):
     )
 
 
-def wish(number, state, **changes):
-    return Wish(f"node{number}", f"https://198.18.0.{number}:2380", state, **changes)
+def desired(number, state, **changes):
+    return DesiredState(f"node{number}", f"https://198.18.0.{number}:2380", state, **changes)
 
 
 THREE = Cluster((member(1), member(2), member(3)))
@@ -43,7 +43,7 @@ def steps(cluster, asked):
 
 
 def test_a_new_host_is_added_as_a_learner_and_starts_with_all_members():
-    asked = wish(4, "joined", has_data=False)
+    asked = desired(4, "joined", has_data=False)
     assert steps(THREE, asked) == [("add", "")]
     after = Cluster((*THREE.members, member(4, started=False, learner=True)))
     assert steps(after, asked) == []
@@ -52,44 +52,44 @@ def test_a_new_host_is_added_as_a_learner_and_starts_with_all_members():
 
 def test_a_member_that_lost_its_data_is_removed_and_joins_anew():
     cluster = Cluster((member(1), member(2), member(3, up=False)))
-    assert steps(cluster, wish(3, "joined", has_data=False)) == [("remove", "3"), ("add", "")]
-    assert steps(cluster, wish(3, "joined", has_data=True)) == []
-    assert steps(cluster, wish(3, "joined")) == []
+    assert steps(cluster, desired(3, "joined", has_data=False)) == [("remove", "3"), ("add", "")]
+    assert steps(cluster, desired(3, "joined", has_data=True)) == []
+    assert steps(cluster, desired(3, "joined")) == []
 
 
 def test_a_founder_that_never_ran_just_starts():
     cluster = Cluster((member(1), member(2), member(3, started=False)))
-    assert steps(cluster, wish(3, "joined", has_data=False)) == []
+    assert steps(cluster, desired(3, "joined", has_data=False)) == []
 
 
 def test_data_of_a_removed_member_is_refused():
     with pytest.raises(Refusal, match="does not know it"):
-        plan(THREE, wish(4, "joined", has_data=True))
+        plan(THREE, desired(4, "joined", has_data=True))
 
 
 def test_one_learner_at_a_time():
     cluster = Cluster((*THREE.members, member(4, learner=True)))
     with pytest.raises(Refusal, match="node4 is still a learner"):
-        plan(cluster, wish(5, "joined", has_data=False))
-    assert steps(cluster, wish(4, "joined", has_data=False)) == [("remove", "4"), ("add", "")]
+        plan(cluster, desired(5, "joined", has_data=False))
+    assert steps(cluster, desired(4, "joined", has_data=False)) == [("remove", "4"), ("add", "")]
 
 
 def test_a_name_at_another_address_is_refused():
     with pytest.raises(Refusal, match=re.escape("not at https://198.18.0.9:2380")):
-        plan(THREE, Wish("node3", "https://198.18.0.9:2380", "joined", False))
+        plan(THREE, DesiredState("node3", "https://198.18.0.9:2380", "joined", False))
 
 
 def test_a_learner_is_promoted_once():
     cluster = Cluster((*THREE.members, member(4, learner=True)))
-    assert steps(cluster, wish(4, "voting")) == [("promote", "4")]
-    assert steps(THREE, wish(3, "voting")) == []
+    assert steps(cluster, desired(4, "voting")) == [("promote", "4")]
+    assert steps(THREE, desired(3, "voting")) == []
     with pytest.raises(Refusal, match=r"add it first \(site\.yml\)"):
-        plan(THREE, wish(4, "voting"))
+        plan(THREE, desired(4, "voting"))
 
 
 @pytest.mark.parametrize("spare", [0, 1])
 def test_removal_keeps_what_is_asked_for(spare):
-    asked = wish(3, "absent", spare=spare)
+    asked = desired(3, "absent", spare=spare)
     if spare:
         with pytest.raises(Refusal, match="1 more may be lost"):
             plan(THREE, asked)
@@ -100,7 +100,7 @@ def test_removal_keeps_what_is_asked_for(spare):
 
 def test_the_last_voter_stays():
     with pytest.raises(Refusal, match="it is the last voter"):
-        plan(Cluster((member(1),)), wish(1, "absent", spare=0))
+        plan(Cluster((member(1),)), desired(1, "absent", spare=0))
 
 
 @given(st.lists(st.booleans(), min_size=1, max_size=7), st.integers(0, 6), st.integers(0, 2))
@@ -108,7 +108,7 @@ def test_after_a_removal_that_is_allowed_the_cluster_decides_and_may_lose_as_man
     index %= len(up)
     cluster = Cluster(tuple(member(number, up=alive) for number, alive in enumerate(up, 1)))
     try:
-        planned = plan(cluster, wish(index + 1, "absent", spare=spare))
+        planned = plan(cluster, desired(index + 1, "absent", spare=spare))
     except Refusal:
         left = Cluster(cluster.members[:index] + cluster.members[index + 1 :])
         assert not left.members or left.margin < spare
@@ -118,27 +118,27 @@ def test_after_a_removal_that_is_allowed_the_cluster_decides_and_may_lose_as_man
 
 
 def test_a_member_moves_to_another_address_under_its_name():
-    moved = Wish("node3", "https://198.18.9.3:2380", "moved")
+    moved = DesiredState("node3", "https://198.18.9.3:2380", "moved")
     assert steps(THREE, moved) == [("update", "3")]
-    assert steps(THREE, wish(3, "moved")) == []
+    assert steps(THREE, desired(3, "moved")) == []
     with pytest.raises(Refusal, match="still the address of node2"):
-        plan(THREE, Wish("node3", "https://198.18.0.2:2380", "moved"))
+        plan(THREE, DesiredState("node3", "https://198.18.0.2:2380", "moved"))
     with pytest.raises(Refusal, match="not a member"):
-        plan(THREE, wish(4, "moved"))
+        plan(THREE, desired(4, "moved"))
     with pytest.raises(Refusal, match=r"renumber\.yml"):
-        plan(THREE, Wish("node3", "https://198.18.9.3:2380", "joined", has_data=True))
+        plan(THREE, DesiredState("node3", "https://198.18.9.3:2380", "joined", has_data=True))
 
 
 @pytest.mark.parametrize(
     ("asked", "gone", "new"),
     [
         (
-            Wish("node3", "https://198.18.9.3:2380", "moved"),
+            DesiredState("node3", "https://198.18.9.3:2380", "moved"),
             "node3 (voter) at https://198.18.0.3:2380\n",
             "node3 (voter) at https://198.18.9.3:2380\n",
         ),
-        (wish(3, "absent", spare=0), "node3 (voter) at https://198.18.0.3:2380\n", None),
-        (wish(4, "joined", has_data=False), None, "node4 (learner) at https://198.18.0.4:2380\n"),
+        (desired(3, "absent", spare=0), "node3 (voter) at https://198.18.0.3:2380\n", None),
+        (desired(4, "joined", has_data=False), None, "node4 (learner) at https://198.18.0.4:2380\n"),
     ],
 )
 def test_check_mode_shows_the_members_as_they_would_be(asked, gone, new):

@@ -10,8 +10,8 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.refusal impor
 
 
 def row(schema, name, columns, key, sequence=None):
-    told = [{"name": column, "type": "text", "required": False} for column in columns]
-    return {"schema": schema, "name": name, "columns": told, "key": list(key), "sequence": sequence}
+    reported = [{"name": column, "type": "text", "required": False} for column in columns]
+    return {"schema": schema, "name": name, "columns": reported, "key": list(key), "sequence": sequence}
 
 
 def default(*more, sequence="public.journal_ordering_seq"):

@@ -94,12 +94,12 @@ def edited(change):
 @pytest.mark.parametrize(
     ("change", "words"),
     [
-        (lambda told: told.update(version=3), "format version 3; this release reads 1, 2. Use a newer release"),
-        (lambda told: told.update(format="tar"), "is not an archive of events"),
-        (lambda told: told.pop("shape"), "does not describe an archive"),
-        (lambda told: told.update(kind="tape"), "does not describe an archive"),
+        (lambda reported: reported.update(version=3), "format version 3; this release reads 1, 2. Use a newer release"),
+        (lambda reported: reported.update(format="tar"), "is not an archive of events"),
+        (lambda reported: reported.pop("shape"), "does not describe an archive"),
+        (lambda reported: reported.update(kind="tape"), "does not describe an archive"),
         (
-            lambda told: told["parts"][0].update(file="elsewhere.zst"),
+            lambda reported: reported["parts"][0].update(file="elsewhere.zst"),
             "elsewhere.zst is a part of the archive, but none of its files",
         ),
     ],

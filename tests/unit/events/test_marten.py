@@ -118,7 +118,7 @@ def test_numbers_are_drawn_while_events_are_written_in_order():
 def test_the_check_of_each_row_is_left_out_for_the_events_of_a_batch_alone():
     statements = marten.batch_statements(SHAPE, 1, 10, True, COLUMNS, together=True)
     (written,) = (number for number, text in enumerate(statements) if "nextval" in text)
-    assert statements[written - 1 : written + 2 : 2] == [references.judge(SHAPE, "touched"), references.ASKED]
+    assert statements[written - 1 : written + 2 : 2] == [references.evaluate(SHAPE, "touched"), references.ASKED]
     plain = marten.batch_statements(SHAPE, 1, 10, True, COLUMNS)
     assert [text for text in statements if "session_replication_role" not in text] == plain
 

@@ -104,22 +104,27 @@ def test_a_write_acknowledged_after_the_read_began_may_be_missed() -> None:
     assert age == 0.0
 
 
-def looks(node: str, times: list[float], *, writable: bool = True, timeline: int = 1) -> list[Probe]:
+def inspections(node: str, times: list[float], *, writable: bool = True, timeline: int = 1) -> list[Probe]:
     return [Probe(node, at, at + 0.01, writable, timeline) for at in times]
 
 
 def test_two_writers_at_one_time_are_found() -> None:
-    probes = [*looks("a", [1.0, 1.1, 1.2, 1.3]), *looks("b", [1.15], timeline=2)]
+    probes = [*inspections("a", [1.0, 1.1, 1.2, 1.3]), *inspections("b", [1.15], timeline=2)]
     assert kinds(checker.check_writers(probes)) == ["two writers"]
 
 
 @pytest.mark.parametrize(
     "probes",
     [
-        [*looks("a", [1.0, 1.1]), *looks("b", [1.2, 1.3], timeline=2)],
-        [*looks("a", [1.0]), *looks("a", [1.1], writable=False), *looks("b", [1.15]), *looks("a", [1.2])],
+        [*inspections("a", [1.0, 1.1]), *inspections("b", [1.2, 1.3], timeline=2)],
+        [
+            *inspections("a", [1.0]),
+            *inspections("a", [1.1], writable=False),
+            *inspections("b", [1.15]),
+            *inspections("a", [1.2]),
+        ],
         # It followed the other and came back between two looks.
-        [*looks("a", [1.0]), *looks("b", [2.0], timeline=2), *looks("a", [3.0], timeline=3)],
+        [*inspections("a", [1.0]), *inspections("b", [2.0], timeline=2), *inspections("a", [3.0], timeline=3)],
     ],
 )
 def test_one_writer_after_the_other_is_right(probes: list[Probe]) -> None:
@@ -174,7 +179,7 @@ def test_served_are_ways_whose_writes_began_later_and_were_acknowledged(
 
 
 def test_another_server_has_taken_over_when_it_was_first_seen_to_take_writes() -> None:
-    probes = [*looks("a", [1.0, 6.0]), *looks("b", [4.0], writable=False), *looks("b", [7.0, 8.0])]
+    probes = [*inspections("a", [1.0, 6.0]), *inspections("b", [4.0], writable=False), *inspections("b", [7.0, 8.0])]
     assert checker.taken_over(probes, "a", 3.0) == pytest.approx(7.01)
     assert checker.taken_over(probes, "b", 3.0) == pytest.approx(6.01)
     assert checker.taken_over(probes, "a, b", 3.0) is None

@@ -26,9 +26,9 @@ def well() -> dict[str, Look | None]:
 
 
 def test_a_look_has_what_a_host_said() -> None:
-    look = health.parse(SAID)
-    assert look.etcd and look.postgresql["primary"] and VIP in look.addresses
-    assert look.instances == (
+    inspect = health.parse(SAID)
+    assert inspect.etcd and inspect.postgresql["primary"] and VIP in inspect.addresses
+    assert inspect.instances == (
         Instance(7001, "master", linked=False, cluster_ok=True),
         Instance(7002, "slave", linked=True, cluster_ok=True),
     )
@@ -66,12 +66,12 @@ def test_a_host_that_cannot_be_asked_is_sick() -> None:
 
 
 def test_most_primaries_on_one_host_count_where_that_is_asked_for() -> None:
-    looks = well()
-    node1 = looks["node1"]
+    inspections = well()
+    node1 = inspections["node1"]
     assert node1
     both = tuple(replace(i, role="master") for i in node1.instances)
     idle = tuple(replace(i, role="slave", linked=True) for i in node1.instances)
-    looks["node1"] = replace(node1, instances=both)
-    looks["node3"] = replace(looks["node3"] or Look(), instances=idle)
-    assert health.sickness(looks, VIP, spread=False) == ""
-    assert health.sickness(looks, VIP) == "node1 has most of Valkey's primaries"
+    inspections["node1"] = replace(node1, instances=both)
+    inspections["node3"] = replace(inspections["node3"] or Look(), instances=idle)
+    assert health.sickness(inspections, VIP, spread=False) == ""
+    assert health.sickness(inspections, VIP) == "node1 has most of Valkey's primaries"

@@ -39,8 +39,8 @@ def test_a_failed_campaign_names_what_failed_and_nothing_else() -> None:
 
 
 def test_looks_of_one_server_become_one_span_until_it_stops_writing() -> None:
-    looks = [Probe("a", t / 10, t / 10 + 0.01, t < 20) for t in range(30)]
-    assert [(node, start) for node, start, _end in report.leaders(looks)] == [("a", 0.0)]
+    inspections = [Probe("a", t / 10, t / 10 + 0.01, t < 20) for t in range(30)]
+    assert [(node, start) for node, start, _end in report.leaders(inspections)] == [("a", 0.0)]
 
 
 def test_the_timeline_is_well_formed_whatever_the_names() -> None:

@@ -29,8 +29,8 @@ def test_other_faults_freeze_nothing() -> None:
 
 
 def test_looks_in_a_frozen_time_are_left_out() -> None:
-    looks = [Probe("a", at, at + 0.1, writable=True) for at in (0.5, 3.0, 9.5)]
-    assert [look.start for look in verdicts.outside(looks, [(1.0, 9.0)])] == [0.5, 9.5]
+    inspections = [Probe("a", at, at + 0.1, writable=True) for at in (0.5, 3.0, 9.5)]
+    assert [inspect.start for inspect in verdicts.outside(inspections, [(1.0, 9.0)])] == [0.5, 9.5]
 
 
 def history(*operations: Operation) -> History:

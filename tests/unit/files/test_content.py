@@ -56,12 +56,12 @@ def test_what_is_judged_wrong_leaves_the_old_file(tmp_path: Path) -> None:
     path.write_text("old")
     seen = []
 
-    def judge(beside: str) -> None:
+    def evaluate(beside: str) -> None:
         seen.append(read_text(beside))
         raise ValueError("wrong")
 
     with pytest.raises(ValueError, match="wrong"):
-        replace_file(str(path), "new", mode=0o600, judge=judge)
+        replace_file(str(path), "new", mode=0o600, evaluate=evaluate)
     assert seen == ["new"]
     assert path.read_text() == "old"
     assert list(tmp_path.iterdir()) == [path]

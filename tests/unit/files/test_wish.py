@@ -5,14 +5,14 @@ from __future__ import annotations
 
 import pytest
 from ansible_collections.holdfast.persistence.plugins.module_utils.files.state import (
-    FileWish,
+    DesiredFile,
     Found,
     compare,
     parse_mode,
     show,
 )
 
-WISH = FileWish("/etc/x", "a\nb\n", "root", "root", 0o644)
+WISH = DesiredFile("/etc/x", "a\nb\n", "root", "root", 0o644)
 SAME = Found("file", b"a\nb\n", "root", "root", 0o644)
 
 
@@ -43,19 +43,19 @@ def test_each_difference_is_told(found, reason, rewrite):
 
 def test_folder_in_the_place_of_a_file_is_never_replaced():
     assert compare(WISH, Found("folder")).blocker
-    assert compare(FileWish("/etc/x", None, "root", "root", 0o755), SAME).blocker
+    assert compare(DesiredFile("/etc/x", None, "root", "root", 0o755), SAME).blocker
 
 
 def test_folder_has_only_owner_and_mode():
-    wish = FileWish("/etc/x", None, "root", "root", 0o755)
-    assert not compare(wish, Found("folder", b"", "root", "root", 0o755))
-    assert compare(wish, Found()).rewrite
+    desired = DesiredFile("/etc/x", None, "root", "root", 0o755)
+    assert not compare(desired, Found("folder", b"", "root", "root", 0o755))
+    assert compare(desired, Found()).rewrite
 
 
 def test_sensitive_content_never_shows():
-    wish = FileWish("/etc/key", "secret\n", "root", "root", 0o600, sensitive=True)
+    desired = DesiredFile("/etc/key", "secret\n", "root", "root", 0o600, sensitive=True)
     found = Found("file", b"older\n", "root", "root", 0o600)
-    assert show(wish, found, compare(wish, found)) == "# /etc/key content differs\n"
+    assert show(desired, found, compare(desired, found)) == "# /etc/key content differs\n"
 
 
 def test_mode_is_octal_text():

@@ -286,10 +286,10 @@ def test_valkey_is_kept(made: Plan) -> None:
     assert found["valkey_node_timeout"] == 15000
     assert found["valkey_settings"] == {"hz": "20"}
     assert found["valkey_users"] == [{"name": "cart", "rules": "~cart:* resetchannels -@all +@read +@write"}]
-    told = texts(made, "decide")
-    assert "this is Redis" in told
-    assert "without TLS" in told
-    assert "clients log in as the user default" in told
+    reported = texts(made, "decide")
+    assert "this is Redis" in reported
+    assert "without TLS" in reported
+    assert "clients log in as the user default" in reported
     assert "all but the newest" in texts(made, "secret")
 
 
@@ -317,7 +317,7 @@ def write(made: Plan, folder: Path) -> dict[str, str]:
 
 def test_preflight_takes_what_was_written(read, made: Plan, tmp_path: Path) -> None:
     write(made, tmp_path)
-    verdict = validation.judge(read(tmp_path))
+    verdict = validation.evaluate(read(tmp_path))
     # A backup is what the cluster lacked, and the pools of three hosts together were more than PostgreSQL takes.
     assert validation.render([problem for problem in verdict.problems if problem.rule != "pool_size"]) == ""
     inventory = read(tmp_path)

@@ -37,18 +37,18 @@ SECRET_REFERENCES = jmespath.compile(
 )
 
 
-def everything(wish: Any) -> list[dict[str, Any]]:
-    return [item for part in render.files(wish, CERTIFICATES).values() for item in part]
+def everything(desired: Any) -> list[dict[str, Any]]:
+    return [item for part in render.files(desired, CERTIFICATES).values() for item in part]
 
 
-def one(wish: Any, kind: str, name: str = "") -> dict[str, Any]:
-    (found,) = [m for m in everything(wish) if m["kind"] == kind and name in ("", m["metadata"]["name"])]
+def one(desired: Any, kind: str, name: str = "") -> dict[str, Any]:
+    (found,) = [m for m in everything(desired) if m["kind"] == kind and name in ("", m["metadata"]["name"])]
     return found
 
 
-@pytest.mark.parametrize("wish", VARIANTS)
-def test_core_kinds_fit_the_schema_of_kubernetes(wish: Any) -> None:
-    core = [item for item in everything(wish) if "cnpg.io" not in item["apiVersion"]]
+@pytest.mark.parametrize("desired", VARIANTS)
+def test_core_kinds_fit_the_schema_of_kubernetes(desired: Any) -> None:
+    core = [item for item in everything(desired) if "cnpg.io" not in item["apiVersion"]]
     assert len(core) > 2
     for item in core:
         kubernetes_validate.validate(item, VERSION, strict=True)
@@ -61,9 +61,9 @@ def test_the_schema_refuses_what_is_wrong() -> None:
         kubernetes_validate.validate(wrong, VERSION, strict=True)
 
 
-@pytest.mark.parametrize("wish", VARIANTS)
-def test_nothing_secret_stands_outside_of_secrets(wish: Any) -> None:
-    for name, manifests in render.files(wish, CERTIFICATES).items():
+@pytest.mark.parametrize("desired", VARIANTS)
+def test_nothing_secret_stands_outside_of_secrets(desired: Any) -> None:
+    for name, manifests in render.files(desired, CERTIFICATES).items():
         assert (
             {item["kind"] for item in manifests} == {"Secret"}
             if name == render.SECRETS
@@ -73,9 +73,9 @@ def test_nothing_secret_stands_outside_of_secrets(wish: Any) -> None:
         assert name == render.SECRETS or not [word for word in PASSWORDS if word in text]
 
 
-@pytest.mark.parametrize("wish", VARIANTS)
-def test_every_secret_that_is_named_exists_and_names_are_unique(wish: Any) -> None:
-    manifests = everything(wish)
+@pytest.mark.parametrize("desired", VARIANTS)
+def test_every_secret_that_is_named_exists_and_names_are_unique(desired: Any) -> None:
+    manifests = everything(desired)
     names = [(item["kind"], item["metadata"]["name"]) for item in manifests]
     assert len(names) == len(set(names))
     secrets = {name for kind, name in names if kind == "Secret"}
@@ -143,7 +143,7 @@ def test_another_password_starts_pods_anew() -> None:
 
 
 @pytest.mark.parametrize(
-    ("wish", "said"),
+    ("desired", "said"),
     [
         (tier(kubernetes_image=""), "kubernetes_image is empty"),
         (tier(kubernetes_namespace="My_Space"), "kubernetes_namespace is 'My_Space'"),
@@ -176,9 +176,9 @@ def test_another_password_starts_pods_anew() -> None:
         (replace(tier(), valkey=None, postgresql=None), "nothing to render"),
     ],
 )
-def test_what_cannot_work_is_refused_in_words(wish: Any, said: str) -> None:
+def test_what_cannot_work_is_refused_in_words(desired: Any, said: str) -> None:
     with pytest.raises(Refusal) as refused:
-        render.files(wish, {})
+        render.files(desired, {})
     assert said in str(refused.value)
 
 

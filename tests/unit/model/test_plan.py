@@ -17,7 +17,7 @@ from hypothesis import strategies as st
 from plans import HOSTS, ROOT, plan
 
 SECRET = "secret-canary"
-EVERYTHING = {name: HOSTS[:2] for name in ("etcd", "postgresql", "balancer", "valkey", "backup", "monitoring")}
+EVERYTHING = dict.fromkeys(("etcd", "postgresql", "balancer", "valkey", "backup", "monitoring"), HOSTS[:2])
 WITH_SECRETS: dict[str, Any] = {
     "patroni_users": [{"name": "orders", "password": SECRET}],
     "valkey_users": [{"name": "orders", "password": SECRET}],

@@ -73,7 +73,7 @@ def settings(folder: Path, **parts: Any) -> dict[str, Any]:
     }  # fmt: skip
 
 
-def told(program: ModuleType, folder: Path, collector: Any, answers: dict[str, Any]) -> dict[str, Any]:
+def reported(program: ModuleType, folder: Path, collector: Any, answers: dict[str, Any]) -> dict[str, Any]:
     """Let the collector read these answers; return the findings that holdfast-check reads."""
 
     def reader(name: str) -> Any:
@@ -96,7 +96,7 @@ def test_a_healthy_host_has_no_finding(program: ModuleType, tmp_path: Path) -> N
         "routes": [ROUTE],
         "guard": {},
     }
-    assert told(program, tmp_path, collector, answers) == {"errors": {}, "findings": []}
+    assert reported(program, tmp_path, collector, answers) == {"errors": {}, "findings": []}
     text = (tmp_path / "holdfast.prom").read_text()
     assert 'holdfast_postgresql_lag_bytes{member="node2"} 0\n' in text
     assert 'holdfast_route_member{port="read_write",member="node1"} 1\n' in text
@@ -106,19 +106,19 @@ def test_the_leaders_host_judges_replication_as_the_role_asks(
     program: ModuleType, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """With real settings, by name, and the real rules: only servers and Patroni are made up."""
-    wish = declared()
+    desired = declared()
     values = {
         "members": [{"name": "node1", "host": "192.0.2.1", "port": 5432}],
         "patroni_urls": [],
         "synchronous_mode": "quorum",
     }
-    wish["check"] |= values
+    desired["check"] |= values
     monkeypatch.setattr(program, "find_driver", lambda: None)
     monkeypatch.setattr(checking, "read_servers", lambda _targets, _access, _driver: [PRIMARY, REPLICA])
-    readers = program.Readers(settings(tmp_path, postgresql=wish), {"patroni": PATRONI})
+    readers = program.Readers(settings(tmp_path, postgresql=desired), {"patroni": PATRONI})
     answer = readers.replication()
     assert [member["lag_bytes"] for member in answer["members"]] == [None, 0]
-    assert wish["check"]["client_cert"].endswith(f"/{wish['check']['login_user']}.pem")
+    assert desired["check"]["client_cert"].endswith(f"/{desired['check']['login_user']}.pem")
 
 
 VIEW = f"{'a' * 40} 192.0.2.1:7001@17001 myself,master - 0 0 1 connected 0-16383"
@@ -160,19 +160,19 @@ def test_an_answer_of_another_shape_costs_one_part(
         "holdfast_guard_out",
     }
     for _turn in range(2):
-        found = told(program, tmp_path, collector, {**SOUND, part: answer})
+        found = reported(program, tmp_path, collector, {**SOUND, part: answer})
         assert list(found["errors"]) == [part]
     text = (tmp_path / "holdfast.prom").read_text()
     assert f'holdfast_collect_failed{{part="{part}"}} 1\n' in text
     assert {name for name in names if f"\n{name}" not in text} == {lost} & names
     assert capsys.readouterr().err.count(f"{part}: an answer of unexpected shape") == 1
 
-    assert told(program, tmp_path, collector, SOUND if part in SOUND else {**SOUND, part: []})["errors"] == {}
+    assert reported(program, tmp_path, collector, SOUND if part in SOUND else {**SOUND, part: []})["errors"] == {}
 
 
 def test_a_host_without_units_and_certificates_still_tells(program: ModuleType, tmp_path: Path) -> None:
     collector = program.Collector(settings(tmp_path), "1.0.0")
-    assert told(program, tmp_path, collector, {"guard": {}})["errors"] == {}
+    assert reported(program, tmp_path, collector, {"guard": {}})["errors"] == {}
 
 
 def serve(path: Path, answers: dict[str, str]) -> socket.socket:
@@ -197,13 +197,13 @@ def test_while_one_valkey_server_loads_the_others_tell(program: ModuleType, tmp_
     well = {"secret": "+OK", "INFO": f"cluster_state:ok\r\n{INFO}", "NODES": VIEW}
     loading = "-LOADING Valkey is loading the dataset in memory"
     servers = {7001: {"secret": "+OK", "INFO": loading}, 7002: well, 7003: {"secret": "-WRONGPASS no such user"}}
-    wish = {
+    desired = {
         "servers": [[port, str(tmp_path / f"{port}")] for port in (*servers, 7004)],
         "username": "watcher",
         "password": "secret",
     }
     listeners = [serve(tmp_path / f"{port}", answers) for port, answers in servers.items()]
-    collector = program.Collector(settings(tmp_path, valkey=wish), "1.0.0")
+    collector = program.Collector(settings(tmp_path, valkey=desired), "1.0.0")
     collector._parts = [part for part in collector._parts if part[0].startswith("valkey ")]
     collector.turn()
     for listener in listeners:
@@ -224,7 +224,7 @@ def test_a_valkey_server_that_stands_still_is_down(
         silent.bind("silent")
         silent.listen(1)
         # The first ones wait for an answer, the others find the queue full.
-        assert [readers.valkey(7001, "silent") for _look in range(4)] == [(7001, None)] * 4
+        assert [readers.valkey(7001, "silent") for _inspect in range(4)] == [(7001, None)] * 4
 
 
 def test_a_run_between_two_looks_is_told_for_a_minute(
@@ -241,7 +241,7 @@ def test_a_run_between_two_looks_is_told_for_a_minute(
 
 def test_long_work_is_a_metric_once_for_each_name(program: ModuleType, tmp_path: Path) -> None:
     pieces = [Work("Moving slots", 10, done=25, total=100), Work("Moving slots", 5), Work("Waiting", 3)]
-    told(program, tmp_path, program.Collector(settings(tmp_path), "1.0.0"), {"work": pieces})
+    reported(program, tmp_path, program.Collector(settings(tmp_path), "1.0.0"), {"work": pieces})
     assert set(re.findall("^holdfast_work_(.*)", (tmp_path / "holdfast.prom").read_text(), re.MULTILINE)) == {
         'seconds{operation="Moving slots"} 10',
         'done_ratio{operation="Moving slots"} 0.25',

@@ -47,8 +47,8 @@ def test_every_rule_is_judged_here_or_elsewhere() -> None:
 
 def test_the_page_names_what_hosts_do_not_judge() -> None:
     page = (rooms.ROOT / "docs/monitoring.md").read_text(encoding="utf-8")
-    told = page.partition("judged by `check.yml` alone:")[2].partition("\n\n")[0]
-    assert re.findall(r"`(\w+)`", told) == sorted(rules.ELSEWHERE)
+    reported = page.partition("judged by `check.yml` alone:")[2].partition("\n\n")[0]
+    assert re.findall(r"`(\w+)`", reported) == sorted(rules.ELSEWHERE)
 
 
 def test_a_rule_that_holds_has_a_sample_too() -> None:

@@ -46,9 +46,9 @@ def patronis_patch(config: dict, data: dict) -> bool:
     return changed
 
 
-def has(config: dict, wish: dict) -> bool:
+def has(config: dict, desired: dict) -> bool:
     """Whether config is as wished, values compared as Patroni compares them."""
-    for key, value in wish.items():
+    for key, value in desired.items():
         if value is None:
             if config.get(key) is not None:
                 return False
@@ -61,61 +61,61 @@ def has(config: dict, wish: dict) -> bool:
 
 
 @given(TREES, WISHES)
-def test_the_patch_leads_to_the_wish(current: dict, wish: dict) -> None:
+def test_the_patch_leads_to_the_wish(current: dict, desired: dict) -> None:
     after = copy.deepcopy(current)
-    patronis_patch(after, patch_for(current, wish))
-    assert has(after, wish)
+    patronis_patch(after, patch_for(current, desired))
+    assert has(after, desired)
 
 
 @given(TREES, WISHES, st.booleans())
-def test_a_second_patch_is_empty(current: dict, wish: dict, purge: bool) -> None:
+def test_a_second_patch_is_empty(current: dict, desired: dict, purge: bool) -> None:
     after = copy.deepcopy(current)
-    patronis_patch(after, patch_for(current, wish, purge=purge))
-    assert patch_for(after, wish, purge=purge) == {}
+    patronis_patch(after, patch_for(current, desired, purge=purge))
+    assert patch_for(after, desired, purge=purge) == {}
 
 
 @given(TREES, WISHES, st.booleans())
-def test_an_empty_patch_is_the_only_one_that_changes_nothing(current: dict, wish: dict, purge: bool) -> None:
-    patch = patch_for(current, wish, purge=purge)
+def test_an_empty_patch_is_the_only_one_that_changes_nothing(current: dict, desired: dict, purge: bool) -> None:
+    patch = patch_for(current, desired, purge=purge)
     assert patronis_patch(copy.deepcopy(current), patch) is bool(patch)
 
 
 @given(TREES, WISHES, st.booleans())
-def test_the_prediction_is_what_patroni_does(current: dict, wish: dict, purge: bool) -> None:
-    patch = patch_for(current, wish, purge=purge)
+def test_the_prediction_is_what_patroni_does(current: dict, desired: dict, purge: bool) -> None:
+    patch = patch_for(current, desired, purge=purge)
     after = copy.deepcopy(current)
     patronis_patch(after, patch)
     assert apply_patch(current, patch) == after
 
 
 @given(TREES, WISHES)
-def test_without_purge_only_declared_keys_are_touched(current: dict, wish: dict) -> None:
-    after = apply_patch(current, patch_for(current, wish))
-    assert {key: value for key, value in after.items() if key not in wish} == {
-        key: value for key, value in current.items() if key not in wish
+def test_without_purge_only_declared_keys_are_touched(current: dict, desired: dict) -> None:
+    after = apply_patch(current, patch_for(current, desired))
+    assert {key: value for key, value in after.items() if key not in desired} == {
+        key: value for key, value in current.items() if key not in desired
     }
 
 
 @given(TREES, WISHES)
-def test_purge_leaves_only_what_is_declared_or_kept(current: dict, wish: dict) -> None:
-    after = apply_patch(current, patch_for(current, wish, purge=True))
-    assert set(after) <= set(wish) | KEPT_KEYS
-    for key in KEPT_KEYS - set(wish):
+def test_purge_leaves_only_what_is_declared_or_kept(current: dict, desired: dict) -> None:
+    after = apply_patch(current, patch_for(current, desired, purge=True))
+    assert set(after) <= set(desired) | KEPT_KEYS
+    for key in KEPT_KEYS - set(desired):
         assert after.get(key) == current.get(key)
 
 
 @given(TREES, WISHES)
-def test_nothing_given_is_changed(current: dict, wish: dict) -> None:
-    before = copy.deepcopy((current, wish))
-    apply_patch(current, patch_for(current, wish, purge=True))
-    assert (current, wish) == before
+def test_nothing_given_is_changed(current: dict, desired: dict) -> None:
+    before = copy.deepcopy((current, desired))
+    apply_patch(current, patch_for(current, desired, purge=True))
+    assert (current, desired) == before
 
 
 def test_patch_is_the_smallest() -> None:
     current = {"ttl": 30, "postgresql": {"use_slots": True, "parameters": {"max_connections": 100, "work_mem": "4MB"}}}
-    wish = {"ttl": 30, "postgresql": {"use_slots": True, "parameters": {"max_connections": 200}}}
-    assert patch_for(current, wish) == {"postgresql": {"parameters": {"max_connections": 200}}}
-    assert patch_for(current, wish, purge=True) == {
+    desired = {"ttl": 30, "postgresql": {"use_slots": True, "parameters": {"max_connections": 200}}}
+    assert patch_for(current, desired) == {"postgresql": {"parameters": {"max_connections": 200}}}
+    assert patch_for(current, desired, purge=True) == {
         "postgresql": {"parameters": {"max_connections": 200, "work_mem": None}}
     }
 
@@ -168,7 +168,7 @@ def test_what_passes_is_what_patroni_would_not_change(ttl: int, loop_wait: int, 
 
 
 @pytest.mark.parametrize(
-    ("wish", "said"),
+    ("desired", "said"),
     [
         ({"sinchronous_mode": True}, "did you mean synchronous_mode?"),
         ({"postgresql": {"paramters": {}}}, "postgresql.paramters is not a key"),
@@ -177,9 +177,9 @@ def test_what_passes_is_what_patroni_would_not_change(ttl: int, loop_wait: int, 
         ({"zzz": 1}, "known are check_timeline, "),
     ],
 )
-def test_unknown_keys_are_named_with_the_nearest(wish: dict, said: str) -> None:
+def test_unknown_keys_are_named_with_the_nearest(desired: dict, said: str) -> None:
     with pytest.raises(Refusals, match="is not a key of Patroni's dynamic configuration") as caught:
-        check(wish, {})
+        check(desired, {})
     assert said in str(caught.value)
 
 

@@ -8,7 +8,7 @@ import sys
 import pytest
 from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.datadir import (
     DataDirectory,
-    judge,
+    evaluate,
 )
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 
@@ -29,20 +29,20 @@ def directory(**changes: object) -> DataDirectory:
 
 @pytest.mark.parametrize("system", [None, SYSTEM])
 def test_ours(system: str | None) -> None:
-    assert judge(directory(), "lab", "17", system) == "ours"
+    assert evaluate(directory(), "lab", "17", system) == "ours"
 
 
 def test_a_new_copy_of_the_running_cluster_is_ours() -> None:
-    assert judge(directory(postmaster_opts=""), "lab", "17", SYSTEM) == "ours"
+    assert evaluate(directory(postmaster_opts=""), "lab", "17", SYSTEM) == "ours"
 
 
 def test_a_copy_made_under_patroni_is_ours_without_the_others() -> None:
     copied = directory(postmaster_opts="", entries=frozenset({"PG_VERSION", "patroni.dynamic.json"}))
-    assert judge(copied, "lab", "17", None) == "ours"
+    assert evaluate(copied, "lab", "17", None) == "ours"
 
 
 def test_empty() -> None:
-    assert judge(DataDirectory("/data"), "lab", "17", SYSTEM) == "empty"
+    assert evaluate(DataDirectory("/data"), "lab", "17", SYSTEM) == "empty"
 
 
 @pytest.mark.parametrize(
@@ -60,5 +60,5 @@ def test_empty() -> None:
 )
 def test_foreign(changes: dict, system: str | None, said: str) -> None:
     with pytest.raises(Refusal, match=said) as caught:
-        judge(directory(**changes), "lab", "17", system)
+        evaluate(directory(**changes), "lab", "17", system)
     assert "Nothing was changed" in str(caught.value)

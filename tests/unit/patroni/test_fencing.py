@@ -34,13 +34,13 @@ BOTH = {"node2": "77", "node3": "77"}
 
 @given(st.lists(st.tuples(st.sampled_from([LEADER, Leader("node1", "78"), None]), st.booleans()), max_size=30))
 def test_it_is_silent_only_after_as_long_without_any_answer_under_one_lease(
-    looks: list[tuple[Leader | None, bool]],
+    inspections: list[tuple[Leader | None, bool]],
 ) -> None:
     memory = Memory()
-    for second, (leader, answered) in enumerate(looks):
+    for second, (leader, answered) in enumerate(inspections):
         memory = observe(memory, leader, answered, float(second))
-        needed = looks[max(0, second - 2) : second + 1]
-        expected = len(needed) == 3 and all(look == (leader, False) and leader is not None for look in needed)
+        needed = inspections[max(0, second - 2) : second + 1]
+        expected = len(needed) == 3 and all(inspect == (leader, False) and leader is not None for inspect in needed)
         assert is_silent(memory, SILENCE, float(second)) == expected
 
 

@@ -49,17 +49,17 @@ def _followed(program: ModuleType, monkeypatch: pytest.MonkeyPatch, tmp_path: Pa
 
     def run(*watches: tuple[str, list[str]], **config: Any) -> list[tuple[str, int]]:
         (tmp_path / "config.yml").write_text(json.dumps({"name": "node3", **config}))
-        told: list[tuple[str, int]] = []
+        reported: list[tuple[str, int]] = []
         monkeypatch.setattr(program.beside, "CONFIG", tmp_path / "config.yml")
-        monkeypatch.setattr(program, "stream_from", lambda _server, host, port: told.append((host, port)))
-        monkeypatch.setattr(program, "welcome", lambda _server, _known: told.append(WELCOME))
+        monkeypatch.setattr(program, "stream_from", lambda _server, host, port: reported.append((host, port)))
+        monkeypatch.setattr(program, "welcome", lambda _server, _known: reported.append(WELCOME))
         follower = program.Follower({})
         for leader, written in watches:
             monkeypatch.setattr(follower, "_keys", None)
             store = Store(leader, written)
             monkeypatch.setattr(program.beside, "keys_of", lambda *_words, store=store: store)
             follower.watch()
-        return told
+        return reported
 
     return run
 

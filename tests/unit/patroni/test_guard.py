@@ -30,7 +30,7 @@ FIT = Member("node2", "quorum_standby", "streaming", timeline=3, lag=0)
 OTHER = Member("node3", "quorum_standby", "streaming", timeline=3, lag=0)
 CLUSTER = Cluster((LEADER, FIT, OTHER))
 
-looks = st.lists(st.sampled_from([WELL, HANGS, FULL, HANGS[:1] + FULL[1:]]), max_size=30)
+inspections = st.lists(st.sampled_from([WELL, HANGS, FULL, HANGS[:1] + FULL[1:]]), max_size=30)
 
 
 def test_the_third_bad_look_in_a_row_makes_it_sick() -> None:
@@ -48,7 +48,7 @@ def test_a_full_disk_needs_no_killing() -> None:
     assert (verdict.sick, verdict.stuck) == ("disk is full", False)
 
 
-@given(looks)
+@given(inspections)
 def test_it_is_sick_of_a_subject_exactly_when_its_last_looks_were_all_bad(history: list[list[Finding]]) -> None:
     memory = Memory()
     for number, findings in enumerate(history, start=1):
@@ -57,13 +57,13 @@ def test_it_is_sick_of_a_subject_exactly_when_its_last_looks_were_all_bad(histor
         bad = {
             subject
             for index, subject in enumerate(("PostgreSQL", "disk"))
-            if len(recent) == RULES.failures and all(look[index].problem for look in recent)
+            if len(recent) == RULES.failures and all(inspect[index].problem for inspect in recent)
         }
         assert {subject for subject in ("PostgreSQL", "disk") if subject in verdict.sick} == bad
         assert verdict.stuck <= ("PostgreSQL" in bad)
 
 
-@given(looks, st.integers(1, 60))
+@given(inspections, st.integers(1, 60))
 def test_it_comes_back_only_after_it_was_well_all_the_time_of_the_rest(
     history: list[list[Finding]], seconds: int
 ) -> None:

@@ -54,12 +54,12 @@ def test_patroni_is_woken_once_for_a_clock_that_was_set(
         return answers.pop(0)
 
     monkeypatch.setattr(guard, "_wake", wake)
-    for _look in range(20):
+    for _inspect in range(20):
         offset += 0.2
         guard.mind_the_clock()
     assert woken == [], "a clock that is slewed"
     offset += step
-    for _look in range(5):
+    for _inspect in range(5):
         guard.mind_the_clock()
     assert len(woken) == 2, "again where Patroni did not answer, then no more"
 

@@ -6,7 +6,7 @@ from __future__ import annotations
 import pytest
 from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.cluster import Cluster, Member
 from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.switchover import (
-    Wish,
+    DesiredState,
     may_pass,
     plan,
     unfitness,
@@ -21,23 +21,23 @@ FAR = Member("node3", "quorum_standby", "streaming", timeline=3, lag=4096)
 CLUSTER = Cluster((LEADER, FAR, NEAR), scope="lab")
 
 
-def refusal(cluster: Cluster, wish: Wish) -> str:
+def refusal(cluster: Cluster, desired: DesiredState) -> str:
     with pytest.raises(Refusals) as caught:
-        plan(cluster, wish)
+        plan(cluster, desired)
     return str(caught.value)
 
 
 def test_the_synchronous_standby_with_the_least_lag_is_chosen() -> None:
-    found = plan(CLUSTER, Wish())
+    found = plan(CLUSTER, DesiredState())
     assert (found.leader, found.candidate, found.changes) == ("node1", "node2", True)
 
 
 def test_a_wished_candidate_that_is_fit_is_taken() -> None:
-    assert plan(CLUSTER, Wish(candidate="node3")).candidate == "node3"
+    assert plan(CLUSTER, DesiredState(candidate="node3")).candidate == "node3"
 
 
 def test_the_leader_as_candidate_changes_nothing_even_in_maintenance() -> None:
-    assert not plan(Cluster((LEADER,), paused=True), Wish(candidate="node1")).changes
+    assert not plan(Cluster((LEADER,), paused=True), DesiredState(candidate="node1")).changes
 
 
 @pytest.mark.parametrize(
@@ -62,34 +62,34 @@ def test_the_leader_as_candidate_changes_nothing_even_in_maintenance() -> None:
     ],
 )
 def test_an_unfit_candidate_is_refused_with_the_reason(member: Member, reason: str) -> None:
-    assert reason in refusal(Cluster((LEADER, member, FAR)), Wish(candidate="node2"))
-    assert plan(Cluster((LEADER, member, FAR)), Wish()).candidate == "node3"
+    assert reason in refusal(Cluster((LEADER, member, FAR)), DesiredState(candidate="node2"))
+    assert plan(Cluster((LEADER, member, FAR)), DesiredState()).candidate == "node3"
 
 
 @pytest.mark.parametrize(
-    ("cluster", "wish", "reason"),
+    ("cluster", "desired", "reason"),
     [
-        (Cluster((NEAR, FAR)), Wish(), "no leader"),
-        (Cluster((LEADER,)), Wish(), "there is no replica"),
-        (CLUSTER, Wish(candidate="node9"), "node9 is not a member, replicas are: node3, node2"),
-        (Cluster(CLUSTER.members, paused=True), Wish(), "maintenance mode"),
+        (Cluster((NEAR, FAR)), DesiredState(), "no leader"),
+        (Cluster((LEADER,)), DesiredState(), "there is no replica"),
+        (CLUSTER, DesiredState(candidate="node9"), "node9 is not a member, replicas are: node3, node2"),
+        (Cluster(CLUSTER.members, paused=True), DesiredState(), "maintenance mode"),
         (
             Cluster(CLUSTER.members, scheduled_switchover={"at": "2026-12-01T00:00"}),
-            Wish(),
+            DesiredState(),
             "scheduled for 2026-12-01T00:00",
         ),
-        (Cluster((Member("node1", "standby_leader", "running"), NEAR)), Wish(), "standby cluster"),
-        (Cluster((Member("node1", "leader", "starting"), NEAR)), Wish(), "in state 'starting'"),
+        (Cluster((Member("node1", "standby_leader", "running"), NEAR)), DesiredState(), "standby cluster"),
+        (Cluster((Member("node1", "leader", "starting"), NEAR)), DesiredState(), "in state 'starting'"),
     ],
 )
-def test_what_is_not_possible_now_is_refused(cluster: Cluster, wish: Wish, reason: str) -> None:
-    assert reason in refusal(cluster, wish)
+def test_what_is_not_possible_now_is_refused(cluster: Cluster, desired: DesiredState, reason: str) -> None:
+    assert reason in refusal(cluster, desired)
 
 
 def test_another_zone_is_required_where_asked() -> None:
     zones = {"node1": "east", "node2": "east", "node3": "west"}
-    assert plan(CLUSTER, Wish(other_zone=True, zones=zones)).candidate == "node3"
-    assert "no member can take over" in refusal(CLUSTER, Wish(other_zone=True, zones={"node1": "east"}))
+    assert plan(CLUSTER, DesiredState(other_zone=True, zones=zones)).candidate == "node3"
+    assert "no member can take over" in refusal(CLUSTER, DesiredState(other_zone=True, zones={"node1": "east"}))
 
 
 MEMBERS = st.builds(
@@ -103,44 +103,46 @@ MEMBERS = st.builds(
         [{}, {"nofailover": True}, {"failover_priority": 0}, {"failover_priority": "2"}, {"clonefrom": True}]
     ),
 )
-WISHES = st.builds(Wish, candidate=st.sampled_from(["", "a", "b", "x", "leader"]), synchronous=st.booleans())
+WISHES = st.builds(DesiredState, candidate=st.sampled_from(["", "a", "b", "x", "leader"]), synchronous=st.booleans())
 
 
 @given(st.lists(MEMBERS, unique_by=lambda member: member.name), WISHES, st.booleans())
-def test_only_who_has_all_commits_and_is_fit_ever_takes_over(replicas: list[Member], wish: Wish, paused: bool) -> None:
+def test_only_who_has_all_commits_and_is_fit_ever_takes_over(
+    replicas: list[Member], desired: DesiredState, paused: bool
+) -> None:
     leader = Member("leader", "leader", "running", timeline=3)
     cluster = Cluster((leader, *replicas), paused=paused)
     try:
-        found = plan(cluster, wish)
+        found = plan(cluster, desired)
     except Refusals as error:
         assert error.problems
-        assert paused or wish.candidate or all(unfitness(member, leader, wish) for member in replicas)
+        assert paused or desired.candidate or all(unfitness(member, leader, desired) for member in replicas)
         return
     if not found.changes:
-        assert wish.candidate == "leader"
+        assert desired.candidate == "leader"
         return
     chosen = cluster.member(found.candidate)
     assert chosen is not None
     assert not paused
-    assert wish.candidate in ("", chosen.name)
-    assert not unfitness(chosen, leader, wish)
+    assert desired.candidate in ("", chosen.name)
+    assert not unfitness(chosen, leader, desired)
     assert chosen.is_healthy
-    assert chosen.is_synchronous or not wish.synchronous
+    assert chosen.is_synchronous or not desired.synchronous
     # The order of members does not matter.
-    assert plan(Cluster((leader, *reversed(replicas))), wish) == found
+    assert plan(Cluster((leader, *reversed(replicas))), desired) == found
 
 
 @pytest.mark.parametrize(
-    ("member", "wish", "passes"),
+    ("member", "desired", "passes"),
     [
-        (Member("node2", "quorum_standby", "streaming", timeline=3, lag=6335112), Wish(), True),
-        (Member("node2", "replica", "starting", timeline=2), Wish(candidate="node2"), True),
-        (Member("node2", "replica", "starting", tags={"nofailover": True}), Wish(), False),
-        (Member("node2", "replica", "streaming", lag=0, tags={"nosync": True}), Wish(), False),
-        (NEAR, Wish(candidate="node9"), False),
-        (NEAR, Wish(other_zone=True), False),
+        (Member("node2", "quorum_standby", "streaming", timeline=3, lag=6335112), DesiredState(), True),
+        (Member("node2", "replica", "starting", timeline=2), DesiredState(candidate="node2"), True),
+        (Member("node2", "replica", "starting", tags={"nofailover": True}), DesiredState(), False),
+        (Member("node2", "replica", "streaming", lag=0, tags={"nosync": True}), DesiredState(), False),
+        (NEAR, DesiredState(candidate="node9"), False),
+        (NEAR, DesiredState(other_zone=True), False),
     ],
 )
-def test_only_what_passes_by_itself_is_awaited(member: Member, wish: Wish, passes: bool) -> None:
-    assert refusal(Cluster((LEADER, member)), wish)
-    assert may_pass(Cluster((LEADER, member)), wish) is passes
+def test_only_what_passes_by_itself_is_awaited(member: Member, desired: DesiredState, passes: bool) -> None:
+    assert refusal(Cluster((LEADER, member)), desired)
+    assert may_pass(Cluster((LEADER, member)), desired) is passes

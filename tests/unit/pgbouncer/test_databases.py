@@ -41,6 +41,6 @@ def test_a_real_database_is_never_shadowed_and_every_other_wish_is_met(real, rea
     found = entries([], real, read_only, sessions)
     by_name = {entry.name: entry.database for entry in found}
     assert all(by_name[name] == name for name in real)
-    wished = {f"{name}_ro" for name in read_only} | {f"{name}_session" for name in sessions}
-    assert set(by_name) == wished | set(real)
+    requested = {f"{name}_ro" for name in read_only} | {f"{name}_session" for name in sessions}
+    assert set(by_name) == requested | set(real)
     assert len({entry.name for entry in found}) == len(found)

@@ -8,24 +8,28 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.pgbouncer.lef
 CLEAN = {"changed": {}, "stored": {"jit": "off"}, "cursors": []}
 
 
-def told(*readings):
+def reported(*readings):
     return [(finding.rule, finding.found) for finding in findings("node1, pool orderdb", readings)]
 
 
 def test_connections_that_are_alike_are_right():
-    assert told(CLEAN, CLEAN) == told() == []
+    assert reported(CLEAN, CLEAN) == reported() == []
 
 
 def test_what_a_client_set_or_declared():
-    assert told(CLEAN, {**CLEAN, "changed": {"search_path": "pg_catalog"}, "cursors": ["hc"]}) == [
+    assert reported(CLEAN, {**CLEAN, "changed": {"search_path": "pg_catalog"}, "cursors": ["hc"]}) == [
         ("pool_settings", "a client has SET search_path = pg_catalog on 1 of 2"),
         ("pool_cursors", "a client has left the WITH HOLD cursor hc"),
     ]
 
 
 def test_connections_from_before_and_after_a_change():
-    assert told(CLEAN, {**CLEAN, "stored": {"jit": "on"}}) == [("pool_settings", "connections differ in jit: off, on")]
-    assert told(CLEAN, {**CLEAN, "stored": {}}) == [("pool_settings", "connections differ in jit: its default, off")]
+    assert reported(CLEAN, {**CLEAN, "stored": {"jit": "on"}}) == [
+        ("pool_settings", "connections differ in jit: off, on")
+    ]
+    assert reported(CLEAN, {**CLEAN, "stored": {}}) == [
+        ("pool_settings", "connections differ in jit: its default, off")
+    ]
 
 
 def test_which_pools_are_asked():

@@ -90,8 +90,8 @@ def test_no_password_goes_through_the_journal() -> None:
         if tells_secrets(task, "password")
     ]
     assert found == []
-    wish = {"stdin": "{{ __wish }}"}
-    for said in ({"ansible.builtin.command": wish}, {"holdfast.persistence._progress": {"options": wish}}):
+    desired = {"stdin": "{{ __wish }}"}
+    for said in ({"ansible.builtin.command": desired}, {"holdfast.persistence._progress": {"options": desired}}):
         assert tells_secrets({"vars": {}, **said}, {"__wish": {"password": "x"}})
 
 

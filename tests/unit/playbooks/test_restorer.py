@@ -33,9 +33,9 @@ def imported(folder: Path, program: str, backup: dict[str, object]) -> tuple[int
     (folder / "holdfast-backup").chmod(0o755)
     groups = {"postgresql": {"hosts": {"node1": LOCAL}}, "backup": {"hosts": {"store": backup}}}
     (folder / "hosts.yml").write_text(yaml.safe_dump({"all": {"children": groups, "vars": {"ansible_become": False}}}))
-    wish = "events_import_archive=orders events_import_database=orderdb"
+    desired = "events_import_archive=orders events_import_database=orderdb"
     done = subprocess.run(
-        [Path(sys.executable).parent / "ansible-playbook", "-i", "hosts.yml", "playbooks/events_import.yml", "-e", wish],
+        [Path(sys.executable).parent / "ansible-playbook", "-i", "hosts.yml", "playbooks/events_import.yml", "-e", desired],
         env={
             **os.environ,
             "PATH": f"{folder}:{os.environ['PATH']}",
@@ -56,15 +56,15 @@ def imported(folder: Path, program: str, backup: dict[str, object]) -> tuple[int
 def test_an_import_that_fails_removes_the_user_and_ends_with_the_reason(
     tmp_path: Path, program: str, backup: dict[str, object], words: str
 ) -> None:
-    status, told, user = imported(tmp_path, program, backup)
-    assert (status, user) == (2, "absent"), told
-    assert words in told.rpartition("TASK [")[2], told
+    status, reported, user = imported(tmp_path, program, backup)
+    assert (status, user) == (2, "absent"), reported
+    assert words in reported.rpartition("TASK [")[2], reported
 
 
 def test_an_import_that_succeeds_removes_the_user_and_shows_its_result(tmp_path: Path) -> None:
-    status, told, user = imported(tmp_path, """echo '{"changed": true, "inserted": 86}'""", LOCAL)
-    assert (status, user) == (0, "absent"), told
-    assert "inserted: 86" in told
+    status, reported, user = imported(tmp_path, """echo '{"changed": true, "inserted": 86}'""", LOCAL)
+    assert (status, user) == (0, "absent"), reported
+    assert "inserted: 86" in reported
 
 
 @pytest.mark.parametrize("path", OPENING, ids=lambda path: path.name)

@@ -10,8 +10,8 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.de
     differing,
     nearest,
     parse,
+    requested,
     values_of,
-    wished,
 )
 
 
@@ -33,7 +33,7 @@ def test_values_as_set_takes_them(name, value, values):
 
 
 def test_what_is_declared():
-    found = wished(
+    found = requested(
         [{"name": "orderdb", "settings": {"jit": False}}, {"name": "plain"}],
         [{"name": "reporter", "settings": {"jit": True}, "database_settings": {"orderdb": {"work_mem": "1GB"}}}],
     )

@@ -89,7 +89,7 @@ HEALTHY = [primary(), replica("node2"), replica("node3")]
 DECLARED = Declared(NAMES, "quorum")
 
 
-def judge(servers=None, patroni=None, declared=DECLARED, limits=None):
+def evaluate(servers=None, patroni=None, declared=DECLARED, limits=None):
     """The findings as (rule, severity, where)."""
     findings = check(HEALTHY if servers is None else servers, patroni or view(), declared, limits)
     return [(finding.rule, finding.severity, finding.where) for finding in findings]
@@ -232,7 +232,7 @@ SERVERS = {
 
 @pytest.mark.parametrize(("servers", "expected"), SERVERS.values(), ids=SERVERS.keys())
 def test_servers_tell(servers, expected):
-    assert judge(servers) == expected
+    assert evaluate(servers) == expected
 
 
 VIEWS = {
@@ -267,39 +267,39 @@ VIEWS = {
 
 @pytest.mark.parametrize(("patroni", "expected"), VIEWS.values(), ids=VIEWS.keys())
 def test_patroni_tells(patroni, expected):
-    assert judge(patroni=patroni) == expected
+    assert evaluate(patroni=patroni) == expected
 
 
 def test_a_declared_member_that_patroni_does_not_know_is_found():
-    assert judge(declared=Declared((*NAMES, "node4"))) == [("member_known", "critical", "node4")]
+    assert evaluate(declared=Declared((*NAMES, "node4"))) == [("member_known", "critical", "node4")]
 
 
 def test_a_member_that_nobody_declared_is_found():
-    assert judge(declared=Declared(("node1", "node2"))) == [("member_undeclared", "warning", "node3")]
+    assert evaluate(declared=Declared(("node1", "node2"))) == [("member_undeclared", "warning", "node3")]
 
 
 def test_the_timeline_of_patroni_counts_while_nothing_is_received():
     servers = [primary(), replica("node2"), replica("node3", receiver=None)]
     patroni = view(member("node1"), member("node2"), member("node3", timeline=3))
-    assert judge(servers, patroni) == [("same_timeline", "critical", "node3")]
+    assert evaluate(servers, patroni) == [("same_timeline", "critical", "node3")]
 
 
 def test_a_member_that_only_patroni_knows_must_stream():
     patroni = view(*view().cluster.members, member("node4", role="replica"))
-    assert ("replica_streaming", "critical", "node4") in judge(patroni=patroni, declared=Declared())
+    assert ("replica_streaming", "critical", "node4") in evaluate(patroni=patroni, declared=Declared())
 
 
 def test_two_primaries_are_a_split_brain_and_the_leader_is_judged():
     servers = [primary(), primary(synchronous_standby_names=""), replica("node3")]
     servers[1] = replace(servers[1], name="node2", senders=(), slots=())
-    assert judge(servers)[0] == ("split_brain", "critical", "cluster")
+    assert evaluate(servers)[0] == ("split_brain", "critical", "cluster")
     assert find_primary(servers, view()).name == "node1"
 
 
 def test_no_primary_is_found():
     servers = [replica(name) for name in NAMES]
     patroni = view(*(member(name, role="replica", state="running") for name in NAMES))
-    assert judge(servers, patroni) == [("one_primary", "critical", "cluster"), ("one_leader", "critical", "Patroni")]
+    assert evaluate(servers, patroni) == [("one_primary", "critical", "cluster"), ("one_leader", "critical", "Patroni")]
 
 
 def test_a_standby_cluster_needs_no_server_that_takes_writes():
@@ -310,7 +310,7 @@ def test_a_standby_cluster_needs_no_server_that_takes_writes():
 
 def test_a_replica_may_be_fed_by_another_replica():
     servers = [primary(senders=(sender("node2"),)), replica("node2", senders=(sender("node3"),)), replica("node3")]
-    assert judge(servers) == []
+    assert evaluate(servers) == []
 
 
 def test_the_gravest_come_first():
@@ -319,7 +319,7 @@ def test_the_gravest_come_first():
         replica("node2", replay_paused=True),
         Server("node3", "x", error="no"),
     ]
-    assert [severity for _rule, severity, _where in judge(servers)] == ["critical", "warning", "info"]
+    assert [severity for _rule, severity, _where in evaluate(servers)] == ["critical", "warning", "info"]
 
 
 def test_silent_urls_are_a_warning_only_while_another_answers():
@@ -417,7 +417,7 @@ def test_lag_is_never_negative_and_severity_grows_with_it(at_primary, at_replica
     behind, _seconds = lag_of(servers[0], servers[1], None)
     assert behind == max(0, at_primary - at_replica)
     limits = replace(Limits(), lag_bytes=(warning, warning + more))
-    severities = [severity for rule, severity, _where in judge(servers, limits=limits) if rule == "lag_bytes"]
+    severities = [severity for rule, severity, _where in evaluate(servers, limits=limits) if rule == "lag_bytes"]
     expected = "critical" if behind >= warning + more else "warning" if behind >= warning else None
     assert severities == ([expected] if expected else [])
 
@@ -438,7 +438,7 @@ def test_a_summary_tells_roles_and_lags():
 
 def test_rights_that_pg_rewind_lacks_are_told_where_its_user_asks():
     servers = [primary(rewind_lacks=("pg_stat_file(text, boolean)",)), *HEALTHY[1:]]
-    assert judge(servers) == []
+    assert evaluate(servers) == []
     declared = replace(DECLARED, rewinds=True)
-    assert judge(servers, declared=declared) == [("rewind_rights", "warning", "node1, the user of pg_rewind")]
-    assert judge(declared=declared) == []
+    assert evaluate(servers, declared=declared) == [("rewind_rights", "warning", "node1, the user of pg_rewind")]
+    assert evaluate(declared=declared) == []

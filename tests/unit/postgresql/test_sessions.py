@@ -12,22 +12,22 @@ OPEN = Session(8, "orderdb", "app", "report", "idle in transaction", connected=9
 SERVER = {"pid": 7, "database": "orderdb", "user": "app", "pool": "orderdb", "mode": "transaction"}
 
 
-def told(session, **changes):
+def reported(session, **changes):
     return [(one.rule, one.where, one.found) for one in check_pools([session], {"node1": [{**SERVER, **changes}]})]
 
 
 def test_a_lock_that_outlives_its_client():
     found = "a connection that rests holds the session's advisory lock 822875848, taken 60 s to 15 min ago"
-    assert told(LOCKED) == [("pool_locks", "node1, pool orderdb, user app", found)]
+    assert reported(LOCKED) == [("pool_locks", "node1, pool orderdb, user app", found)]
 
 
 def test_a_transaction_that_a_switchover_would_wait_for():
     found = "a transaction is open for 14 min, idle in transaction, application report"
-    assert told(OPEN, pid=8) == [("pool_transactions", "node1, pool orderdb, user app", found)]
+    assert reported(OPEN, pid=8) == [("pool_transactions", "node1, pool orderdb, user app", found)]
 
 
 def test_what_may_be():
     # A lock of a transaction, a short transaction, a session pool, a direct connection, a process of another server with that number.
-    assert told(replace(LOCKED, state="active")) == []
-    assert told(replace(OPEN, transaction=4.0), pid=8) == []
-    assert told(LOCKED, mode="session") == told(OPEN) == told(LOCKED, user="other") == []
+    assert reported(replace(LOCKED, state="active")) == []
+    assert reported(replace(OPEN, transaction=4.0), pid=8) == []
+    assert reported(LOCKED, mode="session") == reported(OPEN) == reported(LOCKED, user="other") == []

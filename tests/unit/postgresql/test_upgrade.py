@@ -63,9 +63,9 @@ def test_a_good_server_has_no_problems() -> None:
     ],
 )
 def test_each_problem_is_told_alone(changes: dict[str, Any], word: str, text: str) -> None:
-    ((accepted_by, told),) = found(**changes)
+    ((accepted_by, reported),) = found(**changes)
     assert accepted_by == word
-    assert text in told
+    assert text in reported
 
 
 def test_all_problems_are_told_at_once() -> None:
@@ -74,9 +74,9 @@ def test_all_problems_are_told_at_once() -> None:
 
 def test_words_that_accept_are_documented() -> None:
     index = prerequisites.Moved("d", "partitions", "public.t", 0)
-    told = [*found(**{"version": 16, "slots": [SLOT]}), *prerequisites.partitioned([index])]
-    told += prerequisites.rehearsed("ERROR:  type x does not exist", 18)
-    assert {word for word, _text in told} == set(prerequisites.ACCEPTABLE)
+    reported = [*found(**{"version": 16, "slots": [SLOT]}), *prerequisites.partitioned([index])]
+    reported += prerequisites.rehearsed("ERROR:  type x does not exist", 18)
+    assert {word for word, _text in reported} == set(prerequisites.ACCEPTABLE)
 
 
 def test_the_playbook_takes_every_word_that_accepts() -> None:
@@ -89,10 +89,10 @@ def test_another_release_round_is_told_in_words() -> None:
     said = (
         'psql:x:1: ERROR:  role "postgres" already exists\npsql:x:9: ERROR:  unrecognized parameter "pg_attver"\n' * 3
     )
-    ((word, told),) = prerequisites.rehearsed(said, 18)
+    ((word, reported),) = prerequisites.rehearsed(said, 18)
     assert word == ""
-    assert "older release round" in told
-    assert told.count("pg_attver") == 1
+    assert "older release round" in reported
+    assert reported.count("pg_attver") == 1
 
 
 def test_what_every_new_cluster_has_is_no_problem() -> None:

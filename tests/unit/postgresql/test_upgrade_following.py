@@ -55,9 +55,9 @@ def test_a_good_server_has_no_problems() -> None:
 def test_each_problem_of_a_server_is_told_alone(
     means: dict[str, Any], slots: list[dict[str, Any]], databases: int, word: str, text: str
 ) -> None:
-    ((accepted_by, told),) = prerequisites.of_server({**MEANS, **means}, slots, databases)
+    ((accepted_by, reported),) = prerequisites.of_server({**MEANS, **means}, slots, databases)
     assert accepted_by == word
-    assert text in told
+    assert text in reported
 
 
 def test_slots_of_the_copy_itself_are_no_problem() -> None:
@@ -75,9 +75,9 @@ def test_slots_of_the_copy_itself_are_no_problem() -> None:
     ],
 )
 def test_each_problem_of_a_database_is_told_alone(changes: dict[str, Any], word: str, text: str) -> None:
-    ((accepted_by, told),) = prerequisites.of_database("shop", {**CONTENTS, **changes})
+    ((accepted_by, reported),) = prerequisites.of_database("shop", {**CONTENTS, **changes})
     assert accepted_by == word
-    assert text in told
+    assert text in reported
 
 
 def test_rows_without_a_key_are_known_by_all_of_their_columns() -> None:
@@ -182,10 +182,10 @@ def test_only_standbys_get_into_a_copy() -> None:
 
 
 def test_a_standby_looks_for_its_primary_at_both_ports_without_telling_the_password() -> None:
-    told = settings.to_primary(MEMBER, "192.0.2.11", (15432, 5432))
-    assert "host='192.0.2.11,192.0.2.11' port='15432,5432'" in told
-    assert "application_name='node2'" in told
-    assert "it" not in told.partition("user=")[0]
+    reported = settings.to_primary(MEMBER, "192.0.2.11", (15432, 5432))
+    assert "host='192.0.2.11,192.0.2.11' port='15432,5432'" in reported
+    assert "application_name='node2'" in reported
+    assert "it" not in reported.partition("user=")[0]
 
 
 @given(st.text(st.characters(min_codepoint=32, max_codepoint=126)))

@@ -113,7 +113,7 @@ class Sample:
 
     def verdict(self, *skip: str) -> validation.Verdict:
         """Judge it."""
-        return validation.judge(self.inventory, skip)
+        return validation.evaluate(self.inventory, skip)
 
     def _map(self, change, names: tuple[str, ...]) -> Sample:
         hosts = tuple(change(host) if not names or host.name in names else host for host in self.inventory.hosts)

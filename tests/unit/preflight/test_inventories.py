@@ -83,13 +83,13 @@ def read():
 
 @pytest.mark.parametrize("name", ["converged", "standard", "lab"])
 def test_nothing_can_be_said_against_a_shipped_inventory(read, name):
-    verdict = validation.judge(read(ROOT / "inventories" / name))
+    verdict = validation.evaluate(read(ROOT / "inventories" / name))
     assert validation.render([*verdict.problems, *verdict.warnings]) == ""
 
 
 def test_the_running_ansible_core_is_checked(read, monkeypatch):
     monkeypatch.setattr(action, "__version__", "3.1.0rc1")
-    (warning,) = validation.judge(read(ROOT / "inventories/converged")).warnings
+    (warning,) = validation.evaluate(read(ROOT / "inventories/converged")).warnings
     assert warning.rule == "ansible_core_untested"
     assert "3.1" in warning.found
 
@@ -99,7 +99,7 @@ EXAMPLES = sorted((ROOT / "examples").glob("*.yml"))
 
 @pytest.mark.parametrize("path", EXAMPLES, ids=lambda path: path.stem)
 def test_no_problem_stands_in_an_example(read, path):
-    verdict = validation.judge(read(path))
+    verdict = validation.evaluate(read(path))
     assert validation.render([*verdict.problems, *verdict.warnings]) == ""
 
 
@@ -151,7 +151,7 @@ def test_a_variable_that_cannot_be_evaluated_is_named_and_the_others_are_still_j
         cluster_vip: "{{ vip_of_the_site }}"
         patroni_timing: "{{ 'slow' }}"
     """)
-    problems = {problem.rule: problem for problem in validation.judge(inventory).problems}
+    problems = {problem.rule: problem for problem in validation.evaluate(inventory).problems}
     assert problems["template_error"].where == "node1, node2, node3/cluster_vip"
     assert "vip_of_the_site" in problems["template_error"].found
     assert problems["timing_profile"].found == "'slow'"
@@ -173,7 +173,7 @@ def test_what_was_seen_counts_more_than_a_fact_cache(written):
 
 
 def test_a_generated_secret_is_not_made_by_looking(written, tmp_path):
-    validation.judge(written("{}"))
+    validation.evaluate(written("{}"))
     assert not (tmp_path / ".secrets").exists()
 
 

@@ -177,5 +177,5 @@ def test_the_defaults_have_room_for_two_daemons_of_an_event_store_on_three_balan
     )
     sizes = {name: value for name, value in pgbouncer.items() if isinstance(value, int)}
     daemons = {"name": "orders_daemon", "database": "orderdb", "pool_mode": "session", "max_connections": 10}
-    wish = {**POOLS, **sizes, "patroni_max_connections": patroni["patroni_max_connections"]}
-    assert "pool_size" not in sample.variables(**wish, pgbouncer_databases=[daemons]).rules()
+    desired = {**POOLS, **sizes, "patroni_max_connections": patroni["patroni_max_connections"]}
+    assert "pool_size" not in sample.variables(**desired, pgbouncer_databases=[daemons]).rules()

@@ -138,7 +138,7 @@ def parameters(tree):
 
 
 def test_a_port_that_refuses_is_reached_and_a_silent_one_is_not(monkeypatch):
-    monkeypatch.setattr(host_probe, "KNOCK_SECONDS", 0.5)
+    monkeypatch.setattr(host_probe, "HANDSHAKE_SECONDS", 0.5)
     with socket.socket() as closed, socket.create_server(("127.0.0.1", 0), backlog=0) as full:
         closed.bind(("127.0.0.1", 0))
         targets = [{"host": "node2", "address": "127.0.0.1", "port": one.getsockname()[1]} for one in (closed, full)]

@@ -8,8 +8,8 @@ from itertools import combinations
 import pytest
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.primaries import (
     majority_safe,
+    requested,
     separable,
-    wished,
 )
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.preflight import clock, groups, machine
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.preflight.model import KNOWN_GROUPS
@@ -115,7 +115,7 @@ def test_a_safe_majority_survives_the_loss_of_any_host(counts, primaries):
 def test_primaries_are_as_many_as_are_safe(counts, replicas):
     hosts = {f"host{number}": value for number, value in enumerate(counts)}
     most = sum(counts) // (replicas + 1)
-    number = wished(hosts, replicas)
+    number = requested(hosts, replicas)
     if number == most:
         safe = [fewer for fewer in range(3, most) if majority_safe(hosts, fewer)]
         assert majority_safe(hosts, most) or not safe

@@ -848,8 +848,8 @@ class TestDataDirectory:
 
 def test_monitoring_needs_receivers_that_exist_and_room(sample) -> None:
     watched = sample.groups(monitoring=("node1",))
-    told = watched.variables("node1", monitoring_receiver={"slak_configs": []}).only("monitoring_receiver")
-    assert told.found == "slak_configs"
+    reported = watched.variables("node1", monitoring_receiver={"slak_configs": []}).only("monitoring_receiver")
+    assert reported.found == "slak_configs"
     mail = watched.variables("node1", monitoring_email_to=["a@example.org"]).only("monitoring_receiver")
     assert mail.remedy == "set monitoring_smtp"
     small = watched.probe("node1", filesystems=(Filesystem("/var/lib/prometheus", "/", 4000, 5000, False),))

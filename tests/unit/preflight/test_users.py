@@ -36,9 +36,9 @@ def test_none_of_them_comes_to_pgbouncers_console_but_its_own(sample, variable: 
 
 
 def test_the_exporters_name_is_free_without_metrics(sample) -> None:
-    wish = {"patroni_users": [{"name": "monitor"}], "pgbouncer_stats_users": ["monitor"]}
-    assert RULE not in sample.variables(monitoring_enabled=False, **wish).rules()
-    assert sample.variables(monitoring_enabled=True, **wish).rules().count(RULE) == 2
+    desired = {"patroni_users": [{"name": "monitor"}], "pgbouncer_stats_users": ["monitor"]}
+    assert RULE not in sample.variables(monitoring_enabled=False, **desired).rules()
+    assert sample.variables(monitoring_enabled=True, **desired).rules().count(RULE) == 2
 
 
 def test_the_list_has_every_user_whom_the_roles_make() -> None:

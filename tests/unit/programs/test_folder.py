@@ -28,7 +28,7 @@ def on_host(files: Mapping[str, str], owner: str = "root", mode: int = 0o644) ->
 
 
 def state(build: folder.Build) -> folder.State:
-    return folder.state_of("example", PATH, program(), folder.told(build))
+    return folder.state_of("example", PATH, program(), folder.reported(build))
 
 
 def test_a_program_as_it_should_be_is_current() -> None:

@@ -112,9 +112,9 @@ def test_every_program_is_declared_by_the_role_that_has_it() -> None:
 @pytest.mark.parametrize("name", SOURCES)
 def test_a_program_starts_from_its_folder_alone(name: str, tmp_path: Path) -> None:
     folder = write(name, tmp_path)
-    told = python(folder, "--version")
-    assert told.stdout == f"{name} {collection.version()} {layout.digest_of(collection.folder_of(name))[:12]}\n", (
-        told.stderr
+    reported = python(folder, "--version")
+    assert reported.stdout == f"{name} {collection.version()} {layout.digest_of(collection.folder_of(name))[:12]}\n", (
+        reported.stderr
     )
     stubs = tmp_path / "stubs"
     for package in PACKAGES:

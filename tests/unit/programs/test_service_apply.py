@@ -98,11 +98,11 @@ def test_everybody_may_read_a_program_whatever_the_umask_is(run: Run, library: P
 def test_check_mode_tells_the_same_and_changes_nothing(run: Run, library: Path) -> None:
     run(program("one"))
     before = names(library)
-    told = run(program("two"), check_mode=True)
+    reported = run(program("two"), check_mode=True)
     assert names(library) == before and said(library) == "one\n"
     done = run(program("two"))
-    assert {**told, "changed": None} == {**done, "changed": None}
-    assert "-TEXT = 'one'" in told["diff"][0]["prepared"] and "+TEXT = 'two'" in told["diff"][0]["prepared"]
+    assert {**reported, "changed": None} == {**done, "changed": None}
+    assert "-TEXT = 'one'" in reported["diff"][0]["prepared"] and "+TEXT = 'two'" in reported["diff"][0]["prepared"]
     assert said(library) == "two\n"
 
 
@@ -194,7 +194,7 @@ def test_a_unit_is_run_once_code_and_settings_are_there(library: Path, monkeypat
         return {"changed": True, "state": "active", "actions": ["restart"], "reasons": [], "diff": {}}
 
     monkeypatch.setattr(service_apply, "keep_unit", keep_unit)
-    monkeypatch.setattr(reconcile, "ids", lambda _wish: (os.geteuid(), os.getegid()))
+    monkeypatch.setattr(reconcile, "ids", lambda _desired: (os.geteuid(), os.getegid()))
     file = {**dict.fromkeys(reconcile.FILE), "path": str(settings), "content": "{}", "owner": "root"}
     programs = [{"name": "example", "files": program("one"), "commands": []}]
     units = [{"name": "a.timer", "starts": ["a.service"]}]

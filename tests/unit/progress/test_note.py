@@ -13,9 +13,9 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.progress impo
 def test_work_is_seen_until_its_end(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(note, "FOLDERS", (str(tmp_path),))
     with note.Note("Moving slots", unit="slots", total=10):
-        (work,) = note.look()
+        (work,) = note.inspect()
         assert (work.operation, work.total, work.unit) == ("Moving slots", 10, "slots")
-    assert note.look() == []
+    assert note.inspect() == []
 
 
 def test_what_is_no_note_is_passed_over(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -24,4 +24,4 @@ def test_what_is_no_note_is_passed_over(tmp_path: Path, monkeypatch: pytest.Monk
     (tmp_path / f"{note.PREFIX}2").write_text("{}")
     (tmp_path / f"{note.PREFIX}3").symlink_to(tmp_path / "elsewhere")
     with note.Note("Moving slots"):
-        assert [work.operation for work in note.look()] == ["Moving slots"]
+        assert [work.operation for work in note.inspect()] == ["Moving slots"]

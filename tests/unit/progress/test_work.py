@@ -92,13 +92,13 @@ def _folder(tmp_path, monkeypatch) -> None:
 
 
 def test_a_note_is_read_while_its_block_runs() -> None:
-    with Note("Moving slots", unit="slots", total=100) as told:
-        told.tell(1000, 2000, "a long note")
-        told.tell(40, 200)
+    with Note("Moving slots", unit="slots", total=100) as reported:
+        reported.publish(1000, 2000, "a long note")
+        reported.publish(40, 200)
         # Its own process holds the lock, which counts for each opening of the file.
-        [work] = note.look()
+        [work] = note.inspect()
         assert (work.operation, work.done, work.total, work.unit, work.note) == ("Moving slots", 40, 200, "slots", "")
-    assert note.look() == []
+    assert note.inspect() == []
 
 
 WORKER = """
@@ -118,23 +118,23 @@ def test_a_killed_run_leaves_no_work(tmp_path) -> None:
     ) as process:
         assert process.stdout is not None
         assert process.stdout.readline() == "begun\n"
-        assert [work.operation for work in note.look()] == ["Working"]
+        assert [work.operation for work in note.inspect()] == ["Working"]
         process.send_signal(signal.SIGKILL)
         process.wait()
         assert os.listdir(tmp_path) != []
-        assert note.look() == []
+        assert note.inspect() == []
 
 
 def test_what_is_no_note_is_left_out(tmp_path) -> None:
     (tmp_path / f"{note.PREFIX}1").write_text("nonsense")
     (tmp_path / f"{note.PREFIX}2").symlink_to("/etc/passwd")
-    assert note.look() == []
+    assert note.inspect() == []
 
 
 def test_work_goes_on_where_no_note_can_be_written(monkeypatch) -> None:
     monkeypatch.setattr(note, "FOLDERS", ("/proc/nowhere",))
-    with Note("Working") as told:
-        told.tell(1)
+    with Note("Working") as reported:
+        reported.publish(1)
 
 
 PROGRAM = r"""

@@ -84,12 +84,12 @@ def test_a_browser_takes_the_style_and_nothing_else(name: str) -> None:
 
 @pytest.mark.parametrize("name", sorted(STATES))
 def test_every_finding_and_host_is_told(name: str) -> None:
-    told = Page(rendered(STATES[name])).text
+    reported = Page(rendered(STATES[name])).text
     for finding in STATES[name]["findings"]:
         for key in ("where", "found", "remedy", "rule"):
-            assert finding[key] in told
+            assert finding[key] in reported
     for host in STATES[name]["model"]["hosts"]:
-        assert host["name"] in told
+        assert host["name"] in reported
 
 
 def hostile(value: Any, key: str = "") -> Any:
@@ -143,9 +143,9 @@ def test_a_cluster_that_does_not_answer_has_a_page() -> None:
         engines=["etcd", "patroni", "valkey"],
         answers=silent,
     )
-    told = Page(page.render(seen, [])).text
-    assert "nobody leads" in told
-    assert told.count("no answer") >= 4
+    reported = Page(page.render(seen, [])).text
+    assert "nobody leads" in reported
+    assert reported.count("no answer") >= 4
 
 
 def test_runbooks_are_those_of_their_index() -> None:

@@ -47,11 +47,11 @@ def node(number: int, owned: str) -> dict[str, Any]:
 @given(st.lists(st.tuples(st.integers(0, SLOT_COUNT - 1), st.integers(0, 9000)), max_size=12), WIDTHS)
 def test_the_bar_has_every_slot_once(found: list[tuple[int, int]], width: float) -> None:
     nodes = [node(number, f"{first}-{min(SLOT_COUNT - 1, first + more)}") for number, (first, more) in enumerate(found)]
-    told = slots.segments({"nodes": nodes})
-    assert [slot for segment in told for slot in (segment.first, segment.last)][:1] == [0]
-    assert sum(segment.count for segment in told) == SLOT_COUNT
-    assert all(before.last + 1 == after.first for before, after in itertools.pairwise(told))
-    for segment in told:
+    reported = slots.segments({"nodes": nodes})
+    assert [slot for segment in reported for slot in (segment.first, segment.last)][:1] == [0]
+    assert sum(segment.count for segment in reported) == SLOT_COUNT
+    assert all(before.last + 1 == after.first for before, after in itertools.pairwise(reported))
+    for segment in reported:
         owners = {f"node{n}:7001" for n, (first, more) in enumerate(found) if first <= segment.first <= first + more}
         assert set(segment.owners) == owners
     picture = slots.draw({"valkey": {"nodes": nodes}}, width)
@@ -90,8 +90,8 @@ def test_changes_are_told_in_words() -> None:
 
 
 def machine(name: str, zone: str, lines: int, stream: str, leads: bool) -> topology.Machine:
-    told = tuple(topology.Line("valkey", topology.RUNS, "Valkey") for _number in range(lines))
-    return topology.Machine(name, "198.18.0.1", zone, told, stream="" if leads else stream, leads=leads)
+    reported = tuple(topology.Line("valkey", topology.RUNS, "Valkey") for _number in range(lines))
+    return topology.Machine(name, "198.18.0.1", zone, reported, stream="" if leads else stream, leads=leads)
 
 
 MACHINES = st.lists(

@@ -120,11 +120,11 @@ def answers():
     }  # fmt: skip
 
 
-def build(told=None, **changes):
+def build(reported=None, **changes):
     """The model of these answers."""
     values = {
         "cluster": "lab", "time": "2026-11-23 00:20:00 UTC", "timing": "fast", "vip": VIP, "addresses": ADDRESSES,
-        "engines": ["etcd", "patroni", "valkey"], "answers": told or answers(),
+        "engines": ["etcd", "patroni", "valkey"], "answers": reported or answers(),
     }  # fmt: skip
     return model.build(**{**values, **changes})
 
@@ -177,26 +177,26 @@ def test_a_healthy_cluster():
 
 def trouble():
     """Answers with much that is wrong."""
-    told = copy.deepcopy(answers())
-    told["host"][0]["result"]["units"][0]["state"] = "failed"
-    told["host"][0]["result"]["certificates"][1]["days_left"] = -2
-    told["host"][1] = {"errors": ["Failed to connect:\n timed out"], "result": {}}
-    told["haproxy"][0] = {"error": "/run/haproxy/admin.sock: No such file or directory"}
-    told["haproxy"][1] = {}
-    told["pgbouncer"][0]["databases"] = [{"name": "orderdb", "paused": True}]
-    told["pgbouncer"][1] = {"error": "refused", "version": "", "pools": [], "databases": []}
-    told["patroni"][0]["result"]["leader"] = ""
-    told["patroni"][0]["result"]["paused"] = True
-    told["patroni"][0]["errors"] = ["https://198.18.7.11:8008: no answer"]
-    told["patroni"][0]["result"]["members"][0].update(role="replica", state="start failed", pending_restart=True)
-    told["etcd"][0] = {"errors": [], "result": {"findings": [
+    reported = copy.deepcopy(answers())
+    reported["host"][0]["result"]["units"][0]["state"] = "failed"
+    reported["host"][0]["result"]["certificates"][1]["days_left"] = -2
+    reported["host"][1] = {"errors": ["Failed to connect:\n timed out"], "result": {}}
+    reported["haproxy"][0] = {"error": "/run/haproxy/admin.sock: No such file or directory"}
+    reported["haproxy"][1] = {}
+    reported["pgbouncer"][0]["databases"] = [{"name": "orderdb", "paused": True}]
+    reported["pgbouncer"][1] = {"error": "refused", "version": "", "pools": [], "databases": []}
+    reported["patroni"][0]["result"]["leader"] = ""
+    reported["patroni"][0]["result"]["paused"] = True
+    reported["patroni"][0]["errors"] = ["https://198.18.7.11:8008: no answer"]
+    reported["patroni"][0]["result"]["members"][0].update(role="replica", state="start failed", pending_restart=True)
+    reported["etcd"][0] = {"errors": [], "result": {"findings": [
         {"rule": "etcd_quorum", "severity": "critical", "where": "etcd", "found": "timed out", "allowed": "an answer", "remedy": "Look."}
     ]}}  # fmt: skip
-    told["valkey"][0]["result"].update(agree=False, state="fail", slots_ok=0)
-    told["valkey"][0]["result"]["nodes"][1].update(
+    reported["valkey"][0]["result"].update(agree=False, state="fail", slots_ok=0)
+    reported["valkey"][0]["result"]["nodes"][1].update(
         error="refused", link_up=False, lag_bytes=None, used_memory=None, keys=None
     )
-    return told
+    return reported
 
 
 def test_a_cluster_in_trouble():
@@ -238,19 +238,19 @@ def test_a_cluster_in_trouble():
 
 
 def test_work_under_way_is_shown():
-    told = answers()
-    told["host"][0]["result"]["work"] = [{"text": "Moving slots: 1,204 of 5,461 slots (22 %), 1 min left"}]
-    told["patroni"][0]["result"]["members"][1].update(state="creating replica", lag=None)
-    told["patroni"][0]["result"]["copies"] = [{"member": "node2", "bytes": 3 * 2**30, "total": 12 * 2**30}]
-    text = screen(terminal.render(build(told)))
+    reported = answers()
+    reported["host"][0]["result"]["work"] = [{"text": "Moving slots: 1,204 of 5,461 slots (22 %), 1 min left"}]
+    reported["patroni"][0]["result"]["members"][1].update(state="creating replica", lag=None)
+    reported["patroni"][0]["result"]["copies"] = [{"member": "node2", "bytes": 3 * 2**30, "total": 12 * 2**30}]
+    text = screen(terminal.render(build(reported)))
     assert "\nAT WORK\n  node1: Moving slots: 1,204 of 5,461 slots (22 %), 1 min left\n\nHOSTS\n" in text
     assert re.search(r"node2 .* creating replica .* copied 3 GiB of 12 GiB\n", text)
 
 
 def test_everything_is_down():
-    told = {kind: [{}, {}] for kind in answers()}
-    told["host"] = [{"errors": ["no route"], "result": {}}] * 2
-    text = screen(terminal.render(build(told)))
+    reported = {kind: [{}, {}] for kind in answers()}
+    reported["host"] = [{"errors": ["no route"], "result": {}}] * 2
+    text = screen(terminal.render(build(reported)))
     assert text.count("UNREACHABLE\n") == 2
     assert "  ! node2: no route\n" in text
     assert "address 198.18.7.100 on NO HOST" in text
@@ -259,9 +259,9 @@ def test_everything_is_down():
 
 
 def test_engines_that_the_inventory_lacks_are_not_shown():
-    told = {kind: [{}, {}] for kind in answers()}
-    told["host"] = answers()["host"]
-    text = screen(terminal.render(build(told, engines=[], vip="")))
+    reported = {kind: [{}, {}] for kind in answers()}
+    reported["host"] = answers()["host"]
+    text = screen(terminal.render(build(reported, engines=[], vip="")))
     assert "NO ANSWER" not in text
     assert "POOLS" not in text
     assert "address 198.18.7.100" not in text
@@ -271,10 +271,12 @@ def test_the_model_is_json():
     assert json.loads(json.dumps(build(trouble())))["cluster"] == "lab"
 
 
-def rules(told, checks=None, **changes):
+def rules(reported, checks=None, **changes):
     """Findings as (rule, severity, where)."""
     quiet = {"errors": [], "result": {"findings": []}}
-    found = verdict.judge(build(told, **changes), {"postgresql": quiet, "valkey": quiet} if checks is None else checks)
+    found = verdict.evaluate(
+        build(reported, **changes), {"postgresql": quiet, "valkey": quiet} if checks is None else checks
+    )
     return [(finding.rule, finding.severity, finding.where) for finding in found]
 
 
@@ -295,21 +297,21 @@ def test_trouble_is_found():
 
 
 def test_a_balancer_that_sends_writes_elsewhere_is_found():
-    told = answers()
-    told["haproxy"][1] = stats(["node2"], [], ["node2"])
-    assert rules(told) == [
+    reported = answers()
+    reported["haproxy"][1] = stats(["node2"], [], ["node2"])
+    assert rules(reported) == [
         ("routes_to_leader", "critical", "node2, read-write"),
         ("routes_to_replicas", "warning", "node2, read-only"),
     ]
 
 
 def test_a_member_that_others_look_for_elsewhere_is_found():
-    told = answers()
-    told["etcd"][0]["result"]["cluster"]["members"][0]["peer_urls"] = ["https://198.18.6.11:2380"]
-    told["etcd"][0]["result"]["cluster"]["members"][1]["peer_urls"] = ["https://198.18.7.12:2380"]
-    told["patroni"][0]["result"]["members"][0]["host"] = "198.18.7.12"
-    told["valkey"][0]["result"]["nodes"][0]["address"] = "198.18.6.11"
-    assert rules(told) == [
+    reported = answers()
+    reported["etcd"][0]["result"]["cluster"]["members"][0]["peer_urls"] = ["https://198.18.6.11:2380"]
+    reported["etcd"][0]["result"]["cluster"]["members"][1]["peer_urls"] = ["https://198.18.7.12:2380"]
+    reported["patroni"][0]["result"]["members"][0]["host"] = "198.18.7.12"
+    reported["valkey"][0]["result"]["nodes"][0]["address"] = "198.18.6.11"
+    assert rules(reported) == [
         ("member_address", "critical", "node1, etcd"),
         ("member_address", "critical", "node1, Patroni"),
         ("member_address", "critical", "Valkey's node 198.18.6.11:7001"),
@@ -318,10 +320,10 @@ def test_a_member_that_others_look_for_elsewhere_is_found():
 
 @pytest.mark.parametrize("holders", [[], ["node1", "node2"]])
 def test_the_address_is_held_once(holders):
-    told = answers()
-    for name, answer in zip(ADDRESSES, told["host"], strict=True):
+    reported = answers()
+    for name, answer in zip(ADDRESSES, reported["host"], strict=True):
         answer["result"]["addresses"] = [VIP] if name in holders else []
-    assert rules(told) == [("address_held", "critical", VIP)]
+    assert rules(reported) == [("address_held", "critical", VIP)]
 
 
 def test_a_check_that_could_not_run_is_a_finding():
@@ -330,16 +332,16 @@ def test_a_check_that_could_not_run_is_a_finding():
 
 
 def test_engines_that_the_inventory_lacks_are_not_judged():
-    told = {**answers(), **{engine: [{}, {}] for engine in model.ENGINES}}
-    assert rules(told, {"postgresql": None, "valkey": None}, engines=[]) == []
+    reported = {**answers(), **{engine: [{}, {}] for engine in model.ENGINES}}
+    assert rules(reported, {"postgresql": None, "valkey": None}, engines=[]) == []
 
 
 @given(st.integers(-10, 60))
 def test_certificates_are_judged_by_days(days):
-    told = answers()
-    told["host"][0]["result"]["certificates"] = [{"file": "x.pem", "days_left": days}]
+    reported = answers()
+    reported["host"][0]["result"]["certificates"] = [{"file": "x.pem", "days_left": days}]
     expected = "critical" if days <= 7 else "warning" if days <= 30 else None
-    assert rules(told) == ([("certificate_lasts", expected, "node1, x.pem")] if expected else [])
+    assert rules(reported) == ([("certificate_lasts", expected, "node1, x.pem")] if expected else [])
 
 
 @pytest.mark.parametrize(
@@ -355,10 +357,10 @@ def test_certificates_are_judged_by_days(days):
     ],
 )
 def test_hosts_and_controller_have_an_authority_in_common(first, second, known, found):
-    told = answers()
-    for answer, held in zip(told["host"], (first, second), strict=True):
+    reported = answers()
+    for answer, held in zip(reported["host"], (first, second), strict=True):
         answer["result"]["authorities"] = held
-    assert broken(build(told, authorities=known)) == found
+    assert broken(build(reported, authorities=known)) == found
 
 
 @pytest.mark.parametrize(
@@ -371,16 +373,16 @@ def test_hosts_and_controller_have_an_authority_in_common(first, second, known, 
     ],
 )
 def test_one_authority_for_members_and_clients_is_found(members, clients, found):
-    told = answers()
-    for answer in told["host"]:
+    reported = answers()
+    for answer in reported["host"]:
         answer["result"] |= {"authorities": members, "client_authorities": clients}
-    assert broken(build(told, authorities=members)) == found
+    assert broken(build(reported, authorities=members)) == found
 
 
 def test_services_that_an_upgrade_would_restart_are_found():
-    told = answers()
-    told["host"][1]["result"]["restarted_by"] = ["packages, patroni.service", "needrestart"]
-    assert rules(told) == [("restarts_held", "warning", "node2")]
+    reported = answers()
+    reported["host"][1]["result"]["restarted_by"] = ["packages, patroni.service", "needrestart"]
+    assert rules(reported) == [("restarts_held", "warning", "node2")]
 
 
 def through(*answers, errors=(), settings=None):
@@ -391,7 +393,7 @@ def through(*answers, errors=(), settings=None):
 
 def broken(model_):
     """Names of the rules that do not hold, with where."""
-    return [(finding.rule, finding.severity, finding.where) for finding in verdict.judge(model_, {})]
+    return [(finding.rule, finding.severity, finding.where) for finding in verdict.evaluate(model_, {})]
 
 
 def test_what_answers_behind_a_balancer_is_shown_and_judged():
@@ -418,7 +420,7 @@ def test_what_answers_behind_a_balancer_is_shown_and_judged():
     ],
 )
 def test_a_balancer_that_leads_elsewhere_is_found_by_asking(answer, severity, found):
-    (finding,) = verdict.judge(build({**answers(), "asked": through(answer)}), {})
+    (finding,) = verdict.evaluate(build({**answers(), "asked": through(answer)}), {})
     assert (finding.rule, finding.severity, finding.found) == ("routes_answered", severity, found)
 
 
@@ -441,12 +443,12 @@ def test_a_server_with_another_certificate_than_its_file_is_found():
 
 
 def test_the_last_changes_of_the_leader_are_shown():
-    told = copy.deepcopy(answers())
-    told["patroni"][0]["result"]["history"] = [
+    reported = copy.deepcopy(answers())
+    reported["patroni"][0]["result"]["history"] = [
         {"timeline": number, "lsn": 1, "timestamp": f"2026-11-23T00:0{number}:00.5+00:00", "new_leader": "node1"}
         for number in range(1, 6)
     ]
-    lines = screen(terminal.render(build(told)))
+    lines = screen(terminal.render(build(reported)))
     assert "  timeline 5 ended 2026-11-23 00:05:00, then led node1\n" in lines
     assert "timeline 2 " not in lines
 

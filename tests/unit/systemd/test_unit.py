@@ -9,11 +9,11 @@ import pytest
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 from ansible_collections.holdfast.persistence.plugins.module_utils.systemd import disk, reconcile
 from ansible_collections.holdfast.persistence.plugins.module_utils.systemd.unit import (
+    DesiredState,
     FileState,
     Plan,
     Record,
     Status,
-    Wish,
     differing,
     first_by_name,
     has_unloaded_files,
@@ -43,8 +43,10 @@ def status(**changes):
     return Status(**(values | changes))
 
 
-def wish(**changes):
-    return Wish(**({"name": "x.service", "enabled": True, "restart_on": (CONFIG,), "reload_on": (PEM,)} | changes))
+def desired(**changes):
+    return DesiredState(
+        **({"name": "x.service", "enabled": True, "restart_on": (CONFIG,), "reload_on": (PEM,)} | changes)
+    )
 
 
 def on_disk(config="c1", pem="p1", at=STARTED - 100):
@@ -101,70 +103,70 @@ def test_condition_that_forbade_the_last_start_is_seen():
 
 
 def test_first_start_enables_and_starts():
-    plan = make_plan(wish(), status(active_state="inactive", unit_file_state="disabled"), on_disk(), None)
+    plan = make_plan(desired(), status(active_state="inactive", unit_file_state="disabled"), on_disk(), None)
     assert plan.actions == ("enable", "start")
     assert plan.is_change
 
 
 def test_running_with_the_files_on_disk_needs_nothing():
-    assert make_plan(wish(), status(), on_disk(at=STARTED + 5), LOADED).actions == ()
+    assert make_plan(desired(), status(), on_disk(at=STARTED + 5), LOADED).actions == ()
 
 
 def test_without_a_record_files_older_than_the_start_count_as_loaded():
-    assert make_plan(wish(), status(), on_disk(), None).actions == ()
+    assert make_plan(desired(), status(), on_disk(), None).actions == ()
 
 
 def test_without_a_record_a_file_changed_after_the_start_restarts():
-    plan = make_plan(wish(), status(), on_disk(at=STARTED + 1), None)
+    plan = make_plan(desired(), status(), on_disk(at=STARTED + 1), None)
     assert plan.actions == ("restart",)
 
 
 def test_record_of_another_invocation_is_not_believed():
-    assert make_plan(wish(), status(invocation_id="i2"), on_disk(), LOADED).actions == ()
-    assert make_plan(wish(), status(invocation_id="i2"), on_disk(at=STARTED + 1), LOADED).actions == ("restart",)
+    assert make_plan(desired(), status(invocation_id="i2"), on_disk(), LOADED).actions == ()
+    assert make_plan(desired(), status(invocation_id="i2"), on_disk(at=STARTED + 1), LOADED).actions == ("restart",)
 
 
 def test_changed_restart_file_restarts_even_if_its_time_is_old():
-    plan = make_plan(wish(), status(), on_disk(config="c2"), LOADED)
+    plan = make_plan(desired(), status(), on_disk(config="c2"), LOADED)
     assert plan.actions == ("restart",)
     assert plan.reasons == (f"{CONFIG} is not as the running unit loaded it",)
 
 
 def test_only_a_reload_file_changed_reloads():
-    assert make_plan(wish(), status(), on_disk(pem="p2"), LOADED).actions == ("reload",)
+    assert make_plan(desired(), status(), on_disk(pem="p2"), LOADED).actions == ("reload",)
 
 
 def test_both_changed_restarts_once_and_tells_both():
-    plan = make_plan(wish(), status(), on_disk("c2", "p2"), LOADED)
+    plan = make_plan(desired(), status(), on_disk("c2", "p2"), LOADED)
     assert plan.actions == ("restart",)
     assert len(plan.reasons) == 2
 
 
 def test_unit_without_reload_is_restarted():
-    assert make_plan(wish(), status(can_reload=False), on_disk(pem="p2"), LOADED).actions == ("restart",)
+    assert make_plan(desired(), status(can_reload=False), on_disk(pem="p2"), LOADED).actions == ("restart",)
 
 
 def test_removed_file_is_a_change_only_if_it_was_loaded():
     gone = {PEM: FileState("p1", STARTED - 1)}
-    assert make_plan(wish(), status(), gone, LOADED).actions == ("restart",)
-    assert make_plan(wish(), status(), gone, None).actions == ()
+    assert make_plan(desired(), status(), gone, LOADED).actions == ("restart",)
+    assert make_plan(desired(), status(), gone, None).actions == ()
 
 
 def test_file_that_is_new_in_the_list_follows_the_clock():
     record = Record("i1", {CONFIG: "c1"})
-    assert make_plan(wish(), status(), on_disk(), record).actions == ()
-    assert make_plan(wish(), status(), on_disk(at=STARTED + 1), record).actions == ("reload",)
+    assert make_plan(desired(), status(), on_disk(), record).actions == ()
+    assert make_plan(desired(), status(), on_disk(at=STARTED + 1), record).actions == ("reload",)
 
 
 def test_pending_files_announce_in_check_mode_what_would_really_be_done():
     def actions(*pending, **changes):
-        return make_plan(wish(pending=pending), status(**changes), on_disk(), LOADED).actions
+        return make_plan(desired(pending=pending), status(**changes), on_disk(), LOADED).actions
 
     assert actions(CONFIG) == actions(PEM, CONFIG) == ("restart",)
     assert actions(PEM) == ("reload",)
     assert actions("/etc/of-another-unit.conf") == ()
     assert actions(CONFIG, active_state="inactive") == ("start",)
-    assert make_plan(wish(pending=(PEM,)), status(), on_disk(), LOADED).reasons == (f"{PEM} would change",)
+    assert make_plan(desired(pending=(PEM,)), status(), on_disk(), LOADED).reasons == (f"{PEM} would change",)
 
 
 class Recorder:
@@ -217,23 +219,23 @@ def test_one_that_does_not_run_is_restarted_as_any_other():
 
 
 def test_failed_unit_is_reset_before_its_start():
-    plan = make_plan(wish(), status(active_state="failed"), on_disk(), None)
+    plan = make_plan(desired(), status(active_state="failed"), on_disk(), None)
     assert plan.actions == ("reset_failed", "start")
 
 
 def test_start_under_way_is_waited_for_and_is_no_change():
-    plan = make_plan(wish(), status(active_state="activating"), on_disk(), LOADED)
+    plan = make_plan(desired(), status(active_state="activating"), on_disk(), LOADED)
     assert plan.actions == ("wait",)
     assert not plan.is_change
 
 
 def test_crash_loop_is_restarted_when_its_file_was_corrected():
-    plan = make_plan(wish(), status(active_state="activating", sub_state="auto-restart"), on_disk("c2"), LOADED)
+    plan = make_plan(desired(), status(active_state="activating", sub_state="auto-restart"), on_disk("c2"), LOADED)
     assert plan.actions == ("reset_failed", "restart")
 
 
 def test_changed_drop_in_reloads_the_manager_first():
-    plan = make_plan(wish(), status(need_daemon_reload=True), on_disk("c2"), LOADED)
+    plan = make_plan(desired(), status(need_daemon_reload=True), on_disk("c2"), LOADED)
     assert plan.actions == ("daemon_reload", "restart")
 
 
@@ -263,14 +265,14 @@ def test_instances_also_go_by_their_template():
 
 
 def test_stopped_and_disabled():
-    off = wish(state="stopped", enabled=False)
+    off = desired(state="stopped", enabled=False)
     assert make_plan(off, status(), on_disk("c2"), LOADED).actions == ("disable", "stop")
     assert make_plan(off, status(active_state="inactive", unit_file_state="disabled"), {}, None).actions == ()
     assert make_plan(off, status(active_state="failed", unit_file_state="static"), {}, None).actions == ()
 
 
 def test_enabled_is_left_alone_where_not_asked():
-    assert make_plan(wish(enabled=None), status(unit_file_state="disabled"), on_disk(), LOADED).actions == ()
+    assert make_plan(desired(enabled=None), status(unit_file_state="disabled"), on_disk(), LOADED).actions == ()
 
 
 @pytest.mark.parametrize(
@@ -283,24 +285,24 @@ def test_enabled_is_left_alone_where_not_asked():
 )
 def test_impossible_wishes_are_refused(changes, words):
     with pytest.raises(Refusal, match=words):
-        make_plan(wish(), status(**changes), on_disk(), None)
+        make_plan(desired(), status(**changes), on_disk(), None)
 
 
 def test_masked_unit_may_stay_stopped():
-    off = wish(state="stopped", enabled=False)
+    off = desired(state="stopped", enabled=False)
     assert make_plan(off, status(load_state="masked", active_state="inactive", unit_file_state="masked"), {}, None) == (
         make_plan(off, status(active_state="inactive", unit_file_state="disabled"), {}, None)
     )
 
 
 def test_record_needs_an_invocation():
-    assert make_record(wish(), status(active_state="inactive"), on_disk()) is None
-    assert make_record(wish(), status(invocation_id=""), on_disk()) is None
-    assert make_record(wish(), status(), on_disk()) == LOADED
+    assert make_record(desired(), status(active_state="inactive"), on_disk()) is None
+    assert make_record(desired(), status(invocation_id=""), on_disk()) is None
+    assert make_record(desired(), status(), on_disk()) == LOADED
 
 
 def test_record_keeps_what_other_tasks_know_of_the_same_invocation():
-    only_config = wish(reload_on=())
+    only_config = desired(reload_on=())
     assert make_record(only_config, status(), on_disk("c2"), LOADED) == Record("i1", {CONFIG: "c2", PEM: "p1"})
     assert make_record(only_config, status(invocation_id="i2"), on_disk(), LOADED) == Record("i2", {CONFIG: "c1"})
 
@@ -323,10 +325,10 @@ def test_record_survives_its_file(invocation, mapping):
 def test_after_the_plan_was_carried_out_nothing_is_left_to_do(found, loaded, changed_at, active):
     """Whatever was found: once the record is written, the second run has no action."""
     files = {path: FileState(digest, changed_at if digest else None) for path, digest in found.items()}
-    first = make_plan(wish(), status(active_state=active), files, Record("i1", loaded))
+    first = make_plan(desired(), status(active_state=active), files, Record("i1", loaded))
     started = {"start", "restart"} & set(first.actions)
     after = status(invocation_id="i2" if started else "i1")
-    assert make_plan(wish(), after, files, make_record(wish(), after, files)).actions == ()
+    assert make_plan(desired(), after, files, make_record(desired(), after, files)).actions == ()
 
 
 @given(digests, st.floats(0, 2000))

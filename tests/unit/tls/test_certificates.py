@@ -12,8 +12,8 @@ import pytest
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal, Refusals
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls.certificates import (
     Authority,
+    DesiredState,
     Leaf,
-    Wish,
     certificate_pem,
     issue,
     key_der,
@@ -35,8 +35,8 @@ from hypothesis import strategies as st
 
 NOW = datetime.datetime(2026, 1, 1, tzinfo=datetime.UTC)
 MONTH = datetime.timedelta(days=30)
-WISH = Wish("lab", "node1", ("node1", "198.18.0.11", "localhost", "::1"))
-CLIENT = Wish("lab", "", (), ("client",))
+WISH = DesiredState("lab", "node1", ("node1", "198.18.0.11", "localhost", "::1"))
+CLIENT = DesiredState("lab", "", (), ("client",))
 TERMS = Terms("lab", NOW, days=365, renew_days=30, ca_days=3650)
 
 
@@ -125,8 +125,8 @@ def test_foreign_certificate_may_have_more_but_not_less():
     leaf = issue(more, AUTHORITY, NOW, 365)
     assert problems_of_foreign(leaf, WISH, AUTHORITY, NOW) == []
     late = NOW + datetime.timedelta(days=400)
-    wish = dataclasses.replace(WISH, names=("10.0.0.1",))
-    problems = problems_of_foreign(leaf, wish, new_authority(), late)
+    desired = dataclasses.replace(WISH, names=("10.0.0.1",))
+    problems = problems_of_foreign(leaf, desired, new_authority(), late)
     assert [problem.split()[0] for problem in problems] == ["does", "is", "lacks"]
     assert "common name" in problems_of_foreign(leaf, CLIENT, AUTHORITY, NOW)[0]
 
@@ -138,14 +138,16 @@ def test_foreign_certificate_may_have_more_but_not_less():
     st.text("abcdef.-", max_size=80),
 )
 def test_what_is_issued_is_never_issued_again(names, usages, common_name):
-    wish = Wish("lab", common_name, tuple(names), usages)
-    leaf = parse_leaf(leaf_pem(issue(wish, AUTHORITY, NOW, 365)))
-    assert reason_to_issue(leaf, wish, AUTHORITY, NOW, MONTH) == ""
+    desired = DesiredState("lab", common_name, tuple(names), usages)
+    leaf = parse_leaf(leaf_pem(issue(desired, AUTHORITY, NOW, 365)))
+    assert reason_to_issue(leaf, desired, AUTHORITY, NOW, MONTH) == ""
 
 
-def provide(folder, check_mode=False, terms=TERMS, wishes=None):
+def provide(folder, check_mode=False, terms=TERMS, desired_items=None):
     return Store(str(folder), terms, check_mode).provide(
-        "node1", wishes or {"etcd": WISH, "etcd-client": CLIENT}, {"app": Wish("lab", "app", (), ("client",))}
+        "node1",
+        desired_items or {"etcd": WISH, "etcd-client": CLIENT},
+        {"app": DesiredState("lab", "app", (), ("client",))},
     )
 
 
@@ -204,7 +206,7 @@ def test_authority_without_its_key_serves_until_something_must_be_issued(tmp_pat
     (tmp_path / "ca.key").unlink()
     assert provide(tmp_path).issued == {}
     with pytest.raises(Refusals, match="put it back into"):
-        provide(tmp_path, wishes={"etcd": dataclasses.replace(WISH, common_name="node2")})
+        provide(tmp_path, desired_items={"etcd": dataclasses.replace(WISH, common_name="node2")})
 
 
 def test_authority_about_to_expire_is_refused_not_renewed_for_ever(tmp_path):
@@ -240,7 +242,7 @@ def test_leaf_can_be_verified_strictly():
 def test_other_forms_of_a_certificate_are_renewed_together_with_it(tmp_path):
     def run(forms=("der", "pkcs12")):
         return Store(str(tmp_path), TERMS, check_mode=False).provide(
-            "node1", {}, {"app": Wish("lab", "app", (), ("client",))}, {"app": forms}
+            "node1", {}, {"app": DesiredState("lab", "app", (), ("client",))}, {"app": forms}
         )
 
     def current():

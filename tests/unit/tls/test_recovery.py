@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls import recovery
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls.certificates import Wish
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls.certificates import DesiredState
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls.recovery import recover
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls.rotation import Rotation
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls.store import Outcome, Store, Terms
@@ -16,8 +16,8 @@ from cryptography import x509
 
 NOW = datetime.datetime(2026, 1, 1, tzinfo=datetime.UTC)
 LATER = NOW + datetime.timedelta(hours=1)
-WISHES = {"etcd": Wish("lab", "node1", ("node1",))}
-CLIENTS = {"orderapp": Wish("lab", "orderapp", (), ("client",))}
+WISHES = {"etcd": DesiredState("lab", "node1", ("node1",))}
+CLIENTS = {"orderapp": DesiredState("lab", "orderapp", (), ("client",))}
 
 
 def terms(now: datetime.datetime) -> Terms:

@@ -9,7 +9,7 @@ import subprocess
 
 import pytest
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusals
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls.certificates import Wish
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls.certificates import DesiredState
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls.revocation import serial_numbers
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls.rotation import Rotation
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls.store import Store, Terms
@@ -20,7 +20,9 @@ IN_USE = ("clients/app.crt", "hosts/node1/etcd.pem")
 
 def provide(folder, check_mode=False, **terms):
     store = Store(str(folder), Terms("lab", NOW, 365, 30, 3650, **terms), check_mode)
-    return store.provide("node1", {"etcd": Wish("lab", "node1")}, {"app": Wish("lab", "app", (), ("client",))})
+    return store.provide(
+        "node1", {"etcd": DesiredState("lab", "node1")}, {"app": DesiredState("lab", "app", (), ("client",))}
+    )
 
 
 def openssl(folder, *words):

@@ -10,10 +10,15 @@ import subprocess
 
 import pytest
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusals
-from ansible_collections.holdfast.persistence.plugins.module_utils.tls.endpoints import Endpoint, Knock, Seen, problem
+from ansible_collections.holdfast.persistence.plugins.module_utils.tls.endpoints import (
+    Endpoint,
+    Handshake,
+    Seen,
+    problem,
+)
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls import rotation as rotation_module
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls.certificates import (
-    Wish,
+    DesiredState,
     belongs,
     parse_authority,
     parse_key,
@@ -30,8 +35,8 @@ from hypothesis import strategies as st
 
 NOW = datetime.datetime(2026, 1, 1, tzinfo=datetime.UTC)
 LATER = NOW + datetime.timedelta(hours=1)
-WISHES = {"etcd": Wish("lab", "node1", ("node1",)), "valkey": Wish("lab", "node1", ("node1",))}
-CLIENTS = {"orderapp": Wish("lab", "orderapp", (), ("client",))}
+WISHES = {"etcd": DesiredState("lab", "node1", ("node1",)), "valkey": DesiredState("lab", "node1", ("node1",))}
+CLIENTS = {"orderapp": DesiredState("lab", "orderapp", (), ("client",))}
 FILES = ["ca.crt", "ca.key", "clients", "clients-ca.crt", "clients-ca.key", "hosts"]
 states = st.one_of(
     st.just(State()),
@@ -285,21 +290,24 @@ def test_a_step_is_refused_or_leads_on(state, step):
 
 
 ENDPOINT = Endpoint("PostgreSQL", "198.18.0.11", 5432, "/etc/ssl/holdfast/postgresql.pem", "postgresql")
-GOOD = Knock("", "aa", True)
+GOOD = Handshake("", "aa", True)
 
 
 @pytest.mark.parametrize(
     ("seen", "text"),
     [
         (Seen(GOOD), ""),
-        (Seen(Knock("refused")), "a client of the cluster cannot connect: refused"),
-        (Seen(Knock("", "bb", True)), "it shows another certificate than the one in /etc/ssl/holdfast/postgresql.pem"),
-        (Seen(Knock("", "aa", False)), "it refuses the cluster's own certificate"),
+        (Seen(Handshake("refused")), "a client of the cluster cannot connect: refused"),
+        (
+            Seen(Handshake("", "bb", True)),
+            "it shows another certificate than the one in /etc/ssl/holdfast/postgresql.pem",
+        ),
+        (Seen(Handshake("", "aa", False)), "it refuses the cluster's own certificate"),
         (Seen(GOOD, trusted=GOOD), ""),
-        (Seen(GOOD, trusted=Knock("", "aa", False)), "it does not trust the new authority yet"),
-        (Seen(GOOD, trusted=Knock("unknown ca")), "it does not trust the new authority yet (unknown ca)"),
+        (Seen(GOOD, trusted=Handshake("", "aa", False)), "it does not trust the new authority yet"),
+        (Seen(GOOD, trusted=Handshake("unknown ca")), "it does not trust the new authority yet (unknown ca)"),
         (Seen(GOOD, distrusted=GOOD), "it still trusts the old authority"),
-        (Seen(GOOD, distrusted=Knock("unknown ca")), ""),
+        (Seen(GOOD, distrusted=Handshake("unknown ca")), ""),
     ],
 )
 def test_what_a_server_shows_and_takes_is_judged(seen, text):
@@ -352,9 +360,9 @@ def test_only_a_run_that_issues_needs_the_passphrase(tmp_path, monkeypatch):
         provide(tmp_path, LATER + datetime.timedelta(days=350))
     with pytest.raises(Refusals, match=f"ca.key is encrypted: set {VARIABLE}"):
         rotate(tmp_path).take("begin")
-    for wrong, told in ((PASSPHRASE.upper(), "does not open"), ("short", "has 5 characters")):
+    for wrong, reported in ((PASSPHRASE.upper(), "does not open"), ("short", "has 5 characters")):
         monkeypatch.setenv(VARIABLE, wrong)
-        with pytest.raises(Refusals, match=told):
+        with pytest.raises(Refusals, match=reported):
             provide(tmp_path)
     assert sorted(os.listdir(tmp_path)) == FILES
 

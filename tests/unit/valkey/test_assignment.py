@@ -17,7 +17,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.reshar
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.resharding.keywise import groups
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.resharding.memory_check import Load
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.shape import Plan, State
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.slots import Move, Wish
+from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.slots import DesiredState, Move
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.topology import Server, parse_nodes
 from hypothesis import given, settings
 from hypothesis import strategies as st
@@ -103,9 +103,9 @@ def test_weights_hold_within_one_slot_with_the_fewest_moves(asked: dict[str, int
         after[int(move.target, 16)] |= moved
     for index, (_node, weight) in enumerate(sorted(weights.items())):
         assert abs(len(after[index]) - Fraction(SLOT_COUNT * weight, sum(weights.values()))) < 1
-    wish = Wish({f"{index:040x}": weights[f"node{index + 1}"] for index in range(4)})
+    desired = DesiredState({f"{index:040x}": weights[f"node{index + 1}"] for index in range(4)})
     before = {f"{index:040x}": ranges.parse_ranges(text) for index, text in enumerate(owned) if text}
-    assert sum(move.count for move in plan.move) == slots.plan(before, wish).slots_moved
+    assert sum(move.count for move in plan.move) == slots.plan(before, desired).slots_moved
 
 
 def test_open_slots_come_first() -> None:

@@ -11,8 +11,8 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.refusal impor
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey import ranges
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.slot_repair import (
     Healer,
-    Healing,
     Member,
+    SlotRepair,
     doubtful,
 )
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.topology import parse_nodes
@@ -31,7 +31,7 @@ def member(
     return Member(parse_nodes(line + "\n").myself, held or {})
 
 
-def heal(*members: tuple[str, Member], owners: Mapping[int, str] = OWNERS) -> Healing:
+def heal(*members: tuple[str, Member], owners: Mapping[int, str] = OWNERS) -> SlotRepair:
     return Healer(dict(members), owners, {A: "one", B: "two", C: "three"}).heal()
 
 

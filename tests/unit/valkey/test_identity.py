@@ -19,9 +19,9 @@ TEXT = f"""{ONE} 10.0.0.1:7001@17001,node1 myself,master - 0 0 3 connected 0-819
 VARS = "vars currentEpoch 3 lastVoteEpoch 2\n"
 
 
-def told(text: str = TEXT, epoch: int = 7) -> dict[Endpoint, identity.Told]:
+def reported(text: str = TEXT, epoch: int = 7) -> dict[Endpoint, identity.Reported]:
     where = Endpoint("10.0.0.1", 7001)
-    return {where: identity.Told(where, parse_nodes(text), epoch)}
+    return {where: identity.Reported(where, parse_nodes(text), epoch)}
 
 
 @pytest.mark.parametrize(
@@ -47,7 +47,7 @@ def test_nothing_in_a_file_breaks_the_judgement(text: str) -> None:
 
 def test_a_file_is_made_of_what_a_member_knows() -> None:
     """With its slots, whom it follows and the epochs; marks and what was seen of a moment are left out."""
-    best = identity.known(told(), Endpoint("10.0.0.2", 7001))
+    best = identity.known(reported(), Endpoint("10.0.0.2", 7001))
     assert best is not None
     text = identity.rebuilt(*best)
     assert identity.problem(text) == ""
@@ -63,11 +63,11 @@ def test_a_file_is_made_of_what_a_member_knows() -> None:
 
 def test_the_member_that_knows_most_is_believed() -> None:
     older, newer = Endpoint("10.0.0.1", 7001), Endpoint("10.0.0.3", 7001)
-    said = {**told(), newer: identity.Told(newer, parse_nodes(TEXT.replace("8192-16383", "")), 8)}
+    said = {**reported(), newer: identity.Reported(newer, parse_nodes(TEXT.replace("8192-16383", "")), 8)}
     best = identity.known(said, Endpoint("10.0.0.2", 7001))
     assert best is not None
     assert best[0].asked == newer
-    assert identity.known(told(), older) is None
+    assert identity.known(reported(), older) is None
     assert identity.known({}, older) is None
 
 

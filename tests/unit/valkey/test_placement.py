@@ -14,7 +14,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.placem
     Seat,
     survivable,
 )
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.primaries import wished
+from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.primaries import requested
 from growth import growth
 from hypothesis import assume, example, given, settings
 from hypothesis import strategies as st
@@ -68,7 +68,7 @@ def test_a_new_cluster(case: tuple[list[Seat], int]) -> None:
     assume(separable(seats, replicas))
     placed = placement.place(seats, replicas)
     by_id = {seat.id: seat for seat in seats}
-    assert len(set(placed.primaries)) == wished(Counter(seat.host for seat in seats), replicas)
+    assert len(set(placed.primaries)) == requested(Counter(seat.host for seat in seats), replicas)
     assert set(placed.primaries) | set(placed.follows) == set(by_id)
     assert not set(placed.primaries) & set(placed.follows)
     counts = Counter(placed.follows.values())

@@ -12,10 +12,10 @@ import re
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey import ranges
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.ranges import Ranges
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.topology import Node, Server, View
+from ...refusal import Refusal
+from ...valkey import ranges
+from ...valkey.ranges import Ranges
+from ...valkey.topology import Node, Server, View
 
 ENGINE = "valkey"
 RDB = "rdb"
@@ -94,28 +94,28 @@ def unready(views: Iterable[View]) -> str:
     return ""
 
 
-def choose(view: View, servers: Mapping[str, Server], wish: str) -> tuple[Giver, ...]:
+def choose(view: View, servers: Mapping[str, Server], desired: str) -> tuple[Giver, ...]:
     """Return who gives the file of each shard, in the order of slots.
 
     Parameters: servers, what INFO says of each node that answers, by id; wish, AUTO takes a replica that has caught up and the
     primary where there is none, PRIMARY and REPLICA take nothing else. Raises Refusal.
     """
-    return tuple(Giver(node.slots, node, _source(view, servers, node, wish)) for node in view.primaries)
+    return tuple(Giver(node.slots, node, _source(view, servers, node, desired)) for node in view.primaries)
 
 
-def _source(view: View, servers: Mapping[str, Server], primary: Node, wish: str) -> Node:
+def _source(view: View, servers: Mapping[str, Server], primary: Node, desired: str) -> Node:
     leader = servers.get(primary.id)
     if leader is None:
         raise Refusal(
             f"{primary.endpoint} (slots {ranges.text(primary.slots)}) does not answer",
             "Repair it, or let a replica lead",
         )
-    if wish == PRIMARY:
+    if desired == PRIMARY:
         return primary
     fit = [node for node in view.replicas_of(primary.id) if _caught_up(servers.get(node.id), leader)]
     if fit:
         return max(fit, key=lambda node: (servers[node.id].offset, node.id))
-    if wish == REPLICA:
+    if desired == REPLICA:
         raise Refusal(
             f"no replica of {primary.endpoint} is linked and within {READY_LAG} bytes of it",
             "Wait until one has caught up, or set source to auto",

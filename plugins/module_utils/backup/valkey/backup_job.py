@@ -6,18 +6,14 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import context as contexts
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.context import Context, Result
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.jobs import Job
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.valkey import backup
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.valkey.backup_take import Wish, take
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey import connection
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.connection import (
-    Endpoint,
-    Options,
-    ValkeyError,
-)
+from ...refusal import Refusal
+from ...valkey import connection
+from ...valkey.connection import Endpoint, Options, ValkeyError
+from .. import context as contexts
+from ..context import Context, Result
+from ..jobs import Job
+from . import backup
+from .backup_take import DesiredState, take
 
 ROOM = 64 << 20
 
@@ -29,7 +25,7 @@ def run(context: Context, job: Job) -> Result:
     config = context.section("valkey")
     contexts.require_space(f"{context.backup_dir}/{backup.ENGINE}", ROOM, "a backup of Valkey")
     try:
-        wish = Wish(
+        desired = DesiredState(
             nodes=tuple(Endpoint(node["address"], int(node["port"])) for node in config["nodes"]),
             cluster=context.cluster,
             backup_dir=context.backup_dir,
@@ -38,13 +34,13 @@ def run(context: Context, job: Job) -> Result:
             source=job.options.get("source", backup.AUTO),
             rate=float(job.rate) or None,
         )
-        taken = take(wish, options_of(config))
+        taken = take(desired, options_of(config))
     except ValkeyError as error:
         raise Refusal(str(error)) from error
     except OSError as error:
         raise Refusal(f"{context.backup_dir}: {error}. Nothing was kept of this backup.") from error
     held = taken.manifest.position["held_ms"]
-    message = f"{wish.kind} backup {taken.manifest.label}, writes held {held} ms"
+    message = f"{desired.kind} backup {taken.manifest.label}, writes held {held} ms"
     return Result(message, {backup.ENGINE: [taken.manifest.label]}, taken.manifest.bytes)
 
 

@@ -9,17 +9,14 @@ import time
 from collections.abc import Mapping
 from concurrent.futures import ThreadPoolExecutor
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import store
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.valkey import backup
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.valkey.backup_stream import (
-    Received,
-    ReplicaStream,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.files.content import make_folders, replace_file
-from ansible_collections.holdfast.persistence.plugins.module_utils.progress.note import Note
-from ansible_collections.holdfast.persistence.plugins.module_utils.progress.work import BYTES
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.resharding.throttle import Bucket
+from ...files.content import make_folders, replace_file
+from ...progress.note import Note
+from ...progress.work import BYTES
+from ...refusal import Refusal
+from ...valkey.resharding.throttle import Bucket
+from .. import store
+from . import backup
+from .backup_stream import Received, ReplicaStream
 
 SPARE_BYTES = 64 << 20
 
@@ -51,7 +48,7 @@ class Space:
         """Note what was written of what was taken."""
         with self._lock:
             self._left -= size
-            self._note.tell(self._total - self._left, self._total)
+            self._note.publish(self._total - self._left, self._total)
 
 
 class Receivers:

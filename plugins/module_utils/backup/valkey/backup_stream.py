@@ -18,18 +18,8 @@ import time
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.valkey.backup import (
-    END_BYTES,
-    is_rdb_end,
-    rdb_version,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.connection import (
-    Endpoint,
-    Options,
-    RefusedError,
-    UnreachableError,
-    ValkeyError,
-)
+from ...valkey.connection import Endpoint, Options, RefusedError, UnreachableError, ValkeyError
+from .backup import END_BYTES, is_rdb_end, rdb_version
 
 CHUNK = 1 << 18
 LINE_LIMIT = 1 << 12
@@ -216,16 +206,16 @@ class ReplicaStream:
         """
         digest = hashlib.sha256()
         reached = self.offset
-        told = 0.0
+        reported = 0.0
         descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
         self._link.wait(ACK_SECONDS / 4)
         try:
             with os.fdopen(descriptor, "wb", buffering=0) as file:
                 while (end := until()) is None or reached < end:
-                    if time.monotonic() - told >= ACK_SECONDS:
+                    if time.monotonic() - reported >= ACK_SECONDS:
                         # The server gives up a replica that is silent. 0: what we have must not count for a client's WAIT.
                         self._link.send("REPLCONF", "ACK", "0")
-                        told = time.monotonic()
+                        reported = time.monotonic()
                     try:
                         part = self._link.take(CHUNK)
                     except TimeoutError:

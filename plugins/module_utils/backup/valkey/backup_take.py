@@ -15,37 +15,18 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import asdict, dataclass, field
 from typing import Any, NamedTuple
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import manifest as manifests
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import store
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.manifest import File, Manifest
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.valkey import backup
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.valkey.backup import Fork, Giver
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.valkey.backup_receive import (
-    Received,
-    Receivers,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.valkey.backup_stream import ReplicaStream
-from ansible_collections.holdfast.persistence.plugins.module_utils.files.content import replace_file
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey import digest, ranges
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.connection import (
-    Command,
-    Endpoint,
-    Fleet,
-    Options,
-    ReplyError,
-    UnreachableError,
-    ValkeyError,
-    checked,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.topology import (
-    Node,
-    Server,
-    View,
-    parse_info,
-    parse_nodes,
-    parse_server,
-)
+from ...files.content import replace_file
+from ...refusal import Refusal
+from ...valkey import digest, ranges
+from ...valkey.connection import Command, Endpoint, Fleet, Options, ReplyError, UnreachableError, ValkeyError, checked
+from ...valkey.topology import Node, Server, View, parse_info, parse_nodes, parse_server
+from .. import manifest as manifests
+from .. import store
+from ..manifest import File, Manifest
+from . import backup
+from .backup import Fork, Giver
+from .backup_receive import Received, Receivers
+from .backup_stream import ReplicaStream
 
 POLL = 0.1
 LAG_POLL = 0.001
@@ -58,7 +39,7 @@ BUSY = ("rdb_bgsave_in_progress", "aof_rewrite_in_progress", "aof_rewrite_schedu
 
 
 @dataclass(frozen=True)
-class Wish:
+class DesiredState:
     """What to back up, and how.
 
     nodes: where members of the cluster listen; the first that answers is asked. set: id that backups of one run share.
@@ -110,7 +91,7 @@ class Cut:
     attempts: int = 1
 
 
-def look(fleet: Fleet, nodes: Sequence[Endpoint]) -> tuple[View, Endpoint]:
+def inspect(fleet: Fleet, nodes: Sequence[Endpoint]) -> tuple[View, Endpoint]:
     """Return the cluster as the first member that answers sees it, and that member. Raises Refusal."""
     errors = []
     for endpoint in nodes:
@@ -246,14 +227,14 @@ def _unpause(fleet: Fleet, leaders: Sequence[Endpoint]) -> None:
 class Taking:
     """One backup being made: of which cluster, and how far its servers are."""
 
-    def __init__(self, wish: Wish, options: Options) -> None:
-        self.wish = wish
+    def __init__(self, desired: DesiredState, options: Options) -> None:
+        self.desired = desired
         self.options = options
         self.fleet = Fleet(options)
         self.servers: dict[str, Server] = {}
         self.begun = datetime.datetime.now(datetime.UTC)
-        self._entry = wish.nodes[0]
-        self._samples = _Samples(self.fleet, wish.samples, self.endpoint)
+        self._entry = desired.nodes[0]
+        self._samples = _Samples(self.fleet, desired.samples, self.endpoint)
 
     def close(self) -> None:
         """Close all connections."""
@@ -283,7 +264,7 @@ class Taking:
 
     def plan(self) -> tuple[View, tuple[Giver, ...]]:
         """Wait until the cluster can be backed up, and return it with who gives the files. Raises Refusal, ValkeyError."""
-        deadline = time.monotonic() + self.wish.wait
+        deadline = time.monotonic() + self.desired.wait
         while True:
             try:
                 view, givers, problem = self._plan()
@@ -295,13 +276,13 @@ class Taking:
                 return view, givers
             if time.monotonic() > deadline:
                 raise Refusal(
-                    f"the cluster was not ready within {self.wish.wait:.0f} s: {problem}",
+                    f"the cluster was not ready within {self.desired.wait:.0f} s: {problem}",
                     "Nothing was written. Repair it, see holdfast.persistence.check, and run again",
                 )
             time.sleep(POLL)
 
     def _plan(self) -> tuple[View, tuple[Giver, ...], str]:
-        view, self._entry = look(self.fleet, self.wish.nodes)
+        view, self._entry = inspect(self.fleet, self.desired.nodes)
         problem = backup.unready([view])
         if problem:
             return view, (), problem
@@ -314,7 +295,7 @@ class Taking:
         away = self.fleet.connect(members.values())
         infos = self.fleet.all([where for where in members.values() if where not in away], "INFO")
         self.servers = {name: parse_server(infos[where]) for name, where in members.items() if where in infos}
-        givers = backup.choose(view, self.servers, self.wish.source)
+        givers = backup.choose(view, self.servers, self.desired.source)
         busy = [g.source.endpoint for g in givers if _is_busy(parse_info(infos[members[g.source.id]]))]
         return view, givers, f"{', '.join(busy)} saves or rewrites already" if busy else ""
 
@@ -324,7 +305,7 @@ class Taking:
         try:
             for giver in givers:
                 version = self.servers[giver.source.id].version_text
-                follow = self.wish.kind == backup.AOF
+                follow = self.desired.kind == backup.AOF
                 streams.all.append(ReplicaStream(self.endpoint(giver.source), self.options, version, follow=follow))
         except BaseException:
             streams.close()
@@ -342,15 +323,15 @@ class Taking:
                     self._await_offset(giver, cut.shards[giver.name].offset, since)
                 stream.ask()
             for giver, stream in zip(givers, streams, strict=True):
-                begun = stream.forked(self.wish.max_pause - since())
+                begun = stream.forked(self.desired.max_pause - since())
                 shard = cut.shards[giver.name]
-                at = since() if begun else self.wish.max_pause
+                at = since() if begun else self.desired.max_pause
                 forks.append(Fork(shard.offset, stream.offset, shard.counting, at))
         times = [fork.at for fork in forks]
         cut.skew, cut.held = max(times) - min(times), since()
-        return cut, backup.torn(forks, self.wish.max_pause)
+        return cut, backup.torn(forks, self.desired.max_pause)
 
-    def end(self, givers: Sequence[Giver], tell: Callable[[Mapping[str, int]], None]) -> tuple[Cut, str]:
+    def end(self, givers: Sequence[Giver], publish: Callable[[Mapping[str, int]], None]) -> tuple[Cut, str]:
         """Read at one moment how far all shards are. Returns it, and why it is none. Raises ValkeyError.
 
         tell gets the offsets while writes are held, so that whoever reads them knows where to stop.
@@ -360,19 +341,19 @@ class Taking:
             begin = since()
             cut = self._samples.state(givers, chosen)
             cut.skew = since() - begin
-            tell({name: shard.offset for name, shard in cut.shards.items()})
+            publish({name: shard.offset for name, shard in cut.shards.items()})
             known = since()
         cut.held = since()
         forks = [Fork(shard.offset, shard.offset, shard.counting, known) for shard in cut.shards.values()]
-        return cut, backup.torn(forks, self.wish.max_pause)
+        return cut, backup.torn(forks, self.desired.max_pause)
 
     def _paused(self, givers: Sequence[Giver]) -> contextlib.AbstractContextManager[Callable[[], float]]:
-        return paused(self.fleet, [self.endpoint(giver.primary) for giver in givers], self.wish.max_pause)
+        return paused(self.fleet, [self.endpoint(giver.primary) for giver in givers], self.desired.max_pause)
 
     def _await_offset(self, giver: Giver, offset: int, since: Callable[[], float]) -> None:
         """Wait until a replica has all that its primary wrote before the pause. What it lacks shows in its offset."""
         client = self.fleet.client(self.endpoint(giver.source))
-        while since() < self.wish.max_pause / 2:
+        while since() < self.desired.max_pause / 2:
             if parse_server(client.call("INFO")).offset >= offset:
                 return
             # The replica tells its offset to whoever asks, and to nobody by itself.
@@ -424,13 +405,13 @@ class Taken:
     manifest: Manifest
 
 
-def take(wish: Wish, options: Options) -> Taken:
+def take(desired: DesiredState, options: Options) -> Taken:
     """Make a backup. Only for who holds the engine's lock.
 
     Raises Refusal, ValkeyError, OSError; nothing that looks like a backup is left then.
     """
-    with contextlib.closing(Taking(wish, options)) as taking:
-        store.sweep(wish.backup_dir, backup.ENGINE)
+    with contextlib.closing(Taking(desired, options)) as taking:
+        store.sweep(desired.backup_dir, backup.ENGINE)
         problem = ""
         for attempt in range(1, ATTEMPTS + 1):
             view, givers = taking.plan()
@@ -456,14 +437,16 @@ class _Work:
 
 def _attempt(taking: Taking, view: View, givers: tuple[Giver, ...], attempt: int) -> tuple[Taken | None, str]:
     """Make a backup, unless the moment was none: then return why."""
-    wish = taking.wish
-    label = manifests.new_label(datetime.datetime.now(datetime.UTC), taken=store.names(wish.backup_dir, backup.ENGINE))
+    desired = taking.desired
+    label = manifests.new_label(
+        datetime.datetime.now(datetime.UTC), taken=store.names(desired.backup_dir, backup.ENGINE)
+    )
     with (
         contextlib.closing(taking.open(givers)) as streams,
-        store.unfinished(wish.backup_dir, backup.ENGINE, label) as folder,
+        store.unfinished(desired.backup_dir, backup.ENGINE, label) as folder,
     ):
         work = _Work(taking, view, givers, label, folder)
-        cut, problem, files = _rdb(work, streams) if wish.kind == backup.RDB else _aof(work, streams)
+        cut, problem, files = _rdb(work, streams) if desired.kind == backup.RDB else _aof(work, streams)
         if problem:
             shutil.rmtree(folder)
             return None, problem
@@ -481,19 +464,19 @@ def _rdb(work: _Work, streams: Streams) -> Brought:
     problem = problem or work.taking.changed(work.view)
     if problem:
         return cut, problem, {}
-    with Receivers(streams.named(work.givers), work.folder, work.taking.wish.rate, follow=False) as receivers:
+    with Receivers(streams.named(work.givers), work.folder, work.taking.desired.rate, follow=False) as receivers:
         return cut, "", receivers.result()
 
 
 def _aof(work: _Work, streams: Streams) -> Brought:
     """Bring files home that end at one moment, each with the writes since it began."""
-    wish = work.taking.wish
+    desired = work.taking.desired
     for stream in streams.all:
         stream.ask()
     for stream in streams.all:
-        if not stream.forked(wish.wait):
-            raise Refusal(f"{stream.endpoint} did not begin a copy within {wish.wait:.0f} s", "See its log")
-    with Receivers(streams.named(work.givers), work.folder, wish.rate, follow=True) as receivers:
+        if not stream.forked(desired.wait):
+            raise Refusal(f"{stream.endpoint} did not begin a copy within {desired.wait:.0f} s", "See its log")
+    with Receivers(streams.named(work.givers), work.folder, desired.rate, follow=True) as receivers:
         receivers.copied()
         cut, problem = work.taking.end(work.givers, receivers.until)
         problem = problem or work.taking.changed(work.view)
@@ -515,11 +498,11 @@ def _manifest(work: _Work, cut: Cut, received: Mapping[str, Sequence[Received]])
     newest = max(taking.servers[giver.source.id].version for giver in givers)
     return Manifest(
         engine=backup.ENGINE,
-        kind=taking.wish.kind,
-        cluster=taking.wish.cluster,
+        kind=taking.desired.kind,
+        cluster=taking.desired.cluster,
         label=work.label,
-        set=taking.wish.set,
-        start=manifests.iso(cut.moment if taking.wish.kind == backup.RDB else taking.begun),
+        set=taking.desired.set,
+        start=manifests.iso(cut.moment if taking.desired.kind == backup.RDB else taking.begun),
         end=manifests.iso(datetime.datetime.now(datetime.UTC)),
         position={
             "moment": manifests.iso(cut.moment),

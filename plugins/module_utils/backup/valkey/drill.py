@@ -7,18 +7,18 @@ import contextlib
 import time
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import clock, store
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import manifest as manifests
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.context import Context
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.drill import Seen
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.jobs import Job
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.proofs import Check
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.valkey import backup, restore
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.valkey.restore import Shard
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.valkey.restore_source import Source
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey import reading
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.connection import Options, ValkeyError
+from ...refusal import Refusal
+from ...valkey import reading
+from ...valkey.connection import Options, ValkeyError
+from .. import clock, store
+from .. import manifest as manifests
+from ..context import Context
+from ..drill import Seen
+from ..jobs import Job
+from ..proofs import Check
+from . import backup, restore
+from .restore import Shard
+from .restore_source import Source
 
 
 def drill(context: Context, _job: Job) -> list[Seen]:
@@ -27,7 +27,7 @@ def drill(context: Context, _job: Job) -> list[Seen]:
     if not known:
         raise Refusal(f"{context.backup_dir} has no backup of Valkey")
     begin = clock.now().timestamp()
-    found = store.look(context.backup_dir, backup.ENGINE, known[-1], deep=True)
+    found = store.inspect(context.backup_dir, backup.ENGINE, known[-1], deep=True)
     if found.problems or found.manifest is None:
         return [
             Seen(backup.ENGINE, found.label, "local", (Check("files", False, "; ".join(found.problems)),), None, None)

@@ -8,11 +8,11 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import asdict, dataclass, field, replace
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.manifest import Manifest
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.valkey import backup
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey import databases, ranges
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.ranges import SLOT_COUNT
+from ...refusal import Refusal
+from ...valkey import databases, ranges
+from ...valkey.ranges import SLOT_COUNT
+from ..manifest import Manifest
+from . import backup
 
 REFUSE = "refuse"
 REPLACE = "replace"
@@ -86,8 +86,8 @@ def needed_databases(shards: Iterable[Shard], declared: Mapping[str, Any]) -> in
     Those up to the last in which a shard has keys; of a backup that does not say which, as many as its servers had. declared: what
     the servers of the backup were told, see backup.SERVERS_FILE.
     """
-    told = [server["settings"].get(databases.SETTING, 1) for server in declared.get("servers", ())]
-    had = max(map(int, told), default=1)
+    reported = [server["settings"].get(databases.SETTING, 1) for server in declared.get("servers", ())]
+    had = max(map(int, reported), default=1)
     return max((max(s.databases, default=0) + 1 if s.databases is not None else had for s in shards), default=1)
 
 

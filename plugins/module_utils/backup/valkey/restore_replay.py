@@ -12,19 +12,13 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.valkey import restore
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.valkey.restore import Part
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.connection import (
-    Client,
-    Endpoint,
-    Fleet,
-    ValkeyError,
-    checked,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.reading import Value, raw, read
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.resharding.keywise import authentication
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.topology import View
+from ...refusal import Refusal
+from ...valkey.connection import Client, Endpoint, Fleet, ValkeyError, checked
+from ...valkey.reading import Value, raw, read
+from ...valkey.resharding.keywise import authentication
+from ...valkey.topology import View
+from . import restore
+from .restore import Part
 
 SCAN = 1000
 # Keys whose values are compared at once.
@@ -59,11 +53,11 @@ class Replay:
     Parameters: source, connection to the shard's server; fleet, of the cluster; look, which returns the cluster as it is now.
     """
 
-    def __init__(self, source: Client, fleet: Fleet, look: Callable[[], View]) -> None:
+    def __init__(self, source: Client, fleet: Fleet, inspect: Callable[[], View]) -> None:
         self._source = source
         self._fleet = fleet
-        self._look = look
-        self._target = Target.of(look())
+        self._inspect = inspect
+        self._target = Target.of(inspect())
 
     def run(self, part: Part, databases: Sequence[int], over: Callable[[], bool], keep: Callable[[Part], None]) -> Part:
         """Write keys from where part is; over says when to stop, keep gets each step. Raises Refusal, ValkeyError."""
@@ -104,7 +98,7 @@ class Replay:
                 )
             left = [key for node in failed for key in groups[node]]
             time.sleep(RETRY_SECONDS)
-            self._target = Target.of(self._look())
+            self._target = Target.of(self._inspect())
 
     def _migrate(self, node: str, keys: Sequence[bytes], database: int) -> list[Any]:
         address, port = self._target.address(node)

@@ -12,41 +12,25 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, replace
 from threading import Event, Lock
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import store
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.manifest import Manifest
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.valkey import (
-    backup,
-    backup_take,
-    restore,
-    restore_source,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.valkey.restore import Part, Shard, State
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.valkey.restore_replay import Replay
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.valkey.restore_source import Source
-from ansible_collections.holdfast.persistence.plugins.module_utils.files.content import make_folders, replace_file
-from ansible_collections.holdfast.persistence.plugins.module_utils.progress.note import Note
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey import databases
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.connection import (
-    Endpoint,
-    Fleet,
-    Options,
-    ValkeyError,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.topology import (
-    Server,
-    View,
-    parse_info,
-    parse_server,
-    parse_spaces,
-)
+from ...files.content import make_folders, replace_file
+from ...progress.note import Note
+from ...refusal import Refusal
+from ...valkey import databases
+from ...valkey.connection import Endpoint, Fleet, Options, ValkeyError
+from ...valkey.topology import Server, View, parse_info, parse_server, parse_spaces
+from .. import store
+from ..manifest import Manifest
+from . import backup, backup_take, restore, restore_source
+from .restore import Part, Shard, State
+from .restore_replay import Replay
+from .restore_source import Source
 
 FOLDER = "restore"
 KEEP_SECONDS = 0.5
 
 
 @dataclass(frozen=True)
-class Wish:
+class DesiredState:
     """What to restore, and how.
 
     label: which backup, empty for the newest. existing: restore.EXISTING. compare: keys of each shard that are compared, 0 for
@@ -108,26 +92,26 @@ class Target:
         self._nodes = nodes
         self.fleet = fleet
 
-    def look(self) -> View:
+    def inspect(self) -> View:
         """Return the cluster, which has to be whole. Raises Refusal, ValkeyError."""
-        view, _entry = backup_take.look(self.fleet, self._nodes)
+        view, _entry = backup_take.inspect(self.fleet, self._nodes)
         problem = backup.unready([view])
         if problem:
             raise Refusal(f"the cluster can't take keys: {problem}", "Repair it, then run again")
         return view
 
-    def look_alone(self, fleet: Fleet) -> Callable[[], View]:
+    def inspect_alone(self, fleet: Fleet) -> Callable[[], View]:
         """Return a function that looks at the cluster over connections of its own, until it is whole again."""
 
-        def look() -> View:
-            view, _entry = backup_take.look(fleet, self._nodes)
+        def inspect() -> View:
+            view, _entry = backup_take.inspect(fleet, self._nodes)
             if view.unassigned:
                 raise Refusal(
                     "slots have no owner", "Repair the cluster, then run again: the restore continues where it stopped"
                 )
             return view
 
-        return look
+        return inspect
 
     def servers(self, view: View) -> dict[str, Server]:
         """Return what each primary says of itself, by id. Raises ValkeyError."""
@@ -144,8 +128,8 @@ class Target:
         with open(os.path.join(folder, backup.SERVERS_FILE), encoding="utf-8") as file:
             needed = restore.needed_databases(shards, json.load(file))
         where = {node.endpoint: Endpoint(node.address, node.port) for node in view.primaries}
-        told = self.fleet.all(where.values(), "CONFIG", "GET", databases.SETTING)
-        limits = {name: databases.limit(told[endpoint]) for name, endpoint in where.items()}
+        reported = self.fleet.all(where.values(), "CONFIG", "GET", databases.SETTING)
+        limits = {name: databases.limit(reported[endpoint]) for name, endpoint in where.items()}
         problem = restore.databases_problem(needed, limits)
         if problem:
             raise Refusal(
@@ -170,7 +154,7 @@ def find(folder: str, label: str, *, deep: bool) -> store.Found:
         label = good[-1].label
     if label not in known:
         raise Refusal(f"there is no backup {label} in {folder}", f"There are {', '.join(known[-10:]) or 'none'}")
-    found = store.look(folder, backup.ENGINE, label, deep=deep)
+    found = store.inspect(folder, backup.ENGINE, label, deep=deep)
     if found.problems or found.manifest is None:
         raise Refusal(
             f"{found.path} is not what was written: {'; '.join(found.problems)}",
@@ -215,11 +199,11 @@ def leaving(folder: str) -> Iterator[None]:
 class Restoring:
     """One run of a restore."""
 
-    def __init__(self, wish: Wish, options: Options) -> None:
-        self.wish = wish
+    def __init__(self, desired: DesiredState, options: Options) -> None:
+        self.desired = desired
         self.options = options
-        self.record = _Record(os.path.join(wish.backup_dir, FOLDER, f"{backup.ENGINE}.json"))
-        self.target = Target(wish.nodes, Fleet(options))
+        self.record = _Record(os.path.join(desired.backup_dir, FOLDER, f"{backup.ENGINE}.json"))
+        self.target = Target(desired.nodes, Fleet(options))
         self._begin = time.monotonic()
 
     def close(self) -> None:
@@ -229,22 +213,22 @@ class Restoring:
     def plan(self) -> tuple[State, Manifest, View]:
         """Return where a restore begins or continues. Raises Refusal where none can, before anything is changed."""
         last = self.record.read()
-        view = self.target.look()
+        view = self.target.inspect()
         members = [node.id for node in view.members]
-        label = self.wish.label or (last.label if last and last.reached != restore.DONE else "")
+        label = self.desired.label or (last.label if last and last.reached != restore.DONE else "")
         going_on = restore.is_same(last, label, members)
         if last and last.reached != restore.DONE and not going_on:
             raise Refusal(
                 f"a restore of {last.label} is unfinished ({self.record.path})",
                 f"Finish it (label {last.label}), or go back (action back), before another one",
             )
-        found = find(self.wish.backup_dir, label, deep=not going_on)
+        found = find(self.desired.backup_dir, label, deep=not going_on)
         if found.manifest is None:
             raise Refusal(f"{found.path} has no manifest any more", "Name another backup by its label")
         servers = self.target.servers(view)
         problem = restore.versions_problem(
             found.manifest.versions["valkey"],
-            restore_source.version(self.wish.program),
+            restore_source.version(self.desired.program),
             {view.by_id[node].endpoint: server.version for node, server in servers.items()},
         )
         if problem:
@@ -252,19 +236,19 @@ class Restoring:
         self.target.require_databases(found.path, restore.shards_of(found.manifest), view)
         if going_on and last is not None:
             return last, found.manifest, view
-        require_memory(restore.shards_of(found.manifest), servers, flushed=self.wish.existing == restore.FLUSH)
+        require_memory(restore.shards_of(found.manifest), servers, flushed=self.desired.existing == restore.FLUSH)
         keys = sum(server.keys for server in servers.values())
-        if keys and self.wish.existing == restore.REFUSE:
+        if keys and self.desired.existing == restore.REFUSE:
             raise Refusal(
                 f"the cluster holds {keys} keys",
                 "Nothing was changed. Restore into an empty cluster, or say what to do with these keys: existing replace or flush",
             )
-        state = State(found.label, tuple(sorted(members)), self.wish.existing if keys else restore.REFUSE)
+        state = State(found.label, tuple(sorted(members)), self.desired.existing if keys else restore.REFUSE)
         return state, found.manifest, view
 
     def over(self) -> bool:
         """Whether the time of this run is used up."""
-        return self.wish.budget is not None and time.monotonic() - self._begin >= self.wish.budget
+        return self.desired.budget is not None and time.monotonic() - self._begin >= self.desired.budget
 
     def run(self) -> Progress:
         """Restore until all is there or the time is used up. Raises Refusal, ValkeyError, OSError."""
@@ -273,7 +257,7 @@ class Restoring:
         total = sum(shard.keys for shard in shards)
         before = state.seconds
         state = self.record.keep(self._make_room(self.record.keep(state), view))
-        folder = os.path.join(self.wish.backup_dir, backup.ENGINE, state.label)
+        folder = os.path.join(self.desired.backup_dir, backup.ENGINE, state.label)
         todo = [shard for shard in shards if not state.parts.get(shard.name, Part()).done]
         with leaving(folder):
             with Note("Restoring keys", unit="keys", total=total, first=state.keys) as note:
@@ -290,7 +274,8 @@ class Restoring:
         if state.reached == restore.PLANNED:
             if state.existing != restore.REFUSE:
                 kept = backup_take.take(
-                    backup_take.Wish(self.wish.nodes, self.wish.cluster, self.wish.backup_dir), self.options
+                    backup_take.DesiredState(self.desired.nodes, self.desired.cluster, self.desired.backup_dir),
+                    self.options,
                 )
                 state = replace(state, before=kept.manifest.label)
             state = self.record.keep(replace(state, reached=restore.KEPT))
@@ -302,7 +287,7 @@ class Restoring:
 
     def _count(self, state: State) -> None:
         """Compare the number of keys without an end with what was read. Raises Refusal where keys are missing."""
-        lost = restore.lost_keys(state, self.target.lasting(self.target.look()))
+        lost = restore.lost_keys(state, self.target.lasting(self.target.inspect()))
         if lost:
             raise Refusal(
                 f"{lost} keys without an end are missing in the cluster that the backup has",
@@ -313,7 +298,7 @@ class Restoring:
         """Return the restore that was begun last. Raises Refusal where none was."""
         state = self.record.read()
         if state is None:
-            raise Refusal(f"no restore was begun from {self.wish.backup_dir}", "There is nothing to undo")
+            raise Refusal(f"no restore was begun from {self.desired.backup_dir}", "There is nothing to undo")
         return state
 
     def back(self) -> State:
@@ -326,20 +311,20 @@ class Restoring:
             raise Refusal("that restore was undone already", "To restore a backup, name its label")
         if not state.returning:
             state = self._undone(state)
-        self.wish = replace(self.wish, label=state.label)
+        self.desired = replace(self.desired, label=state.label)
         return state
 
     def _stop_sources(self, label: str) -> None:
         """End servers that a killed run left."""
-        found = store.look(self.wish.backup_dir, backup.ENGINE, label)
+        found = store.inspect(self.desired.backup_dir, backup.ENGINE, label)
         if found.manifest is None:
             return
         for shard in restore.shards_of(found.manifest):
-            Source(found.path, shard, found.manifest.kind, self.options, self.wish.program).stop()
+            Source(found.path, shard, found.manifest.kind, self.options, self.desired.program).stop()
 
     def _undone(self, state: State) -> State:
         self._stop_sources(state.label)
-        view = self.target.look()
+        view = self.target.inspect()
         if not set(state.cluster).intersection(node.id for node in view.members):
             raise Refusal(f"the restore of {state.label} went into another cluster", "Name a member of that one")
         written = state.reached in (restore.READY, restore.DONE) or state.existing == restore.FLUSH
@@ -375,7 +360,7 @@ class _Crew:
 
     def work(self, shards: list[Shard]) -> None:
         """Restore shards until the time is used up. Raises the first error."""
-        number = restore.at_once([s.memory for s in shards], available_memory(), self._restoring.wish.parallel)
+        number = restore.at_once([s.memory for s in shards], available_memory(), self._restoring.desired.parallel)
         with ThreadPoolExecutor(max(1, number)) as pool:
             jobs = [pool.submit(self._shard, shard) for shard in shards]
             for job in jobs:
@@ -387,7 +372,7 @@ class _Crew:
     def _keep(self, name: str, part: Part, *, now: bool = False) -> None:
         with self._lock:
             self.state = self.state.with_part(name, part)
-            self._note.tell(self.state.keys)
+            self._note.publish(self.state.keys)
             if now or time.monotonic() - self._kept >= KEEP_SECONDS:
                 self._restoring.record.keep(self.state)
                 self._kept = time.monotonic()
@@ -401,8 +386,8 @@ class _Crew:
             raise
 
     def _restore(self, shard: Shard) -> None:
-        wish = self._restoring.wish
-        source = Source(self._folder, shard, self._kind, self._restoring.options, wish.program)
+        desired = self._restoring.desired
+        source = Source(self._folder, shard, self._kind, self._restoring.options, desired.program)
         with source.useless():
             client = source.client()
         with contextlib.closing(client), Fleet(self._restoring.options) as fleet:
@@ -417,12 +402,12 @@ class _Crew:
                 part = Part(server, lasting=lasting, loaded=keys, expired=expired)
                 with source.useless():
                     _check_loaded(shard, self._kind, part, spaces)
-            replay = Replay(client, fleet, self._restoring.target.look_alone(fleet))
+            replay = Replay(client, fleet, self._restoring.target.inspect_alone(fleet))
             part = replay.run(part, sorted(spaces), self._over, lambda step: self._keep(shard.name, step))
             if not part.done:
                 self._keep(shard.name, part, now=True)
                 return
-            compared, wrong = replay.compare(wish.compare, sorted(spaces))
+            compared, wrong = replay.compare(desired.compare, sorted(spaces))
             if wrong:
                 source.stop()
                 raise Refusal(

@@ -13,25 +13,15 @@ import subprocess
 import time
 from collections.abc import Iterator
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import account
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.valkey import backup
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.valkey.restore import Shard
-from ansible_collections.holdfast.persistence.plugins.module_utils.files.content import make_folders
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from ansible_collections.holdfast.persistence.plugins.module_utils.running import Process, run
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey import connection
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.connection import (
-    Client,
-    Endpoint,
-    Options,
-    UnreachableError,
-    ValkeyError,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.topology import (
-    Space,
-    parse_info,
-    parse_spaces,
-)
+from ...files.content import make_folders
+from ...refusal import Refusal
+from ...running import Process, run
+from ...valkey import connection
+from ...valkey.connection import Client, Endpoint, Options, UnreachableError, ValkeyError
+from ...valkey.topology import Space, parse_info, parse_spaces
+from .. import account
+from . import backup
+from .restore import Shard
 
 RUN_DIR = "/run/holdfast"
 SERVER = "valkey-server"
@@ -62,14 +52,14 @@ class SourceClient(Client):
 def version(program: str = SERVER) -> tuple[int, ...]:
     """Return the version of this host's server program. Raises Refusal."""
     try:
-        _status, told = run(program, "--version")
+        _status, reported = run(program, "--version")
     except OSError as error:
         raise Refusal(
             f"{program} can't be run on this host: {error}", "Install valkey-server; site.yml does"
         ) from error
-    match = re.search(r"v=(\d+)\.(\d+)\.(\d+)", told)
+    match = re.search(r"v=(\d+)\.(\d+)\.(\d+)", reported)
     if not match:
-        raise Refusal(f"{program} --version says {told.strip()!r}", "Install valkey-server")
+        raise Refusal(f"{program} --version says {reported.strip()!r}", "Install valkey-server")
     return tuple(int(part) for part in match.groups())
 
 

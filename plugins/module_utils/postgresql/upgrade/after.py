@@ -7,10 +7,10 @@ from collections.abc import Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.sql import identifier
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade import queries
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.server import Server
-from ansible_collections.holdfast.persistence.plugins.module_utils.progress.command import TooLong
+from ...progress.command import TooLong
+from ..sql import identifier
+from . import queries
+from .server import Server
 
 # From this version on pg_upgrade carries the statistics of columns.
 CARRIES_STATISTICS = 18

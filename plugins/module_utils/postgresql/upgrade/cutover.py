@@ -10,22 +10,23 @@ import time
 from collections.abc import Sequence
 
 from ansible.module_utils.common.yaml import yaml_dump, yaml_load
-from ansible_collections.holdfast.persistence.plugins.module_utils.files.content import read_text, replace_file
-from ansible_collections.holdfast.persistence.plugins.module_utils.files.rights import rights_of
-from ansible_collections.holdfast.persistence.plugins.module_utils.patroni import waking
-from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.agent import keys_of
-from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.rest import Client, login_of
-from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest import wal_place
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade import handover, steps
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.host import Host
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.server import POLL_SECONDS, Server
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+
+from ...files.content import read_text, replace_file
+from ...files.rights import rights_of
+from ...patroni import waking
+from ...patroni.agent import keys_of
+from ...patroni.rest import Client, login_of
+from ...pgbackrest import wal_place
+from ...refusal import Refusal
+from . import handover, steps
+from .host import Host
+from .server import POLL_SECONDS, Server
 
 ETCD_SECONDS = 5.0
 # A turn of Patroni takes about as long.
 WAKE_SECONDS = 0.5
 # Looks in a row, some 30 ms each, without a client.
-QUIET_LOOKS = 3
+QUIET_POLLS = 3
 
 
 def start(host: Host, config_file: str, *, lead: bool) -> None:
@@ -100,9 +101,9 @@ def shut_out(old: Server, config_file: str) -> None:
     clients = f"FROM pg_stat_activity WHERE backend_type = 'client backend' AND usename NOT IN ({mine})"
     end = f"SELECT count(pg_terminate_backend(pid, 1000)) {clients}"
     # A server that reloads its rules may still let somebody in by those before.
-    looks = 0
-    while looks < QUIET_LOOKS:
-        looks = looks + 1 if old.ask(end) == "0" else 0
+    inspections = 0
+    while inspections < QUIET_POLLS:
+        inspections = inspections + 1 if old.ask(end) == "0" else 0
 
 
 def admit(server: Server, lines: Sequence[str]) -> None:

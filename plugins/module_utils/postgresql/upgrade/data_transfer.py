@@ -15,13 +15,9 @@ import tarfile
 from collections.abc import Iterator
 from typing import IO
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.files.rights import rights_of
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.shared import (
-    File,
-    for_replica,
-    links,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ...files.rights import rights_of
+from ...refusal import Refusal
+from .shared import File, for_replica, links
 
 SHARED = "shared.json"
 # WAL is chosen by name; slots are the primary's; the log of pg_upgrade is nobody's.

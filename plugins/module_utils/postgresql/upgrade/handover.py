@@ -7,7 +7,7 @@ import json
 from collections.abc import Mapping
 from typing import Any, Protocol
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.config import COPY_SLOTS
+from ...patroni.config import COPY_SLOTS
 
 # Who connects while clients must not write yet: Patroni, replicas, checks, exporters.
 OWN_USERS = ("postgres", "replicator", "rewinder", "monitor")

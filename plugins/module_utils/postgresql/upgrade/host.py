@@ -13,16 +13,12 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.files.content import (
-    make_folders,
-    read_text,
-    replace_file,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.files.rights import rights_of
-from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest import wal_place
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade import prerequisites, steps
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.server import Server, empty_folder
-from ansible_collections.holdfast.persistence.plugins.module_utils.progress.command import run_program
+from ...files.content import make_folders, read_text, replace_file
+from ...files.rights import rights_of
+from ...pgbackrest import wal_place
+from ...progress.command import run_program
+from . import prerequisites, steps
+from .server import Server, empty_folder
 
 # The slot of a table that is on its way to a subscriber (ReplicationSlotNameForTablesync in replication/logical/tablesync.c).
 _OF_TABLE = re.compile(r"pg_\d+_sync_\d+_\d+$")

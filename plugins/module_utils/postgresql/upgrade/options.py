@@ -8,11 +8,11 @@ import os
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.files.lock import locked
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade import steps
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.host import Host, Places, standing
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.server import Server
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ...files.lock import locked
+from ...refusal import Refusal
+from . import steps
+from .host import Host, Places, standing
+from .server import Server
 
 # A step that a killed run has left at work ends with its program.
 LOCK_SECONDS = 60
@@ -66,7 +66,7 @@ def host_of(params: Mapping[str, Any]) -> Iterator[Host]:
         yield host
 
 
-def told_of(state: Mapping[str, Any]) -> dict[str, Any]:
+def reported_of(state: Mapping[str, Any]) -> dict[str, Any]:
     """Return what every step tells."""
     return {"state": state, "under_way": steps.is_under_way(state), "can_lead_back": steps.can_lead_back(state)}
 

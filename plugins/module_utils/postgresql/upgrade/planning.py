@@ -11,16 +11,10 @@ from collections.abc import Collection, Iterator, Mapping
 from dataclasses import asdict, dataclass, replace
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.files.rights import rights_of
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade import prerequisites, queries
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.server import (
-    PORT,
-    Server,
-    empty_folder,
-    make_cluster,
-    upgrade_arguments,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ...files.rights import rights_of
+from ...refusal import Refusal
+from . import prerequisites, queries
+from .server import PORT, Server, empty_folder, make_cluster, upgrade_arguments
 
 # Stopping, starting and handing over, and pg_upgrade's own steps, measured on small clusters.
 FIXED_SECONDS = 12.0
@@ -47,7 +41,7 @@ class Plan:
 def make(old: Server, new: Server, accepted: Collection[str], jobs: int) -> Plan:
     """Ask both versions, on the primary while it serves. Nothing of the trial stays. Raises Refusal, OSError."""
     with tried(old, new) as trial:
-        problems = list(prerequisites.problems(trial.told, trial.offered, new.version, trial.libraries))
+        problems = list(prerequisites.problems(trial.reported, trial.offered, new.version, trial.libraries))
         if not any(word == "" for word, _text in problems):
             problems += _checked(trial, jobs)
         moved: list[prerequisites.Moved] = []
@@ -90,15 +84,15 @@ class Trial:
     def __init__(self, old: Server, new: Server, work: str) -> None:
         self.old, self.work = old, work
         self.server = replace(new, data_dir=os.path.join(work, "data"), socket_dir=work, port=PORT)
-        self.told = old.read(queries.SERVER)
+        self.reported = old.read(queries.SERVER)
         self.libraries = os.path.join(os.path.dirname(new.bin_dir), "lib")
         found = {name.removesuffix(".so") for name in os.listdir(self.libraries)}
-        wanted = prerequisites.libraries(self.told["carried"]["shared_preload_libraries"])
-        self.carried = {**self.told["carried"], "shared_preload_libraries": ",".join(sorted(wanted & found))}
+        wanted = prerequisites.libraries(self.reported["carried"]["shared_preload_libraries"])
+        self.carried = {**self.reported["carried"], "shared_preload_libraries": ",".join(sorted(wanted & found))}
         make_cluster(old.control(), self.server, {})
         with self.running():
             self.offered = {"settings": frozenset(self.server.read(queries.SETTINGS)), "libraries": found}
-        self.base = {name: value for name, value in self.told["base"].items() if name in self.offered["settings"]}
+        self.base = {name: value for name, value in self.reported["base"].items() if name in self.offered["settings"]}
 
     @contextlib.contextmanager
     def running(self) -> Iterator[None]:
@@ -137,13 +131,13 @@ def run_upgrade(old: Server, new: Server, carried: Mapping[str, str], work: str,
     """Run pg_upgrade in the folder work. Raises Refusal with what it found."""
     program = os.path.join(new.bin_dir, "pg_upgrade")
     arguments = upgrade_arguments(old, new, carried, work, jobs)
-    told = os.path.join(work, "pg_upgrade.out")
+    reported = os.path.join(work, "pg_upgrade.out")
     # It writes into the folder in which it runs. Servers speak on its standard error meanwhile.
     script = 'cd "$0" && exec "$@" >pg_upgrade.out 2>&1'
     try:
         new.run("/bin/sh", "-c", script, work, program, *arguments, *options)
     except Refusal as error:
-        with rights_of(work), open(told, encoding="utf-8", errors="replace") as stream:
+        with rights_of(work), open(reported, encoding="utf-8", errors="replace") as stream:
             said = prerequisites.refused(stream.read())
         raise Refusal(" ".join([said, *_details(new.data_dir)])) from error
 

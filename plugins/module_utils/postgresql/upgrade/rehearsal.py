@@ -8,18 +8,10 @@ import time
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade import (
-    after,
-    prerequisites,
-    queries,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.planning import run_upgrade
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.server import (
-    PORT,
-    Server,
-    make_cluster,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ...refusal import Refusal
+from . import after, prerequisites, queries
+from .planning import run_upgrade
+from .server import PORT, Server, make_cluster
 
 # Stops, starts and what goes between hosts, which one host alone does not show.
 REST_SECONDS = 10.0
@@ -44,17 +36,17 @@ def rehearse(old: Server, new: Server, probes: Sequence[Mapping[str, str]], jobs
 
     new: its data directory does not exist yet. probes: queries that must each return true, with their database.
     """
-    told = old.read(queries.SERVER)
-    if told["version"] >= new.version:
+    reported = old.read(queries.SERVER)
+    if reported["version"] >= new.version:
         raise Refusal(
-            f"the backup has PostgreSQL {told['version']}, and the target is {new.version}: name a newer one by upgrade_version"
+            f"the backup has PostgreSQL {reported['version']}, and the target is {new.version}: name a newer one by upgrade_version"
         )
     databases = old.read(queries.DATABASES)
     sorted_before = {database: old.read(queries.SORTED, database) for database in databases}
     old.stop()
     work = os.path.dirname(new.data_dir)
     make_cluster(old.control(), new, {})
-    carried = {**told["carried"], "shared_preload_libraries": ""}
+    carried = {**reported["carried"], "shared_preload_libraries": ""}
     begun = time.monotonic()
     run_upgrade(old, new, carried, work, jobs)
     upgraded = time.monotonic()

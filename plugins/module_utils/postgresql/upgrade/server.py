@@ -11,10 +11,10 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.files.rights import rights_of
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.sql import PSQL_OPTIONS
-from ansible_collections.holdfast.persistence.plugins.module_utils.progress.command import run_program
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ...files.rights import rights_of
+from ...progress.command import run_program
+from ...refusal import Refusal
+from ..sql import PSQL_OPTIONS
 
 STOP_SECONDS = 300
 POLL_SECONDS = 0.1

@@ -11,7 +11,7 @@ import re
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ...refusal import Refusal
 
 # base/5/16384, its further segments base/5/16384.1, and the forks base/5/16384_fsm, _vm, _init.
 _RELATION = re.compile(r"^(?P<relation>.*/\d+)(?P<fork>_(?:fsm|vm|init))?(?:\.\d+)?$")

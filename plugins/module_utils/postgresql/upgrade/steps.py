@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ...refusal import Refusal
 
 # The ways. A state that names none is of the first.
 IN_PLACE, LOGICAL = "in_place", "logical"

@@ -8,18 +8,11 @@ from collections.abc import Mapping
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.files.rights import rights_of
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade import (
-    data_transfer,
-    planning,
-    steps,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.host import Host, standing
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.server import (
-    SHUT_DOWN,
-    make_cluster,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ...files.rights import rights_of
+from ...refusal import Refusal
+from . import data_transfer, planning, steps
+from .host import Host, standing
+from .server import SHUT_DOWN, make_cluster
 
 
 def prepare(host: Host, plan: Mapping[str, Any], *, lead: bool) -> None:

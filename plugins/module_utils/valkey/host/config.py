@@ -13,7 +13,7 @@ import shlex
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ...refusal import Refusal
 
 # Directives that may stand on several lines, each adding to the ones before (valkey.conf of 8.0 to 9.1).
 REPEATABLE = frozenset({"client-output-buffer-limit", "save"})
@@ -194,10 +194,10 @@ def users_of(acl: str) -> dict[str, list[str]]:
     return users
 
 
-def check_apart(wished: Mapping[int, Mapping[str, str]]) -> None:
+def check_apart(requested: Mapping[int, Mapping[str, str]]) -> None:
     """Raise Refusal where two instances, given by port, would write into one another's files."""
     for name in ("dir", "unixsocket"):
-        values = [settings[name] for settings in wished.values()]
+        values = [settings[name] for settings in requested.values()]
         shared = sorted({value for value in values if values.count(value) > 1})
         if shared:
             raise Refusal(f"config: several instances have {name} {shared[0]}", "Put {port} into its path")
@@ -235,23 +235,23 @@ def share_memory(total: int, fraction: float, fixed: Mapping[int, int | None]) -
     return {port: part if size is None else size for port, size in fixed.items()}
 
 
-def same(name: str, wished: str, live: str) -> bool:
+def same(name: str, requested: str, live: str) -> bool:
     """Return whether two values of a setting mean the same to the server."""
     if name == "client-output-buffer-limit":
-        return _limits(wished).items() <= _limits(live).items()
+        return _limits(requested).items() <= _limits(live).items()
     if name == "notify-keyspace-events":
-        return _events(wished) == _events(live)
-    left, right = wished.split(), live.split()
+        return _events(requested) == _events(live)
+    left, right = requested.split(), live.split()
     return len(left) == len(right) and all(_same_word(*pair) for pair in zip(left, right, strict=True))
 
 
-def _same_word(wished: str, live: str) -> bool:
-    if wished == live:
+def _same_word(requested: str, live: str) -> bool:
+    if requested == live:
         return True
-    sizes = parse_size(wished), parse_size(live)
+    sizes = parse_size(requested), parse_size(live)
     if None not in sizes:
         return sizes[0] == sizes[1]
-    return "/" not in wished and wished.lower() == live.lower()
+    return "/" not in requested and requested.lower() == live.lower()
 
 
 def _limits(text: str) -> dict[str, tuple[int | str, ...]]:
@@ -270,14 +270,14 @@ def _events(text: str) -> frozenset[str]:
     return frozenset(text.replace("A", _ALL_EVENTS))
 
 
-def unknown_settings(wished: Mapping[str, str], live: Mapping[str, str]) -> dict[str, str]:
+def unknown_settings(requested: Mapping[str, str], live: Mapping[str, str]) -> dict[str, str]:
     """Return the settings that the server does not have, each with the nearest name it has (or "")."""
-    missing = [name for name in wished if name not in live]
+    missing = [name for name in requested if name not in live]
     return {name: next(iter(difflib.get_close_matches(name, live, n=1)), "") for name in missing}
 
 
 def make_plan(
-    wished: Mapping[str, str],
+    requested: Mapping[str, str],
     live: Mapping[str, str],
     on_disk: Mapping[str, str],
     removed_before: Sequence[str] = (),
@@ -289,9 +289,9 @@ def make_plan(
     removed_before: what earlier runs removed from the file since the server started. version: of the server.
     A setting that left the file keeps the value it had taken until a restart: no command gives a default back.
     """
-    differing = {name: value for name, value in wished.items() if name in live and not same(name, value, live[name])}
+    differing = {name: value for name, value in requested.items() if name in live and not same(name, value, live[name])}
     in_effect = {name for name, value in on_disk.items() if name in live and same(name, value, live[name])}
-    removed = {name for name in {*in_effect, *removed_before} if name not in wished}
+    removed = {name for name in {*in_effect, *removed_before} if name not in requested}
     never = {name for name in differing if name in NEVER_LIVE or _too_old(name, version)}
     return Plan(
         live={name: value for name, value in differing.items() if name not in never},

@@ -10,15 +10,10 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey import ranges
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.connection import Endpoint
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.topology import (
-    Node,
-    View,
-    endpoint_text,
-    parse_nodes,
-)
+from ...refusal import Refusal
+from .. import ranges
+from ..connection import Endpoint
+from ..topology import Node, View, endpoint_text, parse_nodes
 
 VARS = "vars currentEpoch "
 # Flags that are of the member who tells, or of a moment.
@@ -26,7 +21,7 @@ PASSING = frozenset({"myself", "fail", "fail?", "handshake", "noaddr"})
 
 
 @dataclass(frozen=True)
-class Told:
+class Reported:
     """What one member says: where it was asked, the cluster as it sees it, its current epoch."""
 
     asked: Endpoint
@@ -55,32 +50,34 @@ def problem(text: str | None) -> str:
     return "" if any(line.startswith(VARS) for line in lines) else "has no epochs"
 
 
-def known(told: Mapping[Endpoint, Told], where: Endpoint) -> tuple[Told, Node] | None:
+def known(reported: Mapping[Endpoint, Reported], where: Endpoint) -> tuple[Reported, Node] | None:
     """Return who knows the node of an address best, and the node as it is known there; None where nobody does.
 
     told: by member. where: address and port at which the others reach the node.
     """
     found = [
         (item, node)
-        for item in told.values()
+        for item in reported.values()
         for node in item.view.members
         if (node.address, node.port) == where and not node.myself
     ]
     return max(found, key=lambda pair: (pair[0].epoch, pair[0].asked), default=None)
 
 
-def rebuilt(told: Told, me: Node) -> str:
+def rebuilt(reported: Reported, me: Node) -> str:
     """Return the content of nodes.conf for a node, as another member knows the cluster.
 
     The vote of the current epoch counts as given, so that no epoch is voted in twice.
     """
-    lines = [_line(node, told, mine=node.id == me.id) for node in told.view.members if "noaddr" not in node.flags]
-    return "".join(f"{line}\n" for line in [*lines, f"{VARS}{told.epoch} lastVoteEpoch {told.epoch}"])
+    lines = [
+        _line(node, reported, mine=node.id == me.id) for node in reported.view.members if "noaddr" not in node.flags
+    ]
+    return "".join(f"{line}\n" for line in [*lines, f"{VARS}{reported.epoch} lastVoteEpoch {reported.epoch}"])
 
 
-def _line(node: Node, told: Told, *, mine: bool) -> str:
+def _line(node: Node, reported: Reported, *, mine: bool) -> str:
     # Who is asked may not know its own address.
-    address = node.address or told.asked.address
+    address = node.address or reported.asked.address
     where = f"{endpoint_text(address, node.port)}@{node.bus_port}" + (f",{node.hostname}" if node.hostname else "")
     flags = [*(["myself"] if mine else []), *sorted(node.flags - PASSING)]
     words = [node.id, where, ",".join(flags), node.primary_id or "-", "0", "0", str(node.epoch), "connected"]

@@ -10,12 +10,9 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.placement import (
-    Seat,
-    place,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.topology import View
+from ...refusal import Refusal
+from ..placement import Seat, place
+from ..topology import View
 
 BUS_OFFSET = 10_000
 

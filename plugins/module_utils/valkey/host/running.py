@@ -10,15 +10,11 @@ import time
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.files.content import read_text, replace_file
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.host.config import (
-    refused_for_ever,
-    users_of,
-    version_numbers,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.host.local import LocalServer
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.topology import parse_spaces
+from ...files.content import read_text, replace_file
+from ...refusal import Refusal
+from ..topology import parse_spaces
+from .config import refused_for_ever, users_of, version_numbers
+from .local import LocalServer
 
 # File systems stamp times from a clock that ticks up to 10 ms late (CONFIG_HZ=100).
 CLOCK_GRAIN = 0.05
@@ -142,11 +138,11 @@ class Server:
             self._set_users(users_of(text), users_of("\n".join(before)))
         return self._link.call("ACL", "LIST") != before
 
-    def _set_users(self, wished: Mapping[str, Sequence[str]], known: Mapping[str, Sequence[str]]) -> None:
+    def _set_users(self, requested: Mapping[str, Sequence[str]], known: Mapping[str, Sequence[str]]) -> None:
         """Set each user in one step, so that no client is refused meanwhile, and then delete the others."""
         done = []
         try:
-            for name, rules in wished.items():
+            for name, rules in requested.items():
                 self._link.call("ACL", "SETUSER", name, "reset", *rules)
                 done.append(name)
         except Refusal:
@@ -155,7 +151,7 @@ class Server:
                     "ACL", *(("SETUSER", name, "reset", *known[name]) if name in known else ("DELUSER", name))
                 )
             raise
-        for name in known.keys() - wished.keys() - {"default"}:
+        for name in known.keys() - requested.keys() - {"default"}:
             self._link.call("ACL", "DELUSER", name)
 
     def set_live(self, settings: dict[str, str]) -> list[str]:

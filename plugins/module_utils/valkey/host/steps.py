@@ -12,9 +12,9 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey import databases
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.host.config import (
+from ...refusal import Refusal
+from .. import databases
+from .config import (
     changed_users,
     check_apart,
     check_ports,
@@ -53,7 +53,7 @@ FOLDER, WRITE, LOAD_ACL, KNOW_ACL, LEFT, SET, LOADED = (
 
 
 @dataclass(frozen=True)
-class Wish:
+class DesiredState:
     """What one instance shall be. maxmemory in bytes; path and text: of its configuration file; settings: those in the text."""
 
     port: int
@@ -77,10 +77,10 @@ class Template:
     path: str
     text: str
 
-    def wish(self, version: str) -> Wish:
+    def desired(self, version: str) -> DesiredState:
         """Return it for a version. Raises Refusal."""
         text = for_version(self.text, version)
-        return Wish(self.port, self.maxmemory, self.path, text, parse_config(text, self.path))
+        return DesiredState(self.port, self.maxmemory, self.path, text, parse_config(text, self.path))
 
 
 @dataclass(frozen=True)
@@ -138,7 +138,7 @@ class Change:
 
 
 def templates(
-    wishes: Sequence[Mapping[str, Any]],
+    desired_items: Sequence[Mapping[str, Any]],
     config: str,
     settings: Mapping[str, Any],
     replication: tuple[str, str],
@@ -154,33 +154,33 @@ def templates(
     replicas; memory of the host in bytes and the fraction of it for data; folder of the configuration files; version that is
     installed. Raises Refusal for what cannot be.
     """
-    check_ports([wish["port"] for wish in wishes])
-    share = share_memory(memory, fraction, {wish["port"]: _size(wish) for wish in wishes})
+    check_ports([desired["port"] for desired in desired_items])
+    share = share_memory(memory, fraction, {desired["port"]: _size(desired) for desired in desired_items})
     secret = dict(zip(("primaryuser", "primaryauth"), replication, strict=True))
     text = config.rstrip("\n") + "\n\n# Replicas log in at their primary as\n"
     text += "\n".join(render_setting(*pair) for pair in secret.items())
     found = []
-    for wish in wishes:
-        port = wish["port"]
-        own = {**settings, "maxmemory": share[port], **wish["settings"]}
+    for desired in desired_items:
+        port = desired["port"]
+        own = {**settings, "maxmemory": share[port], **desired["settings"]}
         found.append(Template(port, share[port], f"{folder}/valkey-{port}.conf", instance_text(text, port, own)))
-    wished = {template.port: template.wish(version).settings for template in found}
-    for parsed in wished.values():
+    requested = {template.port: template.desired(version).settings for template in found}
+    for parsed in requested.values():
         missing = [name for name in ("aclfile", "dir", "unixsocket") if not parsed.get(name)]
         if missing:
             raise Refusal(f"config: directive {missing[0]} is missing", "Add it")
-    check_apart(wished)
+    check_apart(requested)
     return found
 
 
-def _size(wish: Mapping[str, Any]) -> int | None:
+def _size(desired: Mapping[str, Any]) -> int | None:
     """Return the maxmemory of an instance in bytes, None if it has none of its own. Raises Refusal."""
-    if wish["maxmemory"] is None:
+    if desired["maxmemory"] is None:
         return None
-    size = parse_size(wish["maxmemory"])
+    size = parse_size(desired["maxmemory"])
     if not size:
-        where = f"valkey_instances, port {wish['port']}, maxmemory"
-        raise Refusal(f"{where}: {wish['maxmemory']!r} is not a size", "Write bytes, or a number with kb, mb or gb")
+        where = f"valkey_instances, port {desired['port']}, maxmemory"
+        raise Refusal(f"{where}: {desired['maxmemory']!r} is not a size", "Write bytes, or a number with kb, mb or gb")
     return size
 
 
@@ -189,18 +189,18 @@ def acl_for(acl: str, running: Sequence[str], installed: str) -> str:
     return for_version(acl, min(running, key=version_numbers, default=installed))
 
 
-def change(wish: Wish, found: Found) -> Change:
+def change(desired: DesiredState, found: Found) -> Change:
     """Return what becomes of an instance, nothing where its server does not run. Raises Refusal for what its server can't be given."""
     server = found.server
     if server is None:
         return Change()
-    unknown = unknown_settings(wish.settings, server.live)
+    unknown = unknown_settings(desired.settings, server.live)
     if unknown:
         name, near = next(iter(unknown.items()))
         remedy = f"Did you mean {near}?" if near else "Remove it from valkey_settings"
-        raise Refusal(f"valkey {wish.port}: this version of the server has no setting {name}", remedy)
-    _check_databases(wish, server)
-    plan = make_plan(wish.settings, server.live, parse_config(found.on_disk), server.removed, server.version)
+        raise Refusal(f"valkey {desired.port}: this version of the server has no setting {name}", remedy)
+    _check_databases(desired, server)
+    plan = make_plan(desired.settings, server.live, parse_config(found.on_disk), server.removed, server.version)
     return Change(
         live=plan.live,
         before={name: server.live[name] for name in plan.live},
@@ -210,60 +210,67 @@ def change(wish: Wish, found: Found) -> Change:
     )
 
 
-def _check_databases(wish: Wish, server: Running) -> None:
+def _check_databases(desired: DesiredState, server: Running) -> None:
     """Refuse fewer databases than hold keys: a member of a cluster that starts with fewer can't load its data."""
     if server.live.get("cluster-enabled") != "yes":
         return
-    number, last = int(wish.settings.get(databases.SETTING, 1)), max(server.filled, default=0)
+    number, last = int(desired.settings.get(databases.SETTING, 1)), max(server.filled, default=0)
     if number <= last:
         raise Refusal(
-            f"valkey {wish.port}: {databases.SETTING} {number} is too few, database {last} holds keys",
+            f"valkey {desired.port}: {databases.SETTING} {number} is too few, database {last} holds keys",
             f"Nothing was changed. Set it to {last + 1} or more in valkey_settings, or empty the databases from {number} on",
         )
 
 
 def steps(
-    wishes: Sequence[Wish], found: Mapping[int, Found], changes: Mapping[int, Change], acl: tuple[str, str]
+    desired_items: Sequence[DesiredState],
+    found: Mapping[int, Found],
+    changes: Mapping[int, Change],
+    acl: tuple[str, str],
 ) -> list[Step]:
     """Return all that is left to do on the host, in order.
 
     Parameters: wishes; what was found and what becomes of it, by port; acl, the file of users before and after.
     """
-    first = wishes[0]
+    first = desired_items[0]
     path, (before, after) = first.settings["aclfile"], acl
-    left = [Step(FOLDER, wish.port, wish.settings["dir"]) for wish in wishes if not found[wish.port].folder]
+    left = [
+        Step(FOLDER, desired.port, desired.settings["dir"])
+        for desired in desired_items
+        if not found[desired.port].folder
+    ]
     left += [Step(WRITE, first.port, path, before, after)] if before != after else []
-    for wish in wishes:
-        server = found[wish.port].server
-        if server and "aclfile" not in changes[wish.port].restart:
-            left += [] if server.acl_loaded else [Step(LOAD_ACL, wish.port, path, before, after)]
-            left.append(Step(KNOW_ACL, wish.port, path, before, after))
-    for wish in wishes:
-        left += _steps_of(wish, found[wish.port], changes[wish.port])
+    for desired in desired_items:
+        server = found[desired.port].server
+        if server and "aclfile" not in changes[desired.port].restart:
+            left += [] if server.acl_loaded else [Step(LOAD_ACL, desired.port, path, before, after)]
+            left.append(Step(KNOW_ACL, desired.port, path, before, after))
+    for desired in desired_items:
+        left += _steps_of(desired, found[desired.port], changes[desired.port])
     return left
 
 
-def _steps_of(wish: Wish, found: Found, change: Change) -> list[Step]:
+def _steps_of(desired: DesiredState, found: Found, change: Change) -> list[Step]:
     """Memory, live settings, TLS files, at last the configuration file."""
     left = []
     if found.server:
         # Setting one of them loads all three.
-        reloaded = {name: wish.settings[name] for name in TLS_FILES if wish.settings.get(name) in change.stale}
-        left.append(Step(LEFT, wish.port, names=change.removed))
+        reloaded = {name: desired.settings[name] for name in TLS_FILES if desired.settings.get(name) in change.stale}
+        left.append(Step(LEFT, desired.port, names=change.removed))
         settings = {**change.live, **reloaded}
-        left += [Step(SET, wish.port, settings=settings)] if settings else []
-        left.append(Step(LOADED, wish.port))
-    if wish.text != found.on_disk:
-        left.append(Step(WRITE, wish.port, wish.path, found.on_disk, wish.text))
+        left += [Step(SET, desired.port, settings=settings)] if settings else []
+        left.append(Step(LOADED, desired.port))
+    if desired.text != found.on_disk:
+        left.append(Step(WRITE, desired.port, desired.path, found.on_disk, desired.text))
     return left
 
 
-def check_set(wish: Wish, names: Sequence[str], live: Mapping[str, str]) -> None:
+def check_set(desired: DesiredState, names: Sequence[str], live: Mapping[str, str]) -> None:
     """Raise Refusal unless a server has the settings that it was given, by what it says of them afterwards."""
-    wrong = [name for name in names if not same(name, wish.settings[name], live[name])]
+    wrong = [name for name in names if not same(name, desired.settings[name], live[name])]
     if wrong:
-        found = f"{wrong[0]} is {live[wrong[0]]!r} after CONFIG SET to {wish.settings[wrong[0]]!r}"
-        raise Refusal(f"valkey {wish.port}: {found}", "Write the value in the form that the server reports")
+        found = f"{wrong[0]} is {live[wrong[0]]!r} after CONFIG SET to {desired.settings[wrong[0]]!r}"
+        raise Refusal(f"valkey {desired.port}: {found}", "Write the value in the form that the server reports")
 
 
 def file_diff(step: Step) -> dict[str, str]:
@@ -283,13 +290,15 @@ def masked_config(text: str) -> str:
     return re.sub(rf"(?m)^({'|'.join(sorted(SECRET_SETTINGS))}) .*$", r"\1 (secret)", text)
 
 
-def live_diff(wish: Wish, live: Mapping[str, str], before: Mapping[str, str], loaded: Sequence[str]) -> dict[str, str]:
+def live_diff(
+    desired: DesiredState, live: Mapping[str, str], before: Mapping[str, str], loaded: Sequence[str]
+) -> dict[str, str]:
     """Return what a diff shows of a running server. live: what was set; loaded: files it loaded again."""
 
     def show(values: Mapping[str, str], secret: str) -> str:
         shown = {name: secret if name in SECRET_SETTINGS else values[name] for name in sorted(live)}
         return "".join(f"{name} {value}\n" for name, value in shown.items())
 
-    title = f"running server {wish.port}"
-    after = show(wish.settings, "(new secret)") + "".join(f"# loaded again: {path}\n" for path in loaded)
+    title = f"running server {desired.port}"
+    after = show(desired.settings, "(new secret)") + "".join(f"# loaded again: {path}\n" for path in loaded)
     return {"before": show(before, "(secret)"), "after": after, "before_header": title, "after_header": title}

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.topology import Node, View
+from ..topology import Node, View
 
 # A majority has noticed a dead primary after one and a half node timeouts at most; the election takes a second or two.
 TIMEOUTS = 2

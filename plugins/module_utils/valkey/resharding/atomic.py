@@ -14,24 +14,10 @@ from dataclasses import dataclass, replace
 from itertools import accumulate
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey import ranges
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.connection import (
-    Client,
-    Command,
-    Endpoint,
-    Fleet,
-    ReplyError,
-    UnreachableError,
-    ValkeyError,
-    checked,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.migration import (
-    Context,
-    Outcome,
-    Progress,
-    apart,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.slots import Move
+from .. import ranges
+from ..connection import Client, Command, Endpoint, Fleet, ReplyError, UnreachableError, ValkeyError, checked
+from ..migration import Context, Outcome, Progress, apart
+from ..slots import Move
 
 FIRST_VERSION = (9, 0)
 # Most slots and about the most keys of one job. A server begins a job, and sees that the copy of the one before has ended, at its clock's

@@ -8,33 +8,17 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, Protocol
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.progress.note import Note
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey import cluster, functions, shape, slots
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.cluster import (
-    Cluster,
-    members,
-    settled,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.connection import (
-    Endpoint,
-    Fleet,
-    ValkeyError,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.consensus import POLL, Disagreement, unsettled
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.functions import Load
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.migration import (
-    Context,
-    Limits,
-    Outcome,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.resharding import (
-    atomic,
-    engines,
-    memory_check,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.shape import Plan, States
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.slots import Move
+from ...progress.note import Note
+from ...refusal import Refusal
+from .. import cluster, functions, shape, slots
+from ..cluster import Cluster, members, settled
+from ..connection import Endpoint, Fleet, ValkeyError
+from ..consensus import POLL, Disagreement, unsettled
+from ..functions import Load
+from ..migration import Context, Limits, Outcome
+from ..shape import Plan, States
+from ..slots import Move
+from . import atomic, engines, memory_check
 
 ROUNDS = 8
 # In which servers that disagree about an owner hear of each other.
@@ -143,7 +127,7 @@ class Converger:
         self.planner = planner
         self.report = Report()
 
-    def look(self) -> tuple[States, Planning, Plan]:
+    def inspect(self) -> tuple[States, Planning, Plan]:
         """Read the servers and plan. Raises one of FAILURES."""
         deadline = time.monotonic() + SETTLE_SECONDS
         while True:
@@ -200,7 +184,7 @@ class Converger:
         """Act until the plan is empty or the time is used up. Returns the last states. Raises one of FAILURES."""
         self._await_jobs()
         for _round in range(ROUNDS):
-            states, planner, plan = self.look()
+            states, planner, plan = self.inspect()
             if plan.empty:
                 self.report.remaining = 0
                 staying = planner.staying(plan)
@@ -272,7 +256,7 @@ class Converger:
                 self.movers,
                 members(states),
                 limits,
-                lambda at: note.tell(at.slots_done, at.slots_total, f"{at.keys:,} keys"),
+                lambda at: note.publish(at.slots_done, at.slots_total, f"{at.keys:,} keys"),
             )
             outcome = engines.carry_out(context, moves, left, way)
         self.report.add(outcome)

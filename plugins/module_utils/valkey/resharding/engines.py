@@ -5,16 +5,13 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey import databases
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.migration import Context, Outcome, Progress
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.resharding.atomic import (
-    FIRST_VERSION,
-    AtomicEngine,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.resharding.keywise import KeywiseEngine
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.shape import State
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.slots import Move
+from ...refusal import Refusal
+from .. import databases
+from ..migration import Context, Outcome, Progress
+from ..shape import State
+from ..slots import Move
+from .atomic import FIRST_VERSION, AtomicEngine
+from .keywise import KeywiseEngine
 
 AUTO = "auto"
 KEYS = "keys"

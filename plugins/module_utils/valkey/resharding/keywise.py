@@ -15,34 +15,12 @@ from concurrent.futures import ThreadPoolExecutor
 from threading import Event, Lock, Thread
 from typing import Any, NamedTuple
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey import databases
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.connection import (
-    Client,
-    Command,
-    Endpoint,
-    Fleet,
-    ReplyError,
-    UnreachableError,
-    checked,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.migration import (
-    Context,
-    Outcome,
-    Progress,
-    apart,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.resharding.throttle import (
-    Bucket,
-    Regulator,
-    RoundSize,
-    percentile,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.slots import Move
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.topology import (
-    parse_info,
-    parse_nodes,
-    parse_spaces,
-)
+from .. import databases
+from ..connection import Client, Command, Endpoint, Fleet, ReplyError, UnreachableError, checked
+from ..migration import Context, Outcome, Progress, apart
+from ..slots import Move
+from ..topology import parse_info, parse_nodes, parse_spaces
+from .throttle import Bucket, Regulator, RoundSize, percentile
 
 # Slots that a mover takes from the queue at a time.
 WINDOW = 32
@@ -51,11 +29,11 @@ INTRODUCTION_SECONDS = 1.0
 # Keys that a mover looks up at a time.
 LOOKUP = 1000
 # Longer than the 2 s for which a server since 8.0 waits for its replicas before it answers NOREPLICAS.
-TELL_SECONDS = 15.0
-TELL_PAUSE = 0.2
+PUBLISH_SECONDS = 15.0
+PUBLISH_PAUSE = 0.2
 PROBE_PAUSE = 0.004
 PROBE_SAMPLES = 400
-JUDGE_SECONDS = 0.2
+EVALUATE_SECONDS = 0.2
 TURN_PAUSE = 0.01
 
 # Numbers of keys by slot and database.
@@ -195,7 +173,7 @@ class _Crew:
     def _watch(self, endpoints: Sequence[Endpoint]) -> None:
         """Ask servers all the time how long an answer takes, and feed the regulator."""
         samples: deque[float] = deque(maxlen=PROBE_SAMPLES)
-        judged = time.perf_counter()
+        evaluated = time.perf_counter()
         with Fleet(self.context.fleet.options) as fleet:
             while not self._stop.wait(PROBE_PAUSE):
                 for endpoint in endpoints:
@@ -206,10 +184,10 @@ class _Crew:
                         # The movers meet the same and say so; a broken probe must not hide their error.
                         fleet.drop(endpoint)
                     samples.append((time.perf_counter() - begin) * 1000)
-                if time.perf_counter() - judged >= JUDGE_SECONDS:
+                if time.perf_counter() - evaluated >= EVALUATE_SECONDS:
                     self.regulator.feed(percentile(samples, 0.99))
                     samples.clear()
-                    judged = time.perf_counter()
+                    evaluated = time.perf_counter()
 
 
 class _Owners:
@@ -219,13 +197,13 @@ class _Owners:
         self._context = context
         self._fleet = fleet
 
-    def tell(self, member: str, slots: Sequence[int], owner: str) -> None:
+    def publish(self, member: str, slots: Sequence[int], owner: str) -> None:
         """Let a member know the new owner of slots. Raises ValkeyError when it does not within TELL_SECONDS.
 
         Gossip may tell it first. A source without slots then turns into a replica: it closes connections that wait in
         SETSLOT, and its own replicas leave, which it answers with NOREPLICAS.
         """
-        deadline = self._context.clock() + TELL_SECONDS
+        deadline = self._context.clock() + PUBLISH_SECONDS
         while True:
             try:
                 self._set_once(member, slots, "NODE", owner)
@@ -238,7 +216,7 @@ class _Owners:
                     return
                 if self._context.clock() >= deadline:
                     raise
-            time.sleep(TELL_PAUSE)
+            time.sleep(PUBLISH_PAUSE)
 
     def _knows(self, member: str, slots: Sequence[int], owner: str) -> bool:
         """Whether a member sees the owner of all these slots and has none of them open."""
@@ -255,7 +233,7 @@ class _Owners:
         Replicas that are late are awaited for TELL_SECONDS: a server answers NOREPLICAS if none of its replicas has taken
         the state within 2 s. Source: clusterCommandSetSlot of Valkey 8.1.
         """
-        deadline = self._context.clock() + TELL_SECONDS
+        deadline = self._context.clock() + PUBLISH_SECONDS
         while True:
             try:
                 self._set_once(member, slots, state, peer)
@@ -264,7 +242,7 @@ class _Owners:
                 if error.code != "NOREPLICAS" or self._context.clock() >= deadline:
                     raise
             # No server tells when a replica has caught up, so the question is put again.
-            time.sleep(TELL_PAUSE)
+            time.sleep(PUBLISH_PAUSE)
 
     def _set_once(self, member: str, slots: Sequence[int], state: str, peer: str) -> None:
         endpoint = self._context.members[member].endpoint
@@ -316,7 +294,7 @@ class _Mover:
         self._send_all(source, move, todo)
         self._drain(move, slots)
         self._owners.set(move.target, slots, "NODE", move.target)
-        self._owners.tell(move.source, slots, move.target)
+        self._owners.publish(move.source, slots, move.target)
 
     def _drain(self, move: Move, slots: Sequence[int]) -> None:
         """Send what keys slots have, until the source has none of them in any database.

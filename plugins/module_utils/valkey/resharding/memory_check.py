@@ -6,9 +6,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.slots import Move
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.topology import Server
+from ...refusal import Refusal
+from ..slots import Move
+from ..topology import Server
 
 
 @dataclass(frozen=True)

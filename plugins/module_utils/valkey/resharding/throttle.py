@@ -84,9 +84,9 @@ class RoundSize:
     most: int = 1000
     keys: int = 16
 
-    def feed(self, moved: int, seconds: float, wished: float) -> None:
+    def feed(self, moved: int, seconds: float, requested: float) -> None:
         """Take in how long a round of so many keys took."""
-        if seconds > wished:
-            self.keys = max(1, min(self.keys - 1, int(moved * wished / seconds)))
+        if seconds > requested:
+            self.keys = max(1, min(self.keys - 1, int(moved * requested / seconds)))
         elif moved * 2 >= self.keys:
             self.keys = min(self.most, int(self.keys * GROWTH) + 1)

@@ -79,7 +79,7 @@ def test_sizes(text, size):
 
 
 @pytest.mark.parametrize(
-    ("name", "wished", "live", "expected"),
+    ("name", "requested", "live", "expected"),
     [
         ("maxmemory", "2gb", "2147483648", True),
         ("maxmemory", "2gb", "2147483647", False),
@@ -96,8 +96,8 @@ def test_sizes(text, size):
         ("unixsocketperm", "700", "700", True),
     ],
 )
-def test_same_value_in_other_words(name, wished, live, expected):
-    assert config.same(name, wished, live) is expected
+def test_same_value_in_other_words(name, requested, live, expected):
+    assert config.same(name, requested, live) is expected
 
 
 def test_plan_tells_live_from_restart():
@@ -128,13 +128,13 @@ def test_some_settings_are_live_in_newer_servers_only(version, restart):
 
 
 @given(st.dictionaries(names, values), st.dictionaries(names, values))
-def test_a_plan_is_empty_exactly_when_nothing_differs(wished, live):
-    plan = config.make_plan(wished, live | wished, wished)
+def test_a_plan_is_empty_exactly_when_nothing_differs(requested, live):
+    plan = config.make_plan(requested, live | requested, requested)
     assert not plan.live
     assert not plan.restart
-    changed = {name: value + "x" for name, value in wished.items()}
-    again = config.make_plan(changed, wished, wished)
-    assert {*again.live, *again.restart} == set(wished)
+    changed = {name: value + "x" for name, value in requested.items()}
+    again = config.make_plan(changed, requested, requested)
+    assert {*again.live, *again.restart} == set(requested)
 
 
 @pytest.mark.parametrize(

@@ -24,7 +24,7 @@ class KilledError(Exception):
     """The run ended here."""
 
 
-def wishes(settings: dict[str, str]) -> list[steps.Wish]:
+def desired_items(settings: dict[str, str]) -> list[steps.DesiredState]:
     options = [{"port": port, "maxmemory": "64mb", "settings": {}} for port in PORTS]
     found = steps.templates(
         options,
@@ -36,7 +36,7 @@ def wishes(settings: dict[str, str]) -> list[steps.Wish]:
         folder="/etc/valkey",
         version="9.1",
     )
-    return [template.wish("9.1") for template in found]
+    return [template.desired("9.1") for template in found]
 
 
 @dataclass
@@ -62,22 +62,22 @@ class Host:
 
     def run(self, settings: dict[str, str], users: str) -> list[steps.Step]:
         """Run once; return the steps that changed anything."""
-        wanted = wishes(settings)
+        wanted = desired_items(settings)
         for server in self.servers.values():
             server.at_hand = dict(server.files)
-        found = {wish.port: self.found(wish, users) for wish in wanted}
-        changes = {wish.port: steps.change(wish, found[wish.port]) for wish in wanted}
+        found = {desired.port: self.found(desired, users) for desired in wanted}
+        changes = {desired.port: steps.change(desired, found[desired.port]) for desired in wanted}
         todo = steps.steps(wanted, found, changes, (self.files.get(ACL, ""), users))
         return [step for step in todo if self.do(step)]
 
-    def found(self, wish: steps.Wish, users: str) -> steps.Found:
-        server = self.servers.get(wish.port)
+    def found(self, desired: steps.DesiredState, users: str) -> steps.Found:
+        server = self.servers.get(desired.port)
         seen = None
         if server:
             stale = (KEY,) if server.files.get(KEY, server.key) != self.files[KEY] else ()
             known = server.files.get(ACL, server.users) == users and server.users == users
             seen = steps.Running("9.1", dict(server.live), server.removed, stale=stale, acl_loaded=known)
-        return steps.Found(self.files.get(wish.path, ""), wish.settings["dir"] in self.folders, seen)
+        return steps.Found(self.files.get(desired.path, ""), desired.settings["dir"] in self.folders, seen)
 
     def do(self, step: steps.Step) -> bool:
         self.left -= 1
@@ -110,11 +110,11 @@ class Host:
 
 def host(settings: dict[str, str], users: str, running: tuple[int, ...] = PORTS) -> Host:
     """Return a host that has these settings, its key replaced since its servers started."""
-    files = {wish.path: wish.text for wish in wishes(settings)}
+    files = {desired.path: desired.text for desired in desired_items(settings)}
     servers = {
-        wish.port: Server({**DEFAULTS, **wish.settings}, users, "old key")
-        for wish in wishes(settings)
-        if wish.port in running
+        desired.port: Server({**DEFAULTS, **desired.settings}, users, "old key")
+        for desired in desired_items(settings)
+        if desired.port in running
     }
     return Host({**files, ACL: users, KEY: "new key"}, servers, {f"/data/{port}" for port in PORTS})
 
@@ -156,9 +156,9 @@ def test_killed_between_any_two_steps_the_next_run_ends_the_same(first, second, 
 def test_what_runs_is_what_is_wished_but_for_what_waits_for_a_restart(first, second):
     found = host(first, "user a")
     found.run(second, "user a")
-    for wish in wishes(second):
-        server = found.servers[wish.port]
-        change = steps.change(wish, found.found(wish, "user a"))
+    for desired in desired_items(second):
+        server = found.servers[desired.port]
+        change = steps.change(desired, found.found(desired, "user a"))
         # A setting that left, and one that a server reads at its start only.
         started = {**DEFAULTS, **first}
         waits = {name for name in first if name not in second}
@@ -204,12 +204,12 @@ def test_a_setting_that_no_server_has_is_refused_with_the_nearest_one():
     ],
 )
 def test_fewer_databases_than_hold_keys_are_refused(settings, filled, words):
-    [wish, _other] = wishes(settings)
-    live = {**DEFAULTS, **wish.settings, "cluster-databases": "16", "cluster-enabled": "yes"}
-    found = steps.Found(wish.text, folder=True, server=steps.Running("9.1", live, filled=filled))
+    [desired, _other] = desired_items(settings)
+    live = {**DEFAULTS, **desired.settings, "cluster-databases": "16", "cluster-enabled": "yes"}
+    found = steps.Found(desired.text, folder=True, server=steps.Running("9.1", live, filled=filled))
     with pytest.raises(Refusal, match=words) if words else contextlib.nullcontext():
-        steps.change(wish, found)
-    steps.change(wish, replace(found, server=steps.Running("9.1", {**live, "cluster-enabled": "no"}, filled=filled)))
+        steps.change(desired, found)
+    steps.change(desired, replace(found, server=steps.Running("9.1", {**live, "cluster-enabled": "no"}, filled=filled)))
 
 
 @pytest.mark.parametrize(
@@ -229,10 +229,10 @@ def test_what_cannot_be_is_refused(config, size, words):
 
 
 def test_a_set_value_that_reads_otherwise_is_refused():
-    [wish, _other] = wishes({"timeout": "1"})
-    steps.check_set(wish, ["timeout"], {"timeout": "1"})
+    [desired, _other] = desired_items({"timeout": "1"})
+    steps.check_set(desired, ["timeout"], {"timeout": "1"})
     with pytest.raises(Refusal, match="timeout is '0' after CONFIG SET to '1'"):
-        steps.check_set(wish, ["timeout"], {"timeout": "0"})
+        steps.check_set(desired, ["timeout"], {"timeout": "0"})
 
 
 def test_diffs_hold_no_secret_and_name_users_whose_password_changed():
@@ -240,9 +240,9 @@ def test_diffs_hold_no_secret_and_name_users_whose_password_changed():
     shown = steps.file_diff(steps.Step(steps.WRITE, 7001, ACL, old, new))
     assert shown["after"] == shown["before"] + "# new passwords: a\n"
     assert "1" * 64 not in str(shown) and "2" * 64 not in str(shown)
-    [wish, _other] = wishes({})
-    assert "staple" not in str(steps.file_diff(steps.Step(steps.WRITE, 7001, wish.path, "", wish.text)))
-    live = steps.live_diff(wish, {"primaryauth": "staple"}, {"primaryauth": "old-staple"}, [KEY])
+    [desired, _other] = desired_items({})
+    assert "staple" not in str(steps.file_diff(steps.Step(steps.WRITE, 7001, desired.path, "", desired.text)))
+    live = steps.live_diff(desired, {"primaryauth": "staple"}, {"primaryauth": "old-staple"}, [KEY])
     assert "staple" not in str(live) and f"# loaded again: {KEY}" in live["after"]
 
 
@@ -253,6 +253,6 @@ def test_the_oldest_running_version_says_what_users_may_do():
 
 
 def test_settings_of_the_text_are_those_of_the_wish():
-    for wish in wishes({"timeout": "1"}):
-        assert parse_config(wish.text) == wish.settings
-        assert wish.settings["primaryauth"] == "staple"
+    for desired in desired_items({"timeout": "1"}):
+        assert parse_config(desired.text) == desired.settings
+        assert desired.settings["primaryauth"] == "staple"

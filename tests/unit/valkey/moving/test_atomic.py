@@ -32,23 +32,23 @@ def slots_of(found):
 
 
 @given(moves, st.integers(1, 512))
-def test_batches_are_the_moves_in_pieces_that_fit(wished, size):
-    found = batches(wished, size)
-    assert slots_of(move for batch in found for move in batch.moves) == slots_of(wished)
+def test_batches_are_the_moves_in_pieces_that_fit(requested, size):
+    found = batches(requested, size)
+    assert slots_of(move for batch in found for move in batch.moves) == slots_of(requested)
     for batch in found:
         assert 0 < batch.count <= size
         assert len({(move.source, move.target) for move in batch.moves}) == 1
     ways = Counter()
-    for move in wished:
+    for move in requested:
         ways[move.source, move.target] += move.count
     assert len(found) == sum(-(-count // size) for count in ways.values())
 
 
 @given(moves, st.integers(0, 8000))
-def test_a_cut_keeps_order_and_slots(wished, count):
-    first, rest = cut(wished, count)
+def test_a_cut_keeps_order_and_slots(requested, count):
+    first, rest = cut(requested, count)
     slots = [slot for move in (*first, *rest) for slot in range(move.first, move.last + 1)]
-    assert slots == [slot for move in wished for slot in range(move.first, move.last + 1)]
+    assert slots == [slot for move in requested for slot in range(move.first, move.last + 1)]
     assert sum(move.count for move in first) == min(count, len(slots))
 
 

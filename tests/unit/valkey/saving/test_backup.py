@@ -30,9 +30,9 @@ def server(role: str = "primary", offset: int = 1000, **more: object) -> Server:
 PRIMARIES = {A: server(), B: server(), C: server()}
 
 
-def sources(wish: str, replica: Server | None) -> list[str]:
+def sources(desired: str, replica: Server | None) -> list[str]:
     servers = {**PRIMARIES, **({R: replica} if replica else {})}
-    return [giver.source.id for giver in backup.choose(VIEW, servers, wish)]
+    return [giver.source.id for giver in backup.choose(VIEW, servers, desired)]
 
 
 def test_a_replica_that_has_caught_up_gives_the_file():

@@ -7,13 +7,13 @@ import time
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.logical import queries
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.server import Server
-from ansible_collections.holdfast.persistence.plugins.module_utils.progress.command import TooLong
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ....progress.command import TooLong
+from ....refusal import Refusal
+from ..server import Server
+from . import queries
 
 # A table that changes all the time is equal at some look, or has to wait until nobody writes.
-LOOKS = 3
+POLLS = 3
 
 
 @dataclass(frozen=True)
@@ -58,7 +58,7 @@ def differing(
 def _is_equal(old: Server, new: Server, table: Table, deadline: float, catch_up: Callable[[], None]) -> bool:
     """Return whether a table was equal at some look. Raises Refusal where it stays another one though nobody writes, TooLong."""
     before = _digest(old, table, deadline)
-    for _look in range(LOOKS):
+    for _inspect in range(POLLS):
         catch_up()
         there = _digest(new, table, deadline)
         if there == before:

@@ -14,17 +14,18 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from ansible.module_utils.common.yaml import yaml_load
-from ansible_collections.holdfast.persistence.plugins.module_utils.files.content import read_text, replace_file
-from ansible_collections.holdfast.persistence.plugins.module_utils.files.rights import rights_of
-from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest import wal_place
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade import prerequisites, steps
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.host import COPY_LOG, Host
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.logical import queries, settings
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.logical.schema import carry_roles
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.logical.traces import Traces
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.server import make_cluster
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.stopping import make_folder
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+
+from ....files.content import read_text, replace_file
+from ....files.rights import rights_of
+from ....pgbackrest import wal_place
+from ....refusal import Refusal
+from .. import prerequisites, steps
+from ..host import COPY_LOG, Host
+from ..server import make_cluster
+from ..stopping import make_folder
+from . import queries, settings
+from .schema import carry_roles
+from .traces import Traces
 
 # How long a standby may take to stream from a primary that has its WAL.
 STREAM_SECONDS = 15

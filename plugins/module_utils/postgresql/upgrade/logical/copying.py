@@ -10,28 +10,19 @@ import shutil
 import time
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.sql import identifier, literal
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade import after, steps
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade import queries as of_server
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.logical import (
-    prerequisites as needs,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.logical import queries, settings
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.logical.copy_servers import Beside
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.logical.schema import (
-    Schema,
-    carry_roles,
-    fingerprint,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.logical.traces import (
-    UNSUBSCRIBE,
-    Traces,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.progress.note import Note
-from ansible_collections.holdfast.persistence.plugins.module_utils.progress.work import BYTES
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ....progress.note import Note
+from ....progress.work import BYTES
+from ....refusal import Refusal
+from ...sql import identifier, literal
+from .. import after, steps
+from .. import queries as of_server
+from . import prerequisites as needs
+from . import queries, settings
+from .copy_servers import Beside
+from .schema import Schema, carry_roles, fingerprint
+from .traces import UNSUBSCRIBE, Traces
 
-LOOK_SECONDS = 1.0
+POLL_SECONDS = 1.0
 # Connections break and come again; what fails so often does not heal by itself.
 FAILURES = 5
 # A disk that fills up would take the old server with it.
@@ -138,8 +129,8 @@ class Copying:
                     return
                 before = failures if before is None else before
                 self._refuse_stuck(failures - before)
-                note.tell(min(total, float(self._new.ask(queries.SIZE, "template1"))), note=f"{left} tables left")
-                time.sleep(LOOK_SECONDS)
+                note.publish(min(total, float(self._new.ask(queries.SIZE, "template1"))), note=f"{left} tables left")
+                time.sleep(POLL_SECONDS)
 
     def _refuse_stuck(self, failures: int) -> None:
         """Raise Refusal where the copy does not come to its end by itself. failures: since this run looks."""

@@ -7,18 +7,13 @@ from collections.abc import Collection, Iterator, Mapping
 from dataclasses import asdict, dataclass
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade import prerequisites
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade import queries as of_server
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.logical import (
-    prerequisites as needs,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.logical import queries, settings
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.logical.schema import (
-    Schema,
-    carry_roles,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.planning import Trial, tried
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.server import Server
+from .. import prerequisites
+from .. import queries as of_server
+from ..planning import Trial, tried
+from ..server import Server
+from . import prerequisites as needs
+from . import queries, settings
+from .schema import Schema, carry_roles
 
 
 @dataclass(frozen=True)
@@ -53,13 +48,13 @@ def make(old: Server, new: Server, accepted: Collection[str], jobs: int) -> Plan
         contents = {name: old.read(queries.CONTENTS, name) for name in old.read(of_server.DATABASES)}
         databases = sum(bool(needs.sent(found)) for found in contents.values())
         tables = settings.tables_at_once(databases, jobs, needs.free_senders(means))
-        problems = list(prerequisites.of_any_way(trial.told, trial.offered, new.version, trial.libraries))
-        problems += needs.of_server(means, trial.told["slots"], databases)
+        problems = list(prerequisites.of_any_way(trial.reported, trial.offered, new.version, trial.libraries))
+        problems += needs.of_server(means, trial.reported["slots"], databases)
         for name, found in contents.items():
             problems += needs.of_database(name, found)
         with trial.running():
             problems += _schemas(trial, contents)
-        size = trial.told["bytes"]
+        size = trial.reported["bytes"]
         return Plan(
             problems=prerequisites.unaccepted(problems, accepted),
             carried=trial.carried,

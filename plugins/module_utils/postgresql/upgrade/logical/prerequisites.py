@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.steps import COPY
+from ..steps import COPY
 
 # What an operator may accept, by the word that stands in the problem.
 ACCEPTABLE = ("slots", "unlogged")

@@ -6,7 +6,7 @@ Sources: PostgreSQL's manual, chapters "Logical Replication" and "System Catalog
 
 from __future__ import annotations
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.steps import COPY
+from ..steps import COPY
 
 # Relations of initdb have smaller numbers (FirstNormalObjectId of access/transam.h).
 _OWN = "c.oid >= 16384 AND c.relpersistence <> 't'"

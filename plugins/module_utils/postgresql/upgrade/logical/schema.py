@@ -12,15 +12,11 @@ import os
 import re
 from collections.abc import Sequence
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.files.rights import rights_of
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade import prerequisites, steps
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.logical import (
-    contents,
-    queries,
-    settings,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.server import Server
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ....files.rights import rights_of
+from ....refusal import Refusal
+from .. import prerequisites, steps
+from ..server import Server
+from . import contents, queries, settings
 
 # What a server says of something that is there.
 _MADE = re.compile(r"already exists|multiple primary keys")
@@ -29,9 +25,9 @@ _MADE = re.compile(r"already exists|multiple primary keys")
 def carry_roles(old: Server, new: Server) -> None:
     """Give the new server the roles of the old one, with their passwords. Raises Refusal."""
     text = new.run("pg_dumpall", *old.reach(), "--globals-only")
-    told = new.hear("psql", "--no-psqlrc", "--quiet", *new.reach("template1"), given=text)
+    reported = new.hear("psql", "--no-psqlrc", "--quiet", *new.reach("template1"), given=text)
     # Roles that are there get what has changed by the statements after them.
-    if errors := [text for text in prerequisites.said(told) if not _MADE.search(text)]:
+    if errors := [text for text in prerequisites.said(reported) if not _MADE.search(text)]:
         raise Refusal(f"PostgreSQL {new.version} does not take all roles: {'; '.join(errors[:5])}")
 
 
@@ -80,10 +76,10 @@ class Schema:
         """Restore parts of it, but those that a killed run has made already. Raises Refusal with what the server refuses."""
         if not lines:
             return
-        told = self._new.hear(
+        reported = self._new.hear(
             "pg_restore", *self._through(self._database), self._use(lines), f"--jobs={jobs}", self._file
         )
-        if errors := [text for text in prerequisites.said(told) if not _MADE.search(text)]:
+        if errors := [text for text in prerequisites.said(reported) if not _MADE.search(text)]:
             raise Refusal(
                 f"PostgreSQL {self._new.version} does not take all of {self._database}: {'; '.join(errors[:5])}"
             )

@@ -15,19 +15,16 @@ from typing import Protocol
 from urllib.parse import urlsplit
 
 from ansible.module_utils.common.yaml import yaml_load
-from ansible_collections.holdfast.persistence.plugins.module_utils.files.content import read_text
-from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.agent import api_urls, keys_of
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade import cutover, steps, stopping
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.logical import queries
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.logical.comparing import differing
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.logical.copy_servers import Beside
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.logical.traces import (
-    QUIET,
-    UNSUBSCRIBE,
-    Traces,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.logical.verification import Proved
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+
+from ....files.content import read_text
+from ....patroni.agent import api_urls, keys_of
+from ....refusal import Refusal
+from .. import cutover, steps, stopping
+from . import queries
+from .comparing import differing
+from .copy_servers import Beside
+from .traces import QUIET, UNSUBSCRIBE, Traces
+from .verification import Proved
 
 # How long the copy may take to have what the old server has, and members to come and go.
 CATCH_SECONDS = 10.0
@@ -36,7 +33,7 @@ MEMBER_SECONDS = 30.0
 CHECKPOINT_SECONDS = 30.0
 POLL_SECONDS = 0.05
 # Of the stop, for tables that change all the time.
-LAST_LOOK_SECONDS = 0.5
+LAST_POLL_SECONDS = 0.5
 
 
 class Pools(Protocol):
@@ -113,7 +110,7 @@ class Switch:
                 raise Refusal(
                     f"the copy does not have everything after {CATCH_SECONDS:.0f} s", f"{self._beside.log} says more"
                 )
-            differing(self._old, self._new, proved.busy, LAST_LOOK_SECONDS, lambda: None)
+            differing(self._old, self._new, proved.busy, LAST_POLL_SECONDS, lambda: None)
             replace(proved, values=found).write(self._host)
         except BaseException:
             cutover.admit(self._old, yaml_load(read_text(self._config_file))["postgresql"]["pg_hba"])

@@ -10,11 +10,11 @@ import json
 import time
 from collections.abc import Mapping, Sequence
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.sql import literal
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade import queries as of_server
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.server import Server
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.steps import COPY
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ....refusal import Refusal
+from ...sql import literal
+from .. import queries as of_server
+from ..server import Server
+from ..steps import COPY
 
 # Leaves the slot to whoever removes it: the old server may be gone.
 UNSUBSCRIBE = (

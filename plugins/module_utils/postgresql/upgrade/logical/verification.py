@@ -7,23 +7,15 @@ import json
 from collections.abc import Mapping
 from dataclasses import asdict, dataclass, field
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.files.content import read_text, replace_file
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade import queries as of_server
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.host import Host
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.logical import queries
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.logical.comparing import (
-    Table,
-    differing,
-    tables_of,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.logical.copy_servers import Beside
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.logical.schema import (
-    Schema,
-    carry_roles,
-    fingerprint,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.logical.traces import Traces
-from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ....files.content import read_text, replace_file
+from ....refusal import Refusal
+from .. import queries as of_server
+from ..host import Host
+from . import queries
+from .comparing import Table, differing, tables_of
+from .copy_servers import Beside
+from .schema import Schema, carry_roles, fingerprint
+from .traces import Traces
 
 # How long the copy may take to have what the old server has.
 CATCH_SECONDS = 60.0
