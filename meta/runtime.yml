@@ -22,12 +22,12 @@ action_groups:
   valkey:
     - _valkey_flush
     - _valkey_identity
-    - _valkey_meet
     - valkey_backup
     - valkey_cluster
     - valkey_cluster_info
     - valkey_failover
     - valkey_forget
+    - valkey_meet
     - valkey_replication_check
     - valkey_restore
     - valkey_slots

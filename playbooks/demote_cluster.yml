@@ -40,7 +40,8 @@
         fail_msg: >-
           Nothing was changed. The leader is '{{ __demote_leader }}'; the hosts that answer are {{ ansible_play_hosts | join(', ') }};
           patroni_standby_cluster.host is '{{ __demote_upstream.host | default('') }}', confirm_demote '{{ __options.confirm_demote }}'.
-          This playbook ends all writes of the cluster '{{ cluster_plan.name }}'. Declare in patroni_standby_cluster which server the cluster is to follow, then run
+          This playbook ends all writes of the cluster '{{ cluster_plan.name }}'.
+          Declare in patroni_standby_cluster which server the cluster is to follow, then run
           the playbook again with: -e confirm_demote={{ cluster_plan.name }}
         quiet: true
       run_once: true

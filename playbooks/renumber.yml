@@ -40,7 +40,7 @@
   vars:
     __renumber_certificates: true
 
-- name: Open the firewall to the new addresses, and add them to the certificates
+- name: Add the new addresses to the firewall and the certificates
   ansible.builtin.import_playbook: _site/host.yml
 
 - name: Carry etcd, Patroni and Valkey

@@ -29,7 +29,8 @@
               argv: [holdfast-backup, run, drill-by-hand, --kind, drill, --options, "{{ __drill_options | to_json }}"]
           vars:
             __drill_options: >-
-              {{ {'probes': cluster_plan.backup.drill_probes} | combine({'engines': __options.restore_drill_engines} if __options.restore_drill_engines else {}) }}
+              {{ {'probes': cluster_plan.backup.drill_probes} | combine({'engines': __options.restore_drill_engines}
+              if __options.restore_drill_engines else {}) }}
           changed_when: true
       always:
         - name: Read the verdicts

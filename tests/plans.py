@@ -39,13 +39,13 @@ PASSWORDS = {
 
 def plan(
     host: str = "db1",
-    groups: Mapping[str, Sequence[str]] = GROUPS,
+    groups: Mapping[str, Sequence[str]] | None = None,
     facts: Mapping[str, Facts] | None = None,
     **given: Any,
 ) -> dict[str, Any]:
     """Return a host's plan. facts has the hosts that were probed; by default all are bare Debian 13 hosts."""
     facts = dict.fromkeys(HOSTS, Facts("trixie")) if facts is None else facts
-    groups = {"all": HOSTS, **groups}
+    groups = {"all": HOSTS, **(groups or GROUPS)}
     scopes = {}
     for name in HOSTS:
         own = {"inventory_hostname": name, "group_names": [group for group in groups if name in groups[group]]}
@@ -76,7 +76,14 @@ def play(
         # Only a run that has passed the preflight generates secrets.
         state = {"cluster_probe": probe(), "cluster_secrets_dir": f"{directory}/secrets", "__preflight_verdict": {}}
         extra = json.dumps({**local, **state, "lab_dir": directory, **given}, default=str)
-        command = [Path(sys.executable).with_name("ansible-playbook"), "-i", inventory or hosts, "-e", extra, *options]
+        command: list[Any] = [
+            Path(sys.executable).with_name("ansible-playbook"),
+            "-i",
+            inventory or hosts,
+            "-e",
+            extra,
+            *options,
+        ]
         environment = {**os.environ, "ANSIBLE_CONFIG": str(ROOT / "ansible.cfg")}
         return subprocess.run(
             [*command, playbook], cwd=ROOT, env=environment, capture_output=True, text=True, check=False

@@ -106,7 +106,7 @@
           register: __upgrade_linked
           when: "'postgresql' in group_names"
 
-        - name: Stop if no replica could be built from its own files
+        - name: Stop if no replica could be built from local files
           ansible.builtin.fail:
             msg: >-
               No replica has the files of the primary, so each has to copy the data. Run the playbook again, or allow writes without
@@ -122,7 +122,8 @@
         - name: Start the first replica on the new data, and open the new version as soon as a replica follows
           holdfast.persistence._postgresql_upgrade:
             step: "{{ 'open' if __upgrade.is_primary else 'start' }}"
-            replica: "{{ 'none' if not __upgrade.needs_replica else 'streaming' if cluster_plan.patroni.synchronous_mode == 'asynchronous' else 'synchronous' }}"
+            replica: >-
+              {{ 'none' if not __upgrade.needs_replica else 'streaming' if cluster_plan.patroni.synchronous_mode == 'asynchronous' else 'synchronous' }}
             patience: 60
           when: __upgrade.is_primary or 'start_first_replica' in __upgrade.steps
       rescue:
@@ -144,6 +145,6 @@
     - name: Show that nothing was upgraded
       ansible.builtin.fail:
         msg: >-
-          Nothing was upgraded, and PostgreSQL {{ __upgrade.recorded.old | default(cluster_plan.platform.postgresql.version) }} serves again. The messages above name the reason.
+          Nothing was upgraded, and PostgreSQL {{ hostvars[__upgrade.primary].__upgrade_old.version }} serves again. The messages above name the reason.
           Remove it, then run the playbook again.
       when: __upgrade_returned | default(false)

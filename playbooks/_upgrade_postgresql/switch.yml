@@ -49,7 +49,8 @@
           holdfast.persistence._postgresql_upgrade_copy:
             step: switch
             lead: "{{ __upgrade.is_primary }}"
-            replica: "{{ 'none' if not __upgrade.needs_replica else 'streaming' if cluster_plan.patroni.synchronous_mode == 'asynchronous' else 'synchronous' }}"
+            replica: >-
+              {{ 'none' if not __upgrade.needs_replica else 'streaming' if cluster_plan.patroni.synchronous_mode == 'asynchronous' else 'synchronous' }}
             patience: "{{ __options.upgrade_pause_timeout + 60 }}"
             pools: >-
               {{ {'hosts': cluster_plan.group_addresses.balancer, 'port': cluster_plan.ports.pgbouncer,
@@ -73,7 +74,8 @@
         - name: Open the new version as soon as a replica follows
           holdfast.persistence._postgresql_upgrade:
             step: open
-            replica: "{{ 'none' if not __upgrade.needs_replica else 'streaming' if cluster_plan.patroni.synchronous_mode == 'asynchronous' else 'synchronous' }}"
+            replica: >-
+              {{ 'none' if not __upgrade.needs_replica else 'streaming' if cluster_plan.patroni.synchronous_mode == 'asynchronous' else 'synchronous' }}
             patience: 60
           when: __upgrade.is_primary
       rescue:
@@ -99,6 +101,7 @@
     - name: Show that nothing was upgraded
       ansible.builtin.fail:
         msg: >-
-          Nothing was upgraded, and PostgreSQL {{ __upgrade.recorded.old | default(cluster_plan.platform.postgresql.version) }} serves. The messages above name the reason. Remove it, then
+          Nothing was upgraded, and PostgreSQL {{ hostvars[__upgrade.primary].__upgrade_old.version }} serves. The messages above name the reason.
+          Remove it, then
           run the playbook again.
       when: __upgrade_returned | default(false)

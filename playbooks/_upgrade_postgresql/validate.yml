@@ -140,7 +140,8 @@
         - name: Ask Patroni whether every member follows
           holdfast.persistence._query:
             module: holdfast.persistence.patroni_cluster_info
-            options: "{{ cluster_plan.patroni.connection | combine({'expect': {'members': groups['postgresql'], 'maximum_lag': __options.upgrade_maximum_lag}}) }}"
+            options: >-
+              {{ cluster_plan.patroni.connection | combine({'expect': {'members': groups['postgresql'], 'maximum_lag': __options.upgrade_maximum_lag}}) }}
             candidates:
               url: "{{ cluster_plan.patroni.urls }}"
           register: __upgrade_health

@@ -90,7 +90,10 @@ def collection():
     defaults, constants, prefix = definitions.defaults(), definitions.constants(), "cluster_port_"
     options = {name: option for role in definitions.options().values() for name, option in role.items()}
     return Collection(
-        platforms=constants["cluster_platforms"],
+        platforms={
+            name: {**release, "packages": {**constants["cluster_packages"], **release.get("packages", {})}}
+            for name, release in constants["cluster_platforms"].items()
+        },
         ports={name.removeprefix(prefix): port for name, port in defaults.items() if name.startswith(prefix)},
         timings=constants["cluster_timings"],
         options={**options, **{alias: options[name] for alias, name in definitions.ALIASES.items()}},

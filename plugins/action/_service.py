@@ -22,7 +22,6 @@ from ..plugin_utils.programs import collection
 
 UNITS = "/etc/systemd/system"
 ARGUMENTS = documented(DOCUMENTATION)
-RENDER = trust_as_template("lookup('ansible.builtin.template', __template, template_vars=__template_vars)")
 
 
 class ActionModule(ActionBase):
@@ -49,13 +48,19 @@ class ActionModule(ActionBase):
     def _with_content(self, entry):
         file = {key: value for key, value in entry.items() if key not in ("template", "vars", "src", "lines")}
         if "template" in entry:
-            names = {"__template": entry["template"], "__template_vars": entry.get("vars", {})}
-            file["content"] = self._templar.evaluate_expression(RENDER, local_variables=names)
+            file["content"] = self._render(entry["template"], entry.get("vars", {}))
         elif "src" in entry:
             file["content"] = Path(self._find_needle("files", entry["src"])).read_text(encoding="utf-8")
         elif "lines" in entry:
             file["content"] = "".join(f"{line}\n" for line in entry["lines"])
         return file
+
+    def _render(self, name, variables):
+        # The lookup `template` would make a deep copy of all variables for each file, which takes longer than rendering it.
+        path = Path(self._find_needle("templates", name))
+        scope = {**self._templar.available_variables, **variables}
+        templar = self._templar.copy_with_new_env(available_variables=scope, searchpath=[str(path.parent)])
+        return templar.template(trust_as_template(path.read_text(encoding="utf-8")), escape_backslashes=False)
 
 
 def entries(listed):

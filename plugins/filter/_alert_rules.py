@@ -9,7 +9,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 name: _alert_rules
 short_description: Alerts for Prometheus, sized to a timing profile
-version_added: 0.2.0
+version_added: 0.3.0
 author: The holdfast.persistence authors (@holdfast)
 description:
   - This filter is private to the collection. It can change or be removed in any release.

@@ -35,11 +35,11 @@ seealso:
 EXAMPLES = r"""
 - name: Show the URL of this host's Patroni
   ansible.builtin.debug:
-    msg: "{{ cluster_address | holdfast.persistence.url(cluster_ports.patroni) }}"
+    msg: "{{ cluster_address | holdfast.persistence.url(cluster_port_patroni) }}"
 
 - name: Show the URLs of all members of etcd
   ansible.builtin.debug:
-    msg: "{{ groups['etcd'] | map('extract', cluster_addresses) | map('holdfast.persistence.url', cluster_ports.etcd_client) }}"
+    msg: "{{ groups['etcd'] | map('extract', cluster_addresses) | map('holdfast.persistence.url', cluster_port_etcd_client) }}"
 """
 
 RETURN = r"""

@@ -10,7 +10,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: _akka_azure_migrate
 short_description: Read a journal of Akka.Persistence.Azure into an archive for PostgreSQL
-version_added: 0.2.0
+version_added: 0.3.0
 author:
   - The holdfast.persistence authors (@holdfast)
 description:

@@ -10,7 +10,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: _apt_backports
 short_description: Add Debian's backports, or another suite, from the mirror that the host already uses
-version_added: 0.1.0
+version_added: 0.3.0
 author:
   - The holdfast.persistence authors (@holdfast)
 description:

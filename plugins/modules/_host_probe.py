@@ -10,7 +10,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: _host_probe
 short_description: Look at everything on a host that an installation depends on
-version_added: 0.1.0
+version_added: 0.3.0
 author: The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
@@ -73,7 +73,6 @@ options:
     type: list
     elements: dict
     default: []
-    version_added: 0.2.0
 seealso:
   - module: holdfast.persistence._preflight
 """
@@ -126,7 +125,6 @@ cpus_total:
   type: int
   returned: always
   sample: 8
-  version_added: 0.3.0
 systemd:
   description: Whether systemd is process 1.
   type: bool
@@ -246,13 +244,14 @@ managed:
   description: The state of what the roles manage, which lets them skip the tasks that have nothing to do.
   type: dict
   returned: always
-  version_added: 0.3.0
+  sample: {packages: [patroni], users: [pgbouncer], files: [], pgbouncer_user: pgbouncer, closed_ports: true}
   contains:
     packages: {description: The installed packages., type: list, elements: str}
     users: {description: Those of the collection's system users that exist., type: list, elements: str}
     files: {description: Those files of the roles C(host) and C(monitoring) that mark an earlier run., type: list, elements: str}
     pgbouncer_user: {description: Owner of PgBouncer's key., type: str}
     closed_ports: {description: Whether the firewall rules close the internal ports without C(host_firewall)., type: bool}
+    rules_drifted: {description: Whether the active firewall rules differ from their file., type: bool}
     foreign_policy: {description: Whether C(/usr/sbin/policy-rc.d) exists and belongs to someone else., type: bool}
     legacy_authentication: {description: Whether PostgreSQL still accepts the certificates of release 0.1., type: bool}
 """
@@ -272,6 +271,7 @@ from concurrent.futures import ThreadPoolExecutor
 from ansible.module_utils.basic import AnsibleModule
 
 from ..module_utils import host_facts
+from ..module_utils.running import finished
 from ..module_utils.tls.ca import digests
 
 _MIB = 1024 * 1024
@@ -287,6 +287,7 @@ MARKERS = (
 )
 # The collection's own policy, and the one that an interrupted installation of packages leaves behind.
 OWN_POLICY = re.compile(r"#!/bin/sh\n(# Managed by Ansible \(holdfast|exit 101\n\Z)")
+COMPARE_RULES = "/usr/local/lib/holdfast/firewall-stands"
 LEGACY_RULE = "hostssl replication replicator 127.0.0.1/32 scram-sha-256 clientcert=verify-ca"
 # sys/timex.h
 _STA_UNSYNC = 0x0040
@@ -541,6 +542,8 @@ def managed(etc, tls_dir):
         "files": sorted(path for pattern in MARKERS for path in glob.glob(os.path.join(etc, pattern))),
         "pgbouncer_user": next((name for name in ("postgres", "pgbouncer") if user_id(name) == owner), ""),
         "closed_ports": "policy accept" in rules or "stay closed without host_firewall" in rules,
+        # The unit stays active if someone changes the rules in the kernel.
+        "rules_drifted": bool(rules) and os.path.exists(COMPARE_RULES) and finished([COMPARE_RULES]).returncode != 0,
         "foreign_policy": bool(policy) and not OWN_POLICY.match(policy),
         "legacy_authentication": LEGACY_RULE in read_text(os.path.join(etc, "patroni/config.yml")),
     }

@@ -10,7 +10,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: _kernel_settings
 short_description: Set the running kernel's settings, where the machine allows it
-version_added: 0.1.0
+version_added: 0.3.0
 author:
   - The holdfast.persistence authors (@holdfast)
 description:

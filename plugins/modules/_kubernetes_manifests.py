@@ -10,7 +10,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: _kubernetes_manifests
 short_description: Write the tier of an inventory as manifests for Kubernetes
-version_added: 0.2.0
+version_added: 0.3.0
 author: The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
@@ -30,7 +30,7 @@ attributes:
     description: Shows the lines that change, except of Secrets.
     support: full
 seealso:
-  - module: holdfast.persistence._valkey_meet
+  - module: holdfast.persistence.valkey_meet
 """
 
 EXAMPLES = r"""

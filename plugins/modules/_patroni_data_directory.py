@@ -10,7 +10,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: _patroni_data_directory
 short_description: Refuse a PostgreSQL data directory that belongs to another cluster
-version_added: 0.1.0
+version_added: 0.3.0
 author:
   - The holdfast.persistence authors (@holdfast)
 description:
@@ -88,16 +88,21 @@ system_identifier:
   type: str
   returned: success
   sample: "7574950921763389847"
+stale_certificate:
+  description: Whether Patroni did not present the certificate in O(client_cert).
+  type: bool
+  returned: if Patroni is running
+  sample: false
 certificates:
   description: A digest that changes with the content of O(ca_cert) and O(client_cert).
   type: str
   returned: success
   sample: 9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08
-  version_added: 0.3.0
 """
 
 import hashlib
 import os
+from urllib.parse import urlsplit
 
 from ansible.module_utils.basic import AnsibleModule
 
@@ -105,6 +110,7 @@ from ..module_utils.patroni.connection import argument_spec, client_of
 from ..module_utils.patroni.datadir import DataDirectory, evaluate
 from ..module_utils.patroni.rest import PatroniError, UntrustedError
 from ..module_utils.refusal import Refusal
+from ..module_utils.tls.tls_probe import problems
 
 CONTROL_BYTES = 8
 
@@ -193,7 +199,13 @@ def run(params: dict) -> dict[str, object]:
     if directory.is_empty:
         return {**result, "state": "empty"}
     if is_running(params):
-        return {**result, "state": "running"}
+        url = urlsplit(params["url"])
+        own = {"name": "Patroni", "address": url.hostname, "port": url.port, "certificate": params["client_cert"]}
+        return {
+            **result,
+            "state": "running",
+            "stale_certificate": bool(problems([own], params["ca_cert"], {}, patience=0)),
+        }
     system = running_system(params, params["peers"])
     return {**result, "state": evaluate(directory, params["cluster_name"], str(params["version"]), system)}
 

@@ -10,7 +10,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: _pgbackrest_restore
 short_description: Run one step of the restore of a Patroni cluster
-version_added: 0.2.0
+version_added: 0.3.0
 author:
   - The holdfast.persistence authors (@holdfast)
 description:

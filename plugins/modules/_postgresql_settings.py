@@ -10,7 +10,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: _postgresql_settings
 short_description: Check settings against what a running PostgreSQL accepts
-version_added: 0.2.0
+version_added: 0.3.0
 author:
   - The holdfast.persistence authors (@holdfast)
 description:
@@ -33,7 +33,6 @@ options:
       - Folder of the libraries of the PostgreSQL on this host. Where it is given, libraries that the settings load have to be there, and
         huge pages that they insist on have to be kept by the host. That is judged where no server runs yet, too.
     type: path
-    version_added: 0.2.0
   login_unix_socket:
     description: Folder of PostgreSQL's socket.
     type: path

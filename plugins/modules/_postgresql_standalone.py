@@ -10,7 +10,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: _postgresql_standalone
 short_description: Prepare a standalone PostgreSQL for a cluster that follows it, and stop it when the cluster takes over
-version_added: 0.2.0
+version_added: 0.3.0
 author:
   - The holdfast.persistence authors (@holdfast)
 description:

@@ -10,7 +10,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: _postgresql_upgrade
 short_description: Take one host through the steps of an upgrade of PostgreSQL in a Patroni cluster
-version_added: 0.2.0
+version_added: 0.3.0
 author:
   - The holdfast.persistence authors (@holdfast)
 description:
@@ -52,7 +52,6 @@ options:
       - With O(step=link), the file C(catalogs.tar.gz) that O(step=upgrade) wrote on the primary, in Base64.
       - Without it the file has to be on the replica already.
     type: str
-    version_added: 0.3.0
   patience:
     description: How long a replica may take to receive the last WAL with O(step=stop), and to follow with O(step=open), in seconds.
     type: float

@@ -10,7 +10,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: _postgresql_upgrade_copy
 short_description: Copy a PostgreSQL cluster into its next major version while it works, and let the copy take over
-version_added: 0.2.0
+version_added: 0.3.0
 author:
   - The holdfast.persistence authors (@holdfast)
 description:

@@ -10,7 +10,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: _postgresql_upgrade_rehearsal
 short_description: Try an upgrade of PostgreSQL on the newest backup
-version_added: 0.2.0
+version_added: 0.3.0
 author:
   - The holdfast.persistence authors (@holdfast)
 description:
@@ -24,7 +24,6 @@ options:
     type: str
     choices: [rehearse, inspect]
     default: rehearse
-    version_added: 0.3.0
   version:
     description: The major version to go to.
     type: int
@@ -81,7 +80,6 @@ problem:
   type: str
   returned: with O(step=inspect), and in check mode
   sample: the upgrade to PostgreSQL 17 was not rehearsed
-  version_added: 0.3.0
 backup:
   description: Label of the backup.
   type: str

@@ -225,6 +225,12 @@ def keep_folders(module: AnsibleModule) -> dict[str, Any]:
 def keep_units(module: AnsibleModule, pending: list[str]) -> tuple[dict[str, Any], list[dict[str, Any]]]:
     """Return the result for each unit, and the options of those that are left for a later call. Raises Refusal and OSError."""
     results, deferred = {}, []
+    enabled = [
+        unit["name"] for unit in module.params["units"] if unit.get("enabled") and "enable" not in unit.get("defer", ())
+    ]
+    if pending and len(enabled) > 1 and not module.check_mode:
+        # Each call makes systemd reload all unit files. If this one fails, the call for the unit at fault reports why.
+        module.run_command(["systemctl", "enable", *enabled])
     for unit in module.params["units"]:
         options = {name: value for name, value in unit.items() if name != "defer"}
         results[unit["name"]] = done = keep_unit(module, {**options, "pending": pending}, unit.get("defer", ()))

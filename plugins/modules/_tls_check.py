@@ -10,7 +10,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: _tls_check
 short_description: Check that servers use the certificates that are on disk
-version_added: 0.2.0
+version_added: 0.3.0
 author:
   - The holdfast.persistence authors (@holdfast)
 description:
@@ -163,7 +163,7 @@ def run(module: AnsibleModule) -> dict[str, str]:
     """Look until nothing is wrong or the time is over; return what is wrong, by name."""
     params = module.params
     pems = {kind: params[kind] for kind in PROOFS if params[kind]}
-    with as_files(module.tmpdir, pems) as paths:
+    with as_files(module.tmpdir if pems else "", pems) as paths:
         return problems(params["endpoints"], params["ca_cert"], paths, params["patience"])
 
 

@@ -10,7 +10,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: _tls_files
 short_description: Issue a host's certificates on the controller and place them on the host
-version_added: 0.1.0
+version_added: 0.3.0
 author:
   - The holdfast.persistence authors (@holdfast)
 description:
@@ -85,7 +85,6 @@ options:
         (C(<name>.p12), with its password in C(<name>.p12.password)).
     type: dict
     default: {}
-    version_added: 0.2.0
   days:
     description: Days for which a new certificate is valid.
     type: int
@@ -94,7 +93,6 @@ options:
     description: Days for which a new certificate of O(clients) is valid; V(0) for O(days).
     type: int
     default: 0
-    version_added: 0.2.0
   renew_days:
     description: Certificates with fewer days left are issued anew.
     type: int
@@ -108,12 +106,10 @@ options:
     type: list
     elements: str
     default: []
-    version_added: 0.2.0
   keys_folder:
     description: Folder from which the authorities' keys are read, if not from O(folder). Nothing is written there.
     type: path
     default: ""
-    version_added: 0.2.0
 requirements:
   - cryptography >= 42 (on the controller)
 attributes:

@@ -10,7 +10,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: _tls_rotation
 short_description: Take a step of a rotation of certificates, in their folder on the controller
-version_added: 0.2.0
+version_added: 0.3.0
 author:
   - The holdfast.persistence authors (@holdfast)
 description:

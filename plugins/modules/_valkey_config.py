@@ -10,7 +10,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: _valkey_config
 short_description: Configure the Valkey instances of a host, live where the servers allow it
-version_added: 0.1.0
+version_added: 0.3.0
 author:
   - The holdfast.persistence authors (@holdfast)
 description:
@@ -129,7 +129,6 @@ attributes:
   diff_mode:
     description: Shows files and live settings before and after, without secrets.
     support: full
-seealso:
 """
 
 EXAMPLES = r"""
@@ -195,6 +194,11 @@ restart_needed:
   elements: int
   returned: always
   sample: [7002]
+intact:
+  description: Whether every instance has a usable C(nodes.conf).
+  type: bool
+  returned: always
+  sample: true
 running:
   description: Whether all instances run.
   type: bool
@@ -207,13 +211,14 @@ import os
 import pwd
 import re
 from collections.abc import Mapping
+from pathlib import Path
 from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
 
 from ..module_utils.files.content import read_text, replace_file
 from ..module_utils.refusal import Refusal
-from ..module_utils.valkey.host import steps
+from ..module_utils.valkey.host import identity, steps
 from ..module_utils.valkey.host.running import Server, digest
 from ..module_utils.valkey.host.steps import Found, Running, Step
 
@@ -270,14 +275,16 @@ class Instance:
         """Files that the server was made to load again, in check mode those that it would."""
         return [*self._loaded, *self.change.stale]
 
-    def inspect(self, acl: str) -> Found:
+    def inspect(self, acl: str, check_mode: bool) -> Found:
         """Return what stands here, and plan what becomes of it. acl: the wished users. Raises Refusal."""
-        found = Found(read_text(self.desired.path), os.path.isdir(self.desired.settings["dir"]), self._running(acl))
+        found = Found(
+            read_text(self.desired.path), os.path.isdir(self.desired.settings["dir"]), self._running(acl, check_mode)
+        )
         self.change = steps.change(self.desired, found)
         self.live, self.restart = dict(self.change.live), list(self.change.restart)
         return found
 
-    def _running(self, acl: str) -> Running | None:
+    def _running(self, acl: str, check_mode: bool) -> Running | None:
         if self._server is None:
             return None
         server, stale = self._server, []
@@ -287,14 +294,15 @@ class Instance:
                     content = stream.read()
                 self._digests[path] = digest(content)
                 stale += [] if server.has_loaded(path, content) else [path]
+        # Nothing is recorded of a restarted server, and only loading its users shows whether someone has changed them.
+        unchanged = server.memory.acl == server.acl_digest() if server.memory.acl else check_mode
         return Running(
             version=server.version,
             live=server.settings(dict(self.desired.settings)),
             removed=tuple(server.memory.removed),
             outdated=server.outdated,
             stale=tuple(stale),
-            acl_loaded=server.has_loaded(self.desired.settings["aclfile"], acl)
-            and server.memory.acl in ("", server.acl_digest()),
+            acl_loaded=server.has_loaded(self.desired.settings["aclfile"], acl) and unchanged,
             filled=server.filled(),
         )
 
@@ -420,12 +428,18 @@ def run(module: AnsibleModule) -> dict[str, Any]:
             instance.close()
 
 
+def has_identity(directory: str) -> bool:
+    """Return whether an instance's nodes.conf exists and is usable."""
+    path = Path(directory, "nodes.conf")
+    return path.exists() and not identity.problem(path.read_text(encoding="utf-8", errors="replace"))
+
+
 def converge(module: AnsibleModule, host: Host, instances: dict[int, Instance], installed: str) -> dict[str, Any]:
     """Do what is left of the plan; return the module's result. Raises Refusal, OSError."""
     each = list(instances.values())
     acl = steps.acl_for(module.params["acl"], [one.version for one in each if one.version], installed)
     before = read_text(each[0].desired.settings["aclfile"])
-    found = {port: instance.inspect(acl) for port, instance in instances.items()}
+    found = {port: instance.inspect(acl, module.check_mode) for port, instance in instances.items()}
     changes = {port: instance.change for port, instance in instances.items()}
     left = steps.steps([instance.desired for instance in each], found, changes, (before, acl))
     owned = [host.own(instance.desired.settings["dir"]) for instance in each]
@@ -442,6 +456,7 @@ def converge(module: AnsibleModule, host: Host, instances: dict[int, Instance], 
         "instances": [instance.result() for instance in each],
         "restart_needed": [instance.desired.port for instance in each if instance.restart],
         "running": all(instance.version for instance in each),
+        "intact": all(has_identity(instance.desired.settings["dir"]) for instance in each),
         "diff": [steps.file_diff(step) for step in reported] + [instance.diff() for instance in acted],
     }
 

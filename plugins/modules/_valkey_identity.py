@@ -10,7 +10,7 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: _valkey_identity
 short_description: Rebuild a lost or damaged nodes.conf of Valkey instances
-version_added: 0.2.0
+version_added: 0.3.0
 author:
   - The holdfast.persistence authors (@holdfast)
 description:

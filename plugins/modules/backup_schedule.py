@@ -255,10 +255,10 @@ def act(module: AnsibleModule, desired_items: dict[str, str], removed: list[str]
         if read_text(path) != text:
             replace_file(path, text, mode=0o644)
     systemctl(module, "daemon-reload")
-    for name in started:
-        systemctl(module, "enable", f"{jobs.PREFIX}{name}.timer")
-        # A timer that runs keeps its old calendar until it is started anew.
-        systemctl(module, "restart", f"{jobs.PREFIX}{name}.timer")
+    if timers := [f"{jobs.PREFIX}{name}.timer" for name in started]:
+        systemctl(module, "enable", *timers)
+        # A running timer keeps its old calendar until it is restarted.
+        systemctl(module, "restart", *timers)
 
 
 def first_backups(wanted: list[Job]) -> list[str]:

@@ -44,6 +44,11 @@ options:
       - With O(monitor_password) the time begins anew for as long as the members copy data.
     type: float
     default: 0
+  wake:
+    description: While waiting, make the member run its HA loop every second, and not only every C(loop_wait). A new cluster forms faster.
+    type: bool
+    default: false
+    version_added: 0.3.0
   monitor_user:
     description: User of PostgreSQL with the role C(pg_monitor), whom the leader tells how far the copy of a new replica is.
     type: str
@@ -161,12 +166,14 @@ unmet:
   sample: [node1 is not a member yet]
 """
 
+import contextlib
 import functools
 import time
 from collections.abc import Callable
 
 from ansible.module_utils.basic import AnsibleModule
 
+from ..module_utils.patroni import waking
 from ..module_utils.patroni.cluster import Cluster, Expectation, parse_cluster, unmet
 from ..module_utils.patroni.connection import argument_spec, client_of
 from ..module_utils.patroni.rest import Client, PatroniError, UntrustedError
@@ -179,6 +186,7 @@ from ..module_utils.systemd import journal
 PAUSE_SECONDS = 0.5
 # How often the leader's PostgreSQL is asked for its copies.
 ASK_SECONDS = 5.0
+WAKE_SECONDS = 1.0
 
 
 def observe(client: Client, desired: Expectation | None) -> tuple[Cluster, tuple[str, ...]]:
@@ -199,11 +207,15 @@ def observe(client: Client, desired: Expectation | None) -> tuple[Cluster, tuple
 
 
 def observe_until(
-    client: Client, desired: Expectation | None, wait: float, copies: Callable[[Cluster], dict[str, tuple[int, int]]]
+    client: Client,
+    desired: Expectation | None,
+    wait: float,
+    copies: Callable[[Cluster], dict[str, tuple[int, int]]],
+    wake: bool = False,
 ) -> tuple[Cluster, tuple[str, ...]]:
     """Return the same as observe(), repeated until nothing is unmet or wait seconds are over in which no copy went on."""
     deadline = time.monotonic() + wait
-    asked = 0.0
+    asked = woken = 0.0
     done = total = 0
     with Note("Waiting for the cluster", unit=BYTES) as note:
         while True:
@@ -217,6 +229,11 @@ def observe_until(
                 sent = sum(copied for copied, _all in awaited)
                 if sent > done:
                     done, total, deadline = sent, sum(size for _copied, size in awaited), now + wait
+            if wake and cluster.leader and now - woken >= WAKE_SECONDS:
+                woken = now
+                # The member may not have read the configuration yet; it then wakes by itself.
+                with contextlib.suppress(PatroniError):
+                    waking.wake([client], waking.call_of(client.get("/config")))
             note.publish(done, total, lines[0])
             time.sleep(PAUSE_SECONDS)
 
@@ -243,6 +260,7 @@ def main() -> None:
                 },
             },
             wait={"type": "float", "default": 0},
+            wake={"type": "bool", "default": False},
             unit={"type": "str"},
             **MONITOR,
         ),
@@ -253,7 +271,7 @@ def main() -> None:
     try:
         client = client_of(module.params)
         copies = functools.partial(read_copies, params=module.params)
-        cluster, lines = observe_until(client, desired, module.params["wait"], copies)
+        cluster, lines = observe_until(client, desired, module.params["wait"], copies, module.params["wake"])
         if lines:
             message = "The cluster is not as expected: " + "; ".join(lines) + "."
             module.fail_json(msg=message + end_of_journal(module, module.params["unit"]), unmet=list(lines))

@@ -134,7 +134,7 @@ checkpoints:
   returned: success
   sample: [0.21, 0.02]
 locks:
-  description: With O(prepare), the advisory locks that outlast transactions, for M(holdfast.persistence._postgresql_lock_delay).
+  description: With O(prepare), the advisory locks that outlast transactions.
   type: dict
   returned: success
   sample: {orderdb: [[822875848]]}

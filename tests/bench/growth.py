@@ -3,7 +3,7 @@
 
     tests/bench/growth.py [--hosts 4 8 16 24] [--runs 3]
 
-At each size site.yml installs the new hosts and goes through all tiers once more; then it has nothing to do, and runs in turn with
+At each size site.yml installs the new hosts; then it has nothing to change, and runs in turn with
 check.yml. The lab is gone afterwards. Prints a table as Markdown.
 """
 
@@ -46,7 +46,7 @@ def main() -> None:
     parser.add_argument("--hosts", type=int, nargs="+", default=[4, 8, 16, 24])
     parser.add_argument("--runs", type=int, default=3)
     options = parser.parse_args()
-    print(f"Medians of {options.runs} runs in turn; all tiers once. {machine()}.\n")
+    print(f"Medians of {options.runs} runs in turn. {machine()}.\n")
     print("| run | hosts | seconds | a host | controller's CPU seconds a host | controller's MiB | tasks a host |")
     print("|---|---|---|---|---|---|---|")
     with tempfile.TemporaryDirectory() as folder:
@@ -58,7 +58,6 @@ def main() -> None:
                 source.write_text(grown(hosts), encoding="utf-8")
                 tree.play("molecule/default/create.yml")
                 measure(tree, "site", changes=True)
-                print(row("`site.yml`, all tiers", [measure(tree, "site")]), flush=True)
                 sites, checks = zip(
                     *((measure(tree, "site"), measure(tree, "check")) for _run in range(options.runs)), strict=True
                 )

@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import json
 import os
 import re
 import resource
@@ -21,8 +22,8 @@ from machine import here
 
 ROOT = Path(__file__).resolve().parents[2]
 LIMIT = 3600.0
-# The last commit before runs were made fast.
-BASE = "7ee4f9a"
+# The last commit before the cluster model.
+BASE = "568b0a7"
 # Seconds between two looks at the controller's memory.
 SAMPLE = 1.0
 
@@ -60,11 +61,13 @@ class Tree:
         """Run make."""
         return self.call("make", "--no-print-directory", *words)
 
-    def play(self, playbook: str, **variables: str) -> str:
+    def play(self, playbook: str, *arguments: str, **variables: str) -> str:
         """Run a playbook on the lab, as `make site` does. Parameters: playbook, its path in the checkout."""
         sources = [f"--inventory={source}" for source in ("inventories/lab", *self.more)]
         program = str(self.folder / ".venv/bin/ansible-playbook")
-        return self.call(program, *sources, playbook, ANSIBLE_CONFIG=str(self.folder / "ansible.cfg"), **variables)
+        return self.call(
+            program, *sources, *arguments, playbook, ANSIBLE_CONFIG=str(self.folder / "ansible.cfg"), **variables
+        )
 
 
 @contextmanager
@@ -105,8 +108,8 @@ def memory_below(process: int) -> float:
     return total
 
 
-def measure(tree: Tree, playbook: str, *, changes: bool = False) -> Cost:
-    """Run one of the collection's playbooks, by name. changes: whether it may change something."""
+def measure(tree: Tree, playbook: str, *, changes: bool = False, **variables: object) -> Cost:
+    """Run one of the collection's playbooks, by name. changes: whether it may change something. variables are extra variables."""
     over, samples = threading.Event(), [0.0]
 
     def watch() -> None:
@@ -115,7 +118,7 @@ def measure(tree: Tree, playbook: str, *, changes: bool = False) -> Cost:
 
     threading.Thread(target=watch, daemon=True).start()
     before, begun = resource.getrusage(resource.RUSAGE_CHILDREN), time.monotonic()
-    text = tree.play(f"playbooks/{playbook}.yml")
+    text = tree.play(f"playbooks/{playbook}.yml", "--extra-vars", json.dumps(variables))
     took, after = time.monotonic() - begun, resource.getrusage(resource.RUSAGE_CHILDREN)
     over.set()
     if not changes and re.search(r"changed=[1-9]", text):

@@ -15,10 +15,9 @@ import sys
 import time
 
 from harness.snapshots import INSTALLED, LabManager
-from labs import both_trees, machine, measure, spread
+from labs import BASE, both_trees, machine, measure, spread
 
 # The last commit without snapshots.
-BASE = "568b0a7"
 
 
 def restore(manager: LabManager) -> float:

@@ -363,7 +363,7 @@ def test_failing_repository_does_not_stop_the_next_one(lab: Lab) -> None:
     second = {"name": "second", "type": "host", "path": "/srv/second", "encrypt": False}
     repositories = [{"name": "main", "type": "host"}, second]
     for tier in ("backup_host", "archiving", "schedule"):
-        lab.play(f"tiers/{tier}", pgbackrest_repositories=repositories)
+        lab.play(f"_site/{tier}", pgbackrest_repositories=repositories)
     before = len(physical_backups(lab))
     lab.backup.check_output(f"chmod 500 {REPOSITORY}/backup/{lab.cluster}")
     assert "repository main" in backups.error(lab, *job("pgbackrest", type="diff"))

@@ -22,7 +22,7 @@ def configure(lab: Lab, *arguments: str, clients: int = 0) -> Run:
     """Configure PgBouncer, optionally with a client limit other than the inventory's."""
     if clients:
         arguments += ("--extra-vars", json.dumps({"pgbouncer_max_client_connections": clients}))
-    return lab.play("tiers/balancer", "--tags", "pgbouncer", *arguments)
+    return lab.play("_site/balancer", "--tags", "pgbouncer", *arguments)
 
 
 def run_long_query(lab: Lab, address: str) -> None:

@@ -1,19 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
-"""site.yml skips all tiers if nothing has changed, and otherwise reports and repairs the drift (docs/settled.md)."""
+"""site.yml repairs manual changes, and changes nothing else."""
 
 from __future__ import annotations
 
 import json
-import time
 from dataclasses import dataclass
+from functools import partial
 from typing import Any
 
 import pytest
 from harness import TLS
 from harness.lab import Lab, eventually
-from harness.snapshots import INSTALLED, Snapshot
 
-NOTHING = "Nothing to do"
 # Shell commands for root. `expand` replaces the placeholders in braces.
 SQL = "psql -XAtq -v ON_ERROR_STOP=1 -U postgres -d orderdb -c"
 PATRONI = "patronictl -c /etc/patroni/config.yml"
@@ -29,140 +27,75 @@ FIREWALL = "nft --stateless list table inet holdfast"
 
 @dataclass(frozen=True)
 class Drift:
-    """A manual change on a host, or on the primary if host is `leader`. probe prints the state; site.yml reports message."""
+    """A manual change on a host, or on the primary if host is `leader`. probe prints the state."""
 
     host: str
     change: str
     probe: str
-    message: str
 
 
-def file(path: str, change: str, message: str) -> Drift:
+def file(path: str, change: str) -> Drift:
     """Return a change to a file."""
-    return Drift("node2", f"{change} {path}", f"stat -c '%a %U %G' {path}; sha256sum {path}", f"{path} {message}")
+    return Drift("node2", f"{change} {path}", f"stat -c '%a %U %G' {path}; sha256sum {path}")
 
 
-def unit(host: str, name: str, verb: str, query: str, message: str) -> Drift:
+def unit(host: str, name: str, verb: str, query: str) -> Drift:
     """Return a change to a systemd unit."""
-    return Drift(host, f"systemctl {verb} {name}", f"systemctl {query} {name}", f"{name} has {message}")
+    return Drift(host, f"systemctl {verb} {name}", f"systemctl {query} {name}")
 
 
-def sql(change: str, probe: str, message: str) -> Drift:
+def sql(change: str, probe: str) -> Drift:
     """Return a change in PostgreSQL."""
-    return Drift("leader", f'{SQL} "{change}"', f'{SQL} "SELECT {probe}"', message)
+    return Drift("leader", f'{SQL} "{change}"', f'{SQL} "SELECT {probe}"')
 
 
 DRIFTS = {
-    "content": file("/etc/haproxy/haproxy.cfg", "echo '# by hand' >>", "has other content"),
-    "mode": file("/etc/patroni/config.yml", "chmod 0644", "has mode 0644, before 0640"),
-    "owner": file(f"{TLS}/valkey.pem", "chown root:root", "has owner root:root, before valkey:valkey"),
-    "missing file": file("/etc/sysctl.d/60-holdfast.conf", "rm", "is missing"),
-    "missing drop-in": file("/etc/systemd/system/haproxy.service.d/sandbox.conf", "rm", "is missing"),
+    "content": file("/etc/haproxy/haproxy.cfg", "echo '# by hand' >>"),
+    "mode": file("/etc/patroni/config.yml", "chmod 0644"),
+    "owner": file(f"{TLS}/valkey.pem", "chown root:root"),
+    "missing file": file("/etc/sysctl.d/60-holdfast.conf", "rm"),
+    "missing drop-in": file("/etc/systemd/system/haproxy.service.d/sandbox.conf", "rm"),
     "helper service": Drift(
         "node2",
         "echo '# by hand' >> /usr/local/lib/holdfast/programs/patroni-guard/patroni_guard.py",
         "sha256sum /usr/local/lib/holdfast/programs/patroni-guard/patroni_guard.py",
-        "/patroni_guard.py has other content",
     ),
-    "data directory": Drift(
-        "node2", "chmod 0755 /var/lib/etcd/lab", "stat -c %a /var/lib/etcd/lab", "/var/lib/etcd/lab has mode 0755, before 0700"
-    ),
-    "stopped unit": unit("node2", "pgbouncer-renew.service", "stop", "is-active", "state inactive, before active"),
-    "disabled unit": unit("node2", "haproxy.service", "disable", "is-enabled", "start at boot disabled, before enabled"),
-    "timer": unit("backup1", "holdfast-backup-prune.timer", "stop", "is-active", "state inactive, before active"),
-    "package": Drift(
-        "backup1", "dpkg --remove --force-depends zstd", "dpkg-query --show zstd", "the package zstd is missing"
-    ),
-    "firewall": Drift("node2", "nft delete table inet holdfast", FIREWALL, "the firewall has rules in force others, before its own"),
-    "role attribute": sql(
-        "ALTER ROLE orderuser CREATEDB", "rolcreatedb FROM pg_roles WHERE rolname = 'orderuser'", "the role orderuser has other rights"
-    ),
-    "membership": sql(
-        "REVOKE pg_monitor FROM rewinder", "pg_has_role('rewinder', 'pg_monitor', 'MEMBER')", "the role rewinder has other memberships"
-    ),
+    "data directory": Drift("node2", "chmod 0755 /var/lib/etcd/lab", "stat -c %a /var/lib/etcd/lab"),
+    "stopped unit": unit("node2", "pgbouncer-renew.service", "stop", "is-active"),
+    "disabled unit": unit("node2", "haproxy.service", "disable", "is-enabled"),
+    "timer": unit("backup1", "holdfast-backup-prune.timer", "stop", "is-active"),
+    "package": Drift("backup1", "dpkg --remove --force-depends zstd", "dpkg-query --show zstd"),
+    "firewall": Drift("node2", "nft delete table inet holdfast", FIREWALL),
+    "role attribute": sql("ALTER ROLE orderuser CREATEDB", "rolcreatedb FROM pg_roles WHERE rolname = 'orderuser'"),
+    "membership": sql("REVOKE pg_monitor FROM rewinder", "pg_has_role('rewinder', 'pg_monitor', 'MEMBER')"),
     "database owner": sql(
-        "ALTER DATABASE orderdb OWNER TO postgres",
-        "datdba::regrole FROM pg_database WHERE datname = 'orderdb'",
-        "the database orderdb has other owner, rights or limit",
+        "ALTER DATABASE orderdb OWNER TO postgres", "datdba::regrole FROM pg_database WHERE datname = 'orderdb'"
     ),
     "role setting": sql(
-        "ALTER ROLE postgres RESET temp_file_limit", "rolconfig FROM pg_roles WHERE rolname = 'postgres'",
-        "the role postgres has other settings"
+        "ALTER ROLE postgres RESET temp_file_limit", "rolconfig FROM pg_roles WHERE rolname = 'postgres'"
     ),
     "function privilege": sql(
         "GRANT EXECUTE ON FUNCTION holdfast.renew_pools() TO PUBLIC",
         "proacl FROM pg_proc WHERE proname = 'renew_pools'",
-        "the database orderdb has other functions of holdfast and PgBouncer",
     ),
     "Patroni configuration": Drift(
-        "node2", f"{PATRONI} edit-config --force -s ttl=33", f"{PATRONI} show-config | grep ttl:", "Patroni's configuration has other ttl"
+        "node2", f"{PATRONI} edit-config --force -s ttl=33", f"{PATRONI} show-config | grep ttl:"
     ),
     "etcd permission": Drift(
-        "node2", f"{ETCD} role grant-permission patroni read /by-hand", f"{ETCD} role get patroni", "from role patroni"
+        "node2", f"{ETCD} role grant-permission patroni read /by-hand", f"{ETCD} role get patroni"
     ),
-    "Valkey setting": Drift(
-        "node2", f"{LOCAL} CONFIG SET appendfsync no", f"{LOCAL} CONFIG GET appendfsync", "valkey 7001 has other appendfsync"
-    ),
-    "Valkey user": Drift("node2", f"{LOCAL} ACL SETUSER guest on nopass", f"{LOCAL} ACL LIST", "valkey 7001 has other users"),
+    "Valkey setting": Drift("node2", f"{LOCAL} CONFIG SET appendfsync no", f"{LOCAL} CONFIG GET appendfsync"),
+    "Valkey user": Drift("node2", f"{LOCAL} ACL SETUSER guest on nopass", f"{LOCAL} ACL LIST"),
     "slots": Drift(
         "node1",
         f"{CLUSTER} rebalance {{address}}:7001 --cluster-threshold 1 --cluster-weight {{primary}}=3",
         f"{CLUSTER} info {{address}}:7001 | grep --only-matching '[0-9]* slots' | sort",
-        "Valkey's cluster has other slots",
     ),
-}  # fmt: skip
+}
 
 
-@dataclass(frozen=True)
-class SiteRun:
-    """A run of site.yml. skipped is its message if it skipped all tiers; otherwise reasons lists the detected drift."""
-
-    changes: dict[str, int]
-    skipped: str
-    reasons: list[str]
-    hosts: set[str]
-    seconds: float
-
-
-def site(lab: Lab, *arguments: str) -> SiteRun:
-    """Run site.yml, which must succeed."""
-    started = time.monotonic()
-    done = lab.play("site", *arguments)
-    seconds = time.monotonic() - started
-    hosts = set(done.report["stats"])
-    results = [result for _host, _task, result in done.results]
-    skipped = next((str(result["msg"]) for result in results if str(result.get("msg")).startswith(NOTHING)), "")
-    # Each host is inspected at the start and at the end of a run. Only the first inspection matters here.
-    inspections = [result["reasons"] for result in results if "reasons" in result][: len(hosts)]
-    return SiteRun(done.changes, skipped, [reason for reasons in inspections for reason in reasons], hosts, seconds)
-
-
-def settle(lab: Lab) -> SiteRun:
-    """Run site.yml until it skips all tiers. It does so only after a full run without changes has recorded the current state."""
-    for _attempt in range(3):
-        done = site(lab)
-        assert done.changes == {}
-        if done.skipped:
-            return done
-    raise AssertionError(done.reasons)
-
-
-def converge(lab: Lab) -> None:
-    """Bring the lab to the state in which site.yml skips all tiers."""
-    if not site(lab).skipped:
-        settle(lab)
-
-
-# These tests can share one running lab, because each repairs its own drift. A separate snapshot keeps that lab from other tests,
-# which expect site.yml to run all tiers.
-CONVERGED = Snapshot("converged", prepare=converge, parent=INSTALLED)
-pytestmark = [pytest.mark.snapshot(CONVERGED), pytest.mark.nondestructive]
-
-
-@pytest.fixture(autouse=True)
-def converged(lab: Lab) -> None:
-    """Record the state again if necessary: the record is not valid after the hosts have booted from the snapshot."""
-    converge(lab)
+# These tests share one running lab, because each repairs its own drift.
+pytestmark = pytest.mark.nondestructive
 
 
 def expand(lab: Lab, command: str, host: str) -> str:
@@ -175,49 +108,32 @@ def expand(lab: Lab, command: str, host: str) -> str:
     return command
 
 
-@pytest.mark.parametrize("drift", DRIFTS.values(), ids=list(DRIFTS))
-def test_drift_is_reported_and_repaired(lab: Lab, drift: Drift) -> None:
-    host = lab.all_hosts[lab.leader() if drift.host == "leader" else drift.host]
-    probe = expand(lab, drift.probe, drift.host)
-    before = host.run(probe).stdout
-    host.check_output(expand(lab, drift.change, drift.host))
-    # Patroni applies its configuration once per loop.
-    assert eventually(lambda: host.run(probe).stdout, lambda output: output != before) != before
-    repair = site(lab)
-    assert any(drift.message in reason for reason in repair.reasons), repair.reasons
-    assert repair.changes != {}
-    assert host.run(probe).stdout == before
-    print(f"{drift.message}: repaired in {repair.seconds:.0f} s, next idle run {settle(lab).seconds:.0f} s")
+@pytest.mark.ci
+def test_all_drift_is_repaired_by_one_run(lab: Lab) -> None:
+    hosts = {name: lab.all_hosts[lab.leader() if one.host == "leader" else one.host] for name, one in DRIFTS.items()}
+    probes = {name: expand(lab, drift.probe, drift.host) for name, drift in DRIFTS.items()}
+
+    def state(name: str) -> str:
+        return str(hosts[name].run(probes[name]).stdout)
+
+    before = {name: state(name) for name in DRIFTS}
+    for name, drift in DRIFTS.items():
+        hosts[name].check_output(expand(lab, drift.change, drift.host))
+        # Patroni applies its configuration once per loop.
+        assert eventually(partial(state, name), before[name].__ne__) != before[name], name
+    assert set(lab.play("site").changes) >= {"node2", "backup1"}
+    assert {name: state(name) for name in DRIFTS} == before
+    assert lab.play("site").changes == {}
 
 
 def test_switchover_is_not_drift(lab: Lab) -> None:
     lab.play("switchover")
-    done = site(lab)
-    assert done.skipped.startswith(f"{NOTHING}: {len(lab.all_hosts)} hosts")
-    assert done.changes == {}
-    assert done.hosts == set(lab.all_hosts)
-    print(f"idle run: {done.seconds:.0f} s")
+    assert lab.play("site").changes == {}
 
 
-def test_check_mode_also_skips_all_tiers(lab: Lab) -> None:
-    assert site(lab, "--check").skipped
-
-
-@pytest.mark.parametrize(
-    ("options", "reasons"),
-    [
-        (["--extra-vars", "site_all_tiers=true"], []),
-        (["--extra-vars", "site_all_tiers_after=0"], ["is 0 days ago or more"]),
-        (["--extra-vars", "patroni_log_level=WARNING", "--check"], ["the inventory has other variables"]),
-        (["--tags", "etcd"], []),
-        (["--limit", "node2", "--tags", "etcd"], []),
-    ],
-    ids=" ".join,
-)
-def test_options_force_the_tiers_to_run(lab: Lab, options: list[str], reasons: list[str]) -> None:
-    done = site(lab, *options)
-    assert done.skipped == ""
-    assert all(any(reason in reported for reported in done.reasons) for reason in reasons)
+def test_options_of_the_removed_cache_are_accepted_with_a_warning(lab: Lab) -> None:
+    done = lab.play("site", "--tags", "etcd", site_all_tiers=True)
+    assert any("site_all_tiers" in str(result.get("deprecations")) for _host, _task, result in done.results)
 
 
 def test_check_reports_missing_modified_and_outdated_programs(lab: Lab) -> None:

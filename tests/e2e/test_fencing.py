@@ -20,7 +20,7 @@ from harness.workload import refused
 RUNS = int(os.environ.get("HOLDFAST_FENCINGS", "5"))
 TTL_SECONDS = 20.0
 MARGIN_SECONDS = 8.0
-PLAYBOOK = "tiers/patroni"
+PLAYBOOK = "_site/patroni"
 COMMAND = [CALLER, "{host}"]
 
 

@@ -71,7 +71,7 @@ def stores(lab: Lab, tmp_path: Path) -> Iterator[Path]:
         lab.backup.check_output(f"cat > {CA} <<'END'\n{running.ca}END")
         # site.yml would install rclone in the host tier.
         lab.backup.check_output("apt-get -qq update && apt-get install --yes --no-install-recommends rclone")
-        lab.play("tiers/schedule", "--limit", "backup1", backup_offsite=destinations(running))
+        lab.play("_site/schedule", "--limit", "backup1", backup_offsite=destinations(running))
         yield tmp_path
 
 

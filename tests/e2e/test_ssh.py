@@ -219,7 +219,7 @@ def test_ansible_settings_cause_no_drift(operator: Operator, case: str) -> None:
         # Stale facts, as another project would have cached them before the host was upgraded.
         (cache / host).write_text(json.dumps({"ansible_distribution_release": "buster", "ansible_memtotal_mb": 512}))
     chown(cache)
-    done = operator.play("site", "--check", "--diff", "--extra-vars", "site_all_tiers=true", ANSIBLE_CONFIG=str(config))
+    done = operator.play("site", "--check", "--diff", ANSIBLE_CONFIG=str(config))
     assert done.changes == {}
 
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import os
 import subprocess
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -20,11 +21,11 @@ from harness.snapshots import Snapshot, create_hosts, wait_until_booted
 FROM = os.environ.get("HOLDFAST_FROM") or "524383ea"
 
 
-def export_earlier_version() -> Path:
+def export_earlier_version(revision: str) -> Path:
     """Extract the earlier version, create its virtual environment, and return its directory."""
-    resolve = ["git", "rev-parse", "--verify", "--quiet", f"{FROM}^{{commit}}"]
+    resolve = ["git", "rev-parse", "--verify", "--quiet", f"{revision}^{{commit}}"]
     commit = subprocess.run(resolve, cwd=ROOT, capture_output=True, text=True, check=False).stdout.strip()
-    assert commit, f"{FROM} is not a commit in this checkout. Run `git fetch --unshallow`, or set HOLDFAST_FROM."
+    assert commit, f"{revision} is not a commit in this checkout. Run `git fetch --unshallow`, or set HOLDFAST_FROM."
     directory = ROOT / ".cache/earlier" / commit
     directory.mkdir(parents=True, exist_ok=True)
     archive = subprocess.run(["git", "archive", commit], cwd=ROOT, capture_output=True, check=True).stdout
@@ -34,7 +35,7 @@ def export_earlier_version() -> Path:
 
 
 def install_earlier_version(lab: Lab) -> None:
-    earlier = export_earlier_version()
+    earlier = export_earlier_version(os.environ["HOLDFAST_FROM"])
     create_hosts(lab)
     environment = {
         **os.environ,
@@ -60,6 +61,7 @@ def wait_for_cluster(lab: Lab) -> None:
 EARLIER = Snapshot(
     "earlier-version", prepare=install_earlier_version, ready=wait_for_cluster, environment={"HOLDFAST_FROM": FROM}
 )
+BEFORE_THE_MODEL = replace(EARLIER, name="before-the-model", environment={"HOLDFAST_FROM": "568b0a7"})
 
 
 def postmasters(lab: Lab) -> dict[str, str]:
@@ -86,3 +88,19 @@ def test_upgrade_and_migration_to_a_separate_client_ca_under_load(lab: Lab) -> N
     assert original_ca not in workload.authorities(lab)
     assert original_ca in client_ca.read_text()
     workload.check(lab, "critical")
+
+
+@pytest.mark.snapshot(BEFORE_THE_MODEL)
+def test_upgrade_to_the_cluster_model_restarts_no_database_server(lab: Lab) -> None:
+    def servers() -> list[object]:
+        return [postmasters(lab), *(host.check_output("pgrep valkey-server") for host in lab.hosts.values())]
+
+    workload.data(lab)
+    before, cache = servers(), "/var/lib/holdfast/settled.json"
+    lab.hosts["node1"].check_output(f"touch {cache}")
+    with workload.applications(lab):
+        lab.play("site")
+    assert servers() == before
+    assert not lab.hosts["node1"].file(cache).exists
+    workload.unchanged(lab)
+    workload.check(lab)

@@ -26,11 +26,11 @@ def reinitialize(lab: Lab, name: str) -> None:
 
 
 def test_wal_stays_on_its_disk_through_reinitialization_and_restore(lab: Lab) -> None:
-    lab.play("tiers/patroni", patroni_wal_dir=DISK)
+    lab.play("_site/patroni", patroni_wal_dir=DISK)
     for name in lab.hosts:
         reinitialize(lab, name)
         assert wal_directory(lab, name) == f"{DISK}/lab"
-    assert lab.play("tiers/patroni", patroni_wal_dir=DISK).changes == {}
+    assert lab.play("_site/patroni", patroni_wal_dir=DISK).changes == {}
 
     # A restore keeps the previous data directory, and its WAL stays on the WAL disk.
     lab.play("backup", "--extra-vars", "backup_engines=postgresql", patroni_wal_dir=DISK)
@@ -51,7 +51,7 @@ def test_wal_stays_on_its_disk_through_reinitialization_and_restore(lab: Lab) ->
         assert host.check_output(f"ls {DISK}") == "lab"
 
     # Without the variable, a reinitialized member has its WAL in the data directory again.
-    lab.play("tiers/patroni")
+    lab.play("_site/patroni")
     for name in lab.hosts:
         reinitialize(lab, name)
         assert not wal_directory(lab, name).startswith(DISK)

@@ -4,7 +4,8 @@
 - name: Ask Patroni who leads
   holdfast.persistence._query:
     module: holdfast.persistence.patroni_cluster_info
-    options: "{{ cluster_plan.patroni.connection | combine({'monitor_password': lookup('holdfast.persistence._reveal', cluster_plan.postgresql_rewind_password)}) }}"
+    options: >-
+      {{ cluster_plan.patroni.connection | combine({'monitor_password': lookup('holdfast.persistence._reveal', cluster_plan.postgresql_rewind_password)}) }}
     candidates:
       url: "{{ cluster_plan.patroni.urls }}"
   register: __asked_patroni

@@ -3,7 +3,8 @@
 - name: Show whose logins are left
   ansible.builtin.debug:
     msg: >-
-      WARNING: no longer in the inventory, and brought by applications: {{ cluster_plan.applications.retired | join(', ') }}. Nothing of them was taken away. If these
+      WARNING: no longer in the inventory, and brought by applications: {{ cluster_plan.applications.retired | join(', ') }}.
+      Nothing of them was taken away. If these
       applications are gone, run the playbook again with: -e confirm_retire={{ cluster_plan.name }}. Their users can't log in then, and passwords and
       certificates are deleted on this machine. If they are not gone, put them back into the inventory.
   run_once: true

@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
 """Fills an empty store with an archive, several parts at a time, or without its keys."""
 
+# pylint cannot follow the relative import of the exceptions' base class.
+# pylint: disable=bad-exception-cause
 from __future__ import annotations
 
 import queue

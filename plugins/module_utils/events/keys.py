@@ -4,6 +4,8 @@
 Whatever the import dies of, the transaction goes back, and every key is there as before.
 """
 
+# pylint cannot follow the relative import of the exceptions' base class.
+# pylint: disable=bad-exception-cause
 from __future__ import annotations
 
 import contextlib

@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
 """Adds what a living store lacks of an archive, batch by batch: whatever it dies of, what was written is whole."""
 
+# pylint cannot follow the relative import of the exceptions' base class.
+# pylint: disable=bad-exception-cause
 from __future__ import annotations
 
 from ..refusal import Refusal

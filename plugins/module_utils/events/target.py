@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
 """The store that an import writes to: how it is reached, what it can take, and who else works in it."""
 
+# pylint cannot follow the relative import of the exceptions' base class.
+# pylint: disable=bad-exception-cause
 from __future__ import annotations
 
 import os

@@ -51,6 +51,7 @@ class Facts:
     files: Sequence[str] = ()
     pgbouncer_user: str = ""
     closed_ports: bool = False
+    rules_drifted: bool = False
     foreign_policy: bool = False
     legacy_authentication: bool = False
 

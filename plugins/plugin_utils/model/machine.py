@@ -48,6 +48,7 @@ def plan(cluster: Cluster, host: Host) -> Plan:
         "closes_internal_ports": closes,
         "has_rules": closes or host["host_firewall"],
         "had_rules": FIREWALL_RULES in host.facts.files,
+        "rules_drifted": host.facts.rules_drifted and (closes or host["host_firewall"]),
         "management_ports": _management_ports(host),
         **_firewall(cluster, host),
     }

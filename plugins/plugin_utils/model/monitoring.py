@@ -23,9 +23,9 @@ _EXPORTER_FILE = re.compile(
 def targets(cluster: Cluster, host: Host) -> dict[str, list[Plan]]:
     """Return what Prometheus scrapes, by job. Each target has a host, an address, a port and labels."""
 
-    def target(name: str, port: int, /, **labels: str) -> Plan:
+    def target(name: str, number: int, **labels: str) -> Plan:
         labels = {"cluster": host["cluster_name"], "host": name, **labels}
-        return {"host": name, "address": str(host["cluster_addresses"][name]), "port": port, "labels": labels}
+        return {"host": name, "address": str(host["cluster_addresses"][name]), "port": number, "labels": labels}
 
     jobs = {
         "node": (cluster.managed, "node_exporter"),

@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
 """Evaluate a host's inventory variables with Ansible's template engine, and build the Cluster from them."""
 
+# pylint cannot follow the relative import of the exceptions' base class.
+# pylint: disable=bad-exception-cause
 from __future__ import annotations
 
 import os

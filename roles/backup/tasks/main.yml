@@ -1,6 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-- name: Install the backup program and its jobs
+- name: Install the backup program and jobs
   when: cluster_plan.backup.enabled
   block:
     - name: Install and configure the backup program

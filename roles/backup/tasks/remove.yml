@@ -6,7 +6,7 @@
     jobs: []
 
 # Backups are deleted only with destroy_repositories.
-- name: remove | Delete the program, its configuration and its state
+- name: remove | Delete the program, the configuration and the state
   holdfast.persistence._service:
     programs: "{{ cluster_plan.backup.programs | map('combine', {'state': 'absent'}) }}"
     absent_paths: >-

@@ -4,7 +4,8 @@
   holdfast.persistence.etcd_auth:
     patience: "{{ cluster_plan.etcd.restart_patience }}"
     # The temporary user of a rotation is removed as soon as Patroni no longer logs in with it.
-    absent_users: "{{ ['patroni-rotating'] if __etcd_rotated | default(false) else lookup('holdfast.persistence._reveal', cluster_plan.etcd.access.absent_users) }}"
+    absent_users: >-
+      {{ ['patroni-rotating'] if __etcd_rotated | default(false) else lookup('holdfast.persistence._reveal', cluster_plan.etcd.access.absent_users) }}
   module_defaults:
     group/holdfast.persistence.etcd: "{{ lookup('holdfast.persistence._reveal', cluster_plan.etcd.connection) }}"
     holdfast.persistence.etcd_auth: "{{ lookup('holdfast.persistence._reveal', cluster_plan.etcd.access) }}"

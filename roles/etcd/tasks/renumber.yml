@@ -11,7 +11,9 @@
   holdfast.persistence._query:
     module: holdfast.persistence.etcd_cluster_info
     # With patience: where a leader is just being elected, all members would restart at once for nothing.
-    options: "{{ lookup('holdfast.persistence._reveal', cluster_plan.etcd.connection) | combine({'endpoints': cluster_plan.etcd.possible_endpoints, 'fail_on': 'none', 'patience': 15}) }}"
+    options: >-
+      {{ lookup('holdfast.persistence._reveal', cluster_plan.etcd.connection) | combine({'endpoints': cluster_plan.etcd.possible_endpoints,
+      'fail_on': 'none', 'patience': 15}) }}
   register: __etcd_before
   run_once: true
 

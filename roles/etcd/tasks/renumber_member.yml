@@ -5,7 +5,8 @@
   any_errors_fatal: true
   when: inventory_hostname == __etcd_mover
   module_defaults:
-    group/holdfast.persistence.etcd: "{{ lookup('holdfast.persistence._reveal', cluster_plan.etcd.connection) | combine({'endpoints': cluster_plan.etcd.possible_endpoints}) }}"
+    group/holdfast.persistence.etcd: "{{ lookup('holdfast.persistence._reveal', cluster_plan.etcd.connection)
+    | combine({'endpoints': cluster_plan.etcd.possible_endpoints}) }}"
   block:
     - name: renumber_member | Tell the cluster the member's new address
       holdfast.persistence.etcd_member:

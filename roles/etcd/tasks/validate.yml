@@ -17,7 +17,8 @@
       ansible.builtin.assert:
         that: "'does match certificate' in __etcd_named.stdout"
         fail_msg: >-
-          {{ inventory_hostname }}: {{ cluster_plan.etcd.certificate }} lacks the name {{ cluster_plan.etcd.peer_name }} (etcd_peer_name), which every member needs;
+          {{ inventory_hostname }}: {{ cluster_plan.etcd.certificate }} lacks the name {{ cluster_plan.etcd.peer_name }} (etcd_peer_name),
+          which every member needs;
           put certificates with that DNS name into tls_folder and run site.yml, or leave etcd_peer_name empty.
         quiet: true
 

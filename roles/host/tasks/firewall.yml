@@ -18,7 +18,7 @@
   ansible.builtin.systemd_service:
     name: holdfast-firewall.service
     state: reloaded
-  when: __host_compared.rc | default(0) == 1
+  when: cluster_plan.host.rules_drifted
 
 - name: firewall | Close Ansible's connection
   ansible.builtin.meta: reset_connection

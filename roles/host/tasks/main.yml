@@ -36,6 +36,8 @@
         only_if: "{{ cluster_plan.host.time_sync and cluster_plan.host.time_servers | length > 0 }}"
     units:
       - {name: chrony.service, enabled: true, restart_on: [/etc/chrony/chrony.conf], only_if: "{{ cluster_plan.host.time_sync }}"}
+      # A backup host has Valkey's package only for restores and drills.
+      - {name: valkey-server.service, enabled: false, state: stopped, only_if: "{{ 'backup' in group_names }}"}
       # A reload replaces the rules in one transaction. Stopping the unit deletes only its own table.
       - name: holdfast-firewall.service
         enabled: *rules
@@ -50,19 +52,14 @@
   holdfast.persistence._kernel_settings:
     settings: "{{ cluster_plan.host.sysctl | combine(cluster_plan.host.hugepages) }}"
 
-# The unit stays active if someone changes the rules in the kernel.
-- name: Compare the active firewall rules with their file
-  ansible.builtin.command:
-    argv: ["{{ __host_firewall_stands }}"]
-    removes: "{{ __host_firewall_stands }}"
-  register: __host_compared
-  check_mode: false
-  changed_when: ansible_check_mode and __host_compared.rc == 1
-  failed_when: __host_compared.rc not in [0, 1]
-  when: cluster_plan.host.has_rules and __host_configured.deferred | length == 0
+- name: Report firewall rules that differ from their file
+  ansible.builtin.debug:
+    msg: Would reload the firewall rules
+  changed_when: true
+  when: cluster_plan.host.rules_drifted and ansible_check_mode
 
 - name: Load or delete the firewall rules
   ansible.builtin.include_tasks: firewall.yml
   when: >-
-    (__host_configured.deferred | length > 0 or __host_compared.rc | default(0) == 1) and not ansible_check_mode
+    (__host_configured.deferred | length > 0 or cluster_plan.host.rules_drifted) and not ansible_check_mode
     or cluster_plan.host.had_rules and not cluster_plan.host.has_rules

@@ -38,7 +38,7 @@
     dest: "{{ cluster_plan.monitoring.export_dir }}/dashboards/{{ item.path }}"
     mode: "0644"
   diff: false
-  loop: "{{ query('holdfast.persistence._dashboards', 'grafana') }}"
+  loop: "{{ query('holdfast.persistence.dashboards', 'grafana') }}"
   loop_control:
     label: "{{ item.path }}"
   when: not (ansible_check_mode and __monitoring_export_folder is changed)

@@ -24,7 +24,7 @@
       - {path: /etc/systemd/system/prometheus-alertmanager.service.d/holdfast.conf, template: alertmanager.conf.j2}
       - {path: "{{ __monitoring_folder }}/consoles"}
       - {path: "{{ __monitoring_folder }}/user"}
-      - "{{ query('holdfast.persistence._dashboards', 'console', prefix=__monitoring_folder ~ '/') }}"
+      - "{{ query('holdfast.persistence.dashboards', 'console', prefix=__monitoring_folder ~ '/') }}"
     # Until it is reloaded, Prometheus keeps connections that use an old certificate (prometheus#9512).
     units:
       - name: prometheus-alertmanager.service

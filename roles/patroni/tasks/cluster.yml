@@ -12,6 +12,7 @@
       members: ["{{ inventory_hostname }}"]
       minimum_synchronous: "{{ [cluster_plan.patroni.healthy.minimum_synchronous, ansible_play_hosts | length - 1] | min }}"
     unit: patroni.service
+    wake: "{{ __patroni_data.state == 'empty' }}"
   module_defaults:
     group/holdfast.persistence.patroni: "{{ cluster_plan.patroni.connection }}"
   register: __patroni_cluster
@@ -19,7 +20,7 @@
 - name: cluster | Check that Patroni presents the current certificate
   ansible.builtin.import_tasks: certificate.yml
   # Patroni has just read its certificate if it was not running before.
-  when: __patroni_data.state == 'running'
+  when: __patroni_data.stale_certificate | default(false)
 
 - name: cluster | Warn if the inventory and the cluster disagree about which site is the primary
   ansible.builtin.debug:

@@ -30,7 +30,7 @@
   # The parameters apply to all members, so none gets what one of them cannot start with.
   any_errors_fatal: true
 
-- name: configure | Configure Patroni and its helper programs
+- name: configure | Configure Patroni and the helper programs
   holdfast.persistence._service:
     files:
       # Patroni runs as postgres, which cannot create a directory in one that it does not own.

@@ -1,6 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-- name: Configure pgBackRest and start its TLS server
+- name: Configure pgBackRest and start the TLS server
   holdfast.persistence._service:
     files:
       - {path: /etc/pgbackrest.conf, template: pgbackrest.conf.j2, group: postgres, mode: "0640", sensitive: true}

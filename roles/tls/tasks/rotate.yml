@@ -4,7 +4,8 @@
   ansible.builtin.assert:
     that: cluster_plan.tls.provider == 'internal' or tls_rotation_step == 'leaves'
     fail_msg: >-
-      Nothing was changed. tls_provider is 'own', so an authority of your own issues the certificates: put both authorities into {{ cluster_plan.tls.folder }}/ca.crt, run
+      Nothing was changed. tls_provider is 'own', so an authority of your own issues the certificates: put both authorities into
+      {{ cluster_plan.tls.folder }}/ca.crt, run
       this playbook without rotate_certificates_ca, then put the new certificates there and run the playbook again, then remove the old authority
       and run the playbook a third time.
     quiet: true

@@ -7,7 +7,7 @@
   ansible.builtin.import_tasks: service.yml
 
 # Check mode can only inspect servers that are running.
-- name: Create the cluster, or change it to the declared topology
+- name: Create or reconcile the cluster topology
   holdfast.persistence.valkey_cluster:
     nodes: "{{ cluster_plan.valkey.declared_nodes }}"
     replicas: "{{ cluster_plan.valkey.replicas }}"

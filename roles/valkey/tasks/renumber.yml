@@ -8,7 +8,7 @@
 
 # The bus knows addresses only, so nodes that all moved at once never find each other by themselves.
 - name: renumber | Bring the nodes together at their new addresses
-  holdfast.persistence._valkey_meet:
+  holdfast.persistence.valkey_meet:
     nodes: "{{ cluster_plan.valkey.nodes }}"
   module_defaults:
     group/holdfast.persistence.valkey: "{{ lookup('holdfast.persistence._reveal', cluster_plan.valkey.connection) }}"

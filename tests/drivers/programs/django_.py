@@ -84,4 +84,4 @@ for thread in threads:
     thread.start()
 for thread in threads:
     thread.join()
-tally.tell()
+tally.publish()

@@ -132,7 +132,7 @@ def statements(client: Client, check: str, act: Callable[[Any, int, int], bool])
             close(client, connections.pop())
 
     side_by_side(work)
-    tally.tell()
+    tally.publish()
 
 
 def once(client: Client, check: str, act: Callable[[Any], bool], times: int = 1) -> None:
@@ -142,7 +142,7 @@ def once(client: Client, check: str, act: Callable[[Any], bool], times: int = 1)
         connection = client.connect()
         tally.add(lambda connection=connection: act(connection))
         close(client, connection)
-    tally.tell()
+    tally.publish()
 
 
 def alter(client: Client) -> None:
@@ -156,7 +156,7 @@ def alter(client: Client) -> None:
 
     def await_change() -> None:
         # The harness alters the table when it reads this, and answers by a line.
-        before.tell()
+        before.publish()
         sys.stdin.readline()
 
     changed = threading.Barrier(WORKERS, await_change)
@@ -173,8 +173,8 @@ def alter(client: Client) -> None:
         close(client, connection)
 
     side_by_side(work)
-    after.tell()
-    fresh.tell()
+    after.publish()
+    fresh.publish()
 
 
 def close(client: Client, connection: Any) -> None:

@@ -45,8 +45,8 @@ def planned(folder: pathlib.Path) -> Part:
     )
 
 
-def test_defaults_come_back_as_nothing(rendered: pathlib.Path) -> None:
-    found = planned(rendered)
+def test_defaults_come_back_as_nothing(suite: str, certificates: pathlib.Path, tmp_path: pathlib.Path) -> None:
+    found = planned(render(suite, certificates, tmp_path, cluster_vip=""))
     assert found.variables == {}
     assert found.notes == ()
 

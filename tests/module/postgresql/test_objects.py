@@ -14,7 +14,7 @@ ROLES = [
     {
         "name": "shop",
         "password": "first-password",
-        "flags": ["LOGIN", "NOCREATEDB"],
+        "flags": ["LOGIN", "NOCREATEROLE"],
         "member_of": ["shop reader"],
         "expires": "2040-01-01",
         "connection_limit": 5,
@@ -64,11 +64,11 @@ def test_everything_is_created_in_one_call_and_only_once(cluster, options) -> No
 def test_drift_is_reported_and_repaired(cluster, options) -> None:
     changes(options)
     cluster.primary.query(
-        """ALTER ROLE shop CREATEDB PASSWORD 'other' VALID UNTIL 'infinity'; REVOKE "shop reader" FROM shop"""
+        """ALTER ROLE shop CREATEROLE PASSWORD 'other' VALID UNTIL 'infinity'; REVOKE "shop reader" FROM shop"""
     )
     cluster.primary.query("ALTER DATABASE shop CONNECTION LIMIT 1")
     expected = [
-        "alter role shop: NOCREATEDB, VALID UNTIL '2040-01-01', password",
+        "alter role shop: NOCREATEROLE, VALID UNTIL '2040-01-01', password",
         "grant shop reader to shop",
         "alter database shop: connection limit 9",
     ]

@@ -81,18 +81,18 @@ def test_a_cluster_that_moved_as_a_whole_is_joined_again(version: str, secure: b
         version, 6, secure=secure, settings={"cluster-node-timeout": "2000", "appendonly": "yes"}
     ) as servers:
         run_module("valkey_cluster", {"nodes": servers.nodes(), **servers.login})
-        assert run_module("_valkey_meet", {"nodes": servers.nodes(), **servers.login})["changed"] is False
+        assert run_module("valkey_meet", {"nodes": servers.nodes(), **servers.login})["changed"] is False
         assert servers.ask([f"SET key:{number} {number}" for number in range(KEYS)]) == ["OK"] * KEYS
         ids = servers.all("CLUSTER", "MYID")
         for _move in range(2):
             servers.restart_elsewhere()
             wait_for(lambda: servers.states() == {"cluster_state:fail"})
             desired = {"nodes": servers.nodes(), **servers.login}
-            planned = run_module("_valkey_meet", desired, check=True)
+            planned = run_module("valkey_meet", desired, check=True)
             assert planned["changed"]
             assert len(planned["met"]) == 5
             assert servers.states() == {"cluster_state:fail"}
-            done = run_module("_valkey_meet", desired)
+            done = run_module("valkey_meet", desired)
             assert done["met"] == planned["met"]
             assert (done["strangers"], done["unreachable"]) == ([], [])
             assert servers.states() == {"cluster_state:ok"}
@@ -100,7 +100,7 @@ def test_a_cluster_that_moved_as_a_whole_is_joined_again(version: str, secure: b
             where = {identity: servers.address(port) for port, identity in ids.items()}
             for text in servers.all("CLUSTER", "NODES").values():
                 assert {node.id: node.address for node in parse_nodes(text).nodes} == where
-            assert run_module("_valkey_meet", desired)["changed"] is False
+            assert run_module("valkey_meet", desired)["changed"] is False
             assert servers.ask([f"GET key:{number}" for number in range(KEYS)]) == [
                 str(number) for number in range(KEYS)
             ]
@@ -115,7 +115,7 @@ def test_a_server_that_lost_its_disk_is_no_member_and_is_not_met() -> None:
         servers.start(lost)
         servers.wait(lost)
         gone = {"address": "no-such-pod.invalid", "port": 6379}
-        result = run_module("_valkey_meet", {"nodes": [*servers.nodes(), gone]})
+        result = run_module("valkey_meet", {"nodes": [*servers.nodes(), gone]})
         assert result["strangers"] == [f"{servers.address(lost)}:{lost}"]
         assert result["changed"] is False
         assert "no-such-pod.invalid: name not found" in result["unreachable"][0]
@@ -125,14 +125,14 @@ def test_a_server_that_lost_its_disk_is_no_member_and_is_not_met() -> None:
 def test_certificates_are_checked_for_the_name_that_is_given() -> None:
     with MovingServers("8.1", 1, secure=True) as servers:
         desired = {"nodes": servers.nodes(), **servers.login}
-        assert run_module("_valkey_meet", desired)["changed"] is False
-        assert "TLS failed" in fail_module("_valkey_meet", {**desired, "server_name": "another.example"})
-        assert "TLS failed" in fail_module("_valkey_meet", {**desired, "server_name": None})
+        assert run_module("valkey_meet", desired)["changed"] is False
+        assert "TLS failed" in fail_module("valkey_meet", {**desired, "server_name": "another.example"})
+        assert "TLS failed" in fail_module("valkey_meet", {**desired, "server_name": None})
 
 
 def test_the_authority_that_is_given_is_the_only_one(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     with MovingServers("8.1", 1, secure=True) as servers:
         desired = {"nodes": servers.nodes(), **servers.login}
         monkeypatch.setenv("SSL_CERT_FILE", desired["ca_cert"])
-        assert run_module("_valkey_meet", {**desired, "ca_cert": None})["changed"] is False
-        assert "TLS failed" in fail_module("_valkey_meet", {**desired, "ca_cert": str(make_certificates(tmp_path).ca)})
+        assert run_module("valkey_meet", {**desired, "ca_cert": None})["changed"] is False
+        assert "TLS failed" in fail_module("valkey_meet", {**desired, "ca_cert": str(make_certificates(tmp_path).ca)})

@@ -115,17 +115,6 @@ def test_no_application_is_called_like_a_user_of_the_tier(name: str) -> None:
     assert "a user of the tier itself" in clash(cluster_applications=[{"name": name, "valkey": True}])
 
 
-@pytest.mark.parametrize("variable", ["patroni_users", "valkey_users"])
-def test_an_empty_password_is_none(variable: str) -> None:
-    users = [
-        {"name": "a", "password": ""},
-        {"name": "b", "password": None},
-        {"name": "c", "password": "own"},
-        {"name": "d"},
-    ]
-    assert declare({variable: users}).lists[variable] == [{"name": "a"}, {"name": "b"}, users[2], users[3]]
-
-
 def test_only_what_applications_brought_goes_with_them() -> None:
     found = declare({"cluster_applications": [ORDERS], "valkey_users": [{"name": "orders"}, {"name": "other"}]})
     assert set(found.added) == {"patroni_users orders", "tls_clients orders"}

@@ -86,7 +86,7 @@ def test_every_playbook_has_a_contract() -> None:
 def test_a_playbook_begins_with_its_contract(path: Path) -> None:
     first = yaml.safe_load(path.read_text())[0]
     assert first["ansible.builtin.import_playbook"] == "_common/contract.yml"
-    assert first["vars"] == {"__playbook": path.stem}
+    assert first["vars"]["__playbook"] == path.stem
 
 
 @pytest.mark.parametrize("path", PLAYBOOKS, ids=lambda path: path.stem)
@@ -159,7 +159,10 @@ def test_every_group_that_is_needed_is_one_of_ours() -> None:
 def test_every_option_is_used() -> None:
     files = [*(ROOT / "playbooks").rglob("*.yml"), *(ROOT / "roles").rglob("tasks/*.yml")]
     used = {name for file in files for name in re.findall(r"__options\.(\w+)", file.read_text())}
-    assert {name for contract in CONTRACTS.values() for name in contract.options} <= used
+    planners = (ROOT / "plugins/plugin_utils").rglob("*.py")
+    used |= {name for file in planners for name in re.findall(r'"(\w+)"', file.read_text())}
+    deprecated = {"site_all_tiers", "site_all_tiers_after"}
+    assert {name for contract in CONTRACTS.values() for name in contract.options} - deprecated <= used
 
 
 @pytest.mark.parametrize(

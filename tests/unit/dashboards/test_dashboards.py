@@ -9,7 +9,7 @@ import re
 
 import pytest
 from ansible.errors import AnsibleError
-from ansible_collections.holdfast.persistence.plugins.lookup._dashboards import LookupModule
+from ansible_collections.holdfast.persistence.plugins.lookup.dashboards import LookupModule
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.dashboards import console, grafana
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.dashboards.content import DASHBOARDS
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.dashboards.model import (

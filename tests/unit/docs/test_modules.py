@@ -15,7 +15,7 @@ ROOT = Path(__file__).resolve().parents[3]
 MODULES = sorted((ROOT / "plugins/modules").glob("*.py"))
 PREFIX = "holdfast.persistence."
 # Required options that the action plugin of the module's name fills in.
-FILLED = {"run_lock": {"id", "who"}}
+FILLED = {"_run_lock": {"id", "who"}}
 TYPES: dict[str, type | tuple[type, ...]] = {
     "str": str,
     "int": int,

@@ -22,7 +22,7 @@ TURNS = re.compile(
     r"\bsay above\b|\b[Mm]end the\b|\b[Ll]ook (what|who|whether)\b|\ball the same\b|\b(was|is) taken back\b|"
     r"(?<!here )\bis no (number|date|member of|label|size|text|file|time such|range)\b|\bIs the [a-z]+ right\b",
 )
-PLAYS_AND_TASKS = ("playbooks/*.yml", "playbooks/parts/*.yml", "playbooks/tasks/*.yml", "playbooks/tiers/*.yml")
+PLAYS_AND_TASKS = ("playbooks/*.yml", "playbooks/_*/*.yml", "playbooks/_*/tasks/*.yml")
 TASK_FILES = sorted(path for pattern in (*PLAYS_AND_TASKS, "roles/*/tasks/*.yml") for path in ROOT.glob(pattern))
 TEXTS = ("*.md", "docs/**/*.md", "examples/*", "plugins/**/*.py")
 DECLARED = ("playbooks/**/*.yml", "roles/*/tasks/*.yml", "roles/*/meta/argument_specs.yml")

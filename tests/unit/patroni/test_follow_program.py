@@ -50,14 +50,14 @@ def _followed(program: ModuleType, monkeypatch: pytest.MonkeyPatch, tmp_path: Pa
     def run(*watches: tuple[str, list[str]], **config: Any) -> list[tuple[str, int]]:
         (tmp_path / "config.yml").write_text(json.dumps({"name": "node3", **config}))
         reported: list[tuple[str, int]] = []
-        monkeypatch.setattr(program.beside, "CONFIG", tmp_path / "config.yml")
+        monkeypatch.setattr(program.agent, "CONFIG", tmp_path / "config.yml")
         monkeypatch.setattr(program, "stream_from", lambda _server, host, port: reported.append((host, port)))
         monkeypatch.setattr(program, "welcome", lambda _server, _known: reported.append(WELCOME))
         follower = program.Follower({})
         for leader, written in watches:
             monkeypatch.setattr(follower, "_keys", None)
             store = Store(leader, written)
-            monkeypatch.setattr(program.beside, "keys_of", lambda *_words, store=store: store)
+            monkeypatch.setattr(program.agent, "keys_of", lambda *_words, store=store: store)
             follower.watch()
         return reported
 
@@ -90,7 +90,7 @@ def test_after_an_error_certificates_and_passwords_are_read_anew(
     program: ModuleType, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
     (tmp_path / "config.yml").write_text(json.dumps({"name": "node3"}))
-    monkeypatch.setattr(program.beside, "CONFIG", tmp_path / "config.yml")
+    monkeypatch.setattr(program.agent, "CONFIG", tmp_path / "config.yml")
     stores: list[Store] = []
 
     def fail(_name: str) -> None:
@@ -102,7 +102,7 @@ def test_after_an_error_certificates_and_passwords_are_read_anew(
             monkeypatch.setattr(stores[0], "get", fail)
         return stores[-1]
 
-    monkeypatch.setattr(program.beside, "keys_of", keys_of)
+    monkeypatch.setattr(program.agent, "keys_of", keys_of)
     follower = program.Follower({})
     with pytest.raises(EtcdError):
         follower.watch()

@@ -68,7 +68,7 @@ def test_a_password_that_rotated_is_read_again(
     program: ModuleType, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     config = tmp_path / "config.yml"
-    monkeypatch.setattr(program.beside, "CONFIG", str(config))
+    monkeypatch.setattr(program.agent, "CONFIG", str(config))
     settings = {"failures": 3, "rest": 30, "stop_timeout": 8, "minimum_free": 1, "data_dir": str(tmp_path)}
     guard = program.Guard(settings, str(tmp_path))
     for number, password in enumerate(("old", "new")):

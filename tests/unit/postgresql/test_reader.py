@@ -25,9 +25,9 @@ def fresh(monkeypatch, present):
     """Load the reader anew where only these drivers are installed."""
     for name in ("psycopg", "psycopg2"):
         monkeypatch.setitem(sys.modules, name, name if name in present else None)
-    spec = importlib.util.spec_from_file_location("fresh_reader", reader.__file__)
+    spec = importlib.util.spec_from_file_location(f"{reader.__package__}.fresh", reader.__file__)
     module = importlib.util.module_from_spec(spec)
-    monkeypatch.setitem(sys.modules, "fresh_reader", module)
+    monkeypatch.setitem(sys.modules, spec.name, module)
     spec.loader.exec_module(module)
     return module
 

@@ -152,7 +152,8 @@ def test_the_secret_of_a_tier_without_hosts_is_not_missed(sample, name, group):
 def test_preflight_knows_every_secret_that_a_role_takes_by_its_whole_name():
     texts = [path.read_text() for path in (Path(__file__).parents[3] / "roles").rglob("*.yml")]
     taken = {name for text in texts for name in re.findall(r"persistence\.secret', '(\w+)',", text)}
-    assert taken == set(SECRETS)
+    # This one has no variable; the model refers to it directly.
+    assert taken | {"valkey_respread"} == set(SECRETS)
 
 
 CERTIFICATE = """-----BEGIN CERTIFICATE-----

@@ -80,9 +80,9 @@ def test_the_suite_that_the_role_would_add_is_asked_too(wanted) -> None:
     assert (chosen["suite"], chosen["suite_packages"]) == ("forky", ["valkey-server", "valkey-tools"])
 
 
-def test_what_cannot_be_evaluated_is_left_to_preflight_and_the_rest_is_asked(wanted) -> None:
+def test_what_cannot_be_evaluated_is_left_to_preflight(wanted) -> None:
     undefined = INVENTORY.replace("orders}", 'orders, host_packages_extra: "{{ missing_everywhere }}"}')
-    assert wanted("node1", text=undefined) == wanted("node1")
+    assert wanted("node1", text=undefined) == {}
     assert wanted("node1", text=INVENTORY.replace("orders}", 'orders, cluster_vip: "{{ missing_everywhere }}"}')) == {}
 
 

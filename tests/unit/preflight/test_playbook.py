@@ -82,7 +82,7 @@ def run(tmp_path):
 def judgement(report: dict) -> dict:
     """Return the one result of the task that judges."""
     tasks = {task["task"]["name"]: task for task in report["plays"][-1]["tasks"]}
-    (result,) = tasks["holdfast.persistence._preflight : Judge the inventory and all hosts"]["hosts"].values()
+    (result,) = tasks["holdfast.persistence.preflight : Validate the inventory and all hosts"]["hosts"].values()
     return result
 
 

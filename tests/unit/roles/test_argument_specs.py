@@ -141,6 +141,8 @@ def test_default_has_the_declared_type_and_is_a_choice(option: dict[str, Any]) -
 @pytest.mark.parametrize("role", ROLES)
 def test_roles_use_only_declared_variables(role: str) -> None:
     known = declared() | role_bindings(role) | {"cluster_plan"}
+    # Playbooks pass these to a role's task files.
+    known |= {name for path in yaml_files(ROOT / "playbooks") for name in bound_in(load(path))}
     undeclared = {
         f"{path.relative_to(ROOT)}: {name}"
         for path in role_sources(role)
@@ -169,7 +171,9 @@ def test_every_option_is_used(role: str) -> None:
     sources = [path for other in ROLES for path in role_sources(other)] + yaml_files(ROOT / "playbooks")
     used = {name for path in sources for name in uses(path)}
     # The preflight looks variables up by name.
-    used |= {word for path in (ROOT / "plugins").rglob("*.py") for word in re.findall(r'"(\w+)"', path.read_text())}
+    used |= {
+        word for path in (ROOT / "plugins").rglob("*.py") for word in re.findall(r"""["'](\w+)["']""", path.read_text())
+    }
     # Roles read their settings from the plan, which has those of the role `cluster` at the top level.
     texts = "\n".join(path.read_text(encoding="utf-8") for path in sources)
     used |= {f"{section or 'cluster'}_{key}" for section, key in re.findall(r"cluster_plan\.(?:(\w+)\.)?(\w+)", texts)}

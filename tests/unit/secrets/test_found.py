@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.scram import verifier
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.model import plan
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.secrets.found import is_same, secrets
 
 FILES = {
@@ -92,6 +93,9 @@ def test_every_secret_that_a_role_takes_comes_back() -> None:
         if path.suffix in {".yml", ".j2"}
         for name in re.findall(r"lookup\('holdfast\.persistence\.secret', '(\w+)'", path.read_text(encoding="utf-8"))
     }
+    # The model refers to the others by name, or by a prefix.
+    model = "".join(path.read_text() for path in Path(plan.__file__).parent.glob("*.py"))
+    taken |= set(re.findall(r'secrets\.(?:generated\(f?|user_passwords\(host, "\w+", )"(\w+)', model))
     assert {"etcd_root", "offsite_", "valkey_user_"} <= taken
     found = {*secrets(FILES, ["app"]), "postgresql_user_app"}  # The latter is what PostgreSQL itself answers.
     assert [

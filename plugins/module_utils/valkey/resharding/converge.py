@@ -121,8 +121,7 @@ class Converger:
     def __init__(
         self, params: Mapping[str, Any], group: Cluster, movers: Fleet, planner: Callable[[States], Planning]
     ) -> None:
-        self.params = params
-        self.cluster = group
+        self.params, self.cluster = params, group
         self.movers = movers
         self.planner = planner
         self.report = Report()

@@ -7,12 +7,11 @@
 from __future__ import annotations
 
 DOCUMENTATION = r"""
-name: _dashboards
+name: dashboards
 short_description: The dashboards, as files for Grafana or for Prometheus itself
 version_added: 0.2.0
 author: The holdfast.persistence authors (@holdfast)
 description:
-  - This lookup is private to the collection. It can change or be removed in any release.
   - Returns files, each with C(path) and C(content).
   - C(grafana) is a JSON file for each dashboard, to import or to provision.
   - C(console) is a page for each, with a script and a style sheet, for the folder whose C(consoles) and C(user) are Prometheus'
@@ -34,7 +33,7 @@ EXAMPLES = r"""
     content: "{{ item.content }}"
     dest: "/var/lib/grafana/dashboards/{{ item.path }}"
     mode: "0644"
-  loop: "{{ query('holdfast.persistence._dashboards', 'grafana') }}"
+  loop: "{{ query('holdfast.persistence.dashboards', 'grafana') }}"
   loop_control:
     label: "{{ item.path }}"
 """

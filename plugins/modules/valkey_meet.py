@@ -8,13 +8,12 @@
 from __future__ import annotations
 
 DOCUMENTATION = r"""
-module: _valkey_meet
+module: valkey_meet
 short_description: Reconnect the servers of a Valkey cluster after their addresses changed
 version_added: 0.2.0
 author:
   - The holdfast.persistence authors (@holdfast)
 description:
-  - This module is private to the collection. It can change or be removed in any release.
   - A cluster whose servers all come back with other addresses at once stays down for ever, as its bus knows nothing but the old
     ones. One server meets every other where that is now; ids, slots and data are as they were.
   - Only members are met. A server that the cluster does not know, such as one that lost its disk, is left to
@@ -79,14 +78,14 @@ seealso:
 
 EXAMPLES = r"""
 - name: Join the pods of a StatefulSet again
-  holdfast.persistence._valkey_meet:
+  holdfast.persistence.valkey_meet:
     nodes:
       - {address: orders-valkey-0.orders-valkey, port: 6379}
       - {address: orders-valkey-1.orders-valkey, port: 6379}
       - {address: orders-valkey-2.orders-valkey, port: 6379}
 
 - name: Say which pods do not know each other
-  holdfast.persistence._valkey_meet:
+  holdfast.persistence.valkey_meet:
     nodes:
       - {address: orders-valkey-0.orders-valkey, port: 6379}
       - {address: orders-valkey-1.orders-valkey, port: 6379}
