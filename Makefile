@@ -75,7 +75,7 @@ ifdef SELECT
 	$(PYTEST) --verbose --tier=e2e -m '$(SELECT)' tests/e2e tests/module
 else
 	$(PYTEST) $(PARALLEL) --tier=e2e -m 'not lab' tests/e2e tests/module
-	$(PYTEST) --verbose --tier=e2e -m lab --durations=0 --durations-min=5 tests/e2e
+	$(PYTEST) --verbose --tier=e2e -m lab --all-playbooks --durations=0 --durations-min=5 tests/e2e
 endif
 
 e2e-full: bootstrap ## Run all other tests, resuming from tests/RESULTS.md; takes hours (SELECT=MARKERS, SINCE=COMMIT)

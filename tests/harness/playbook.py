@@ -24,6 +24,8 @@ SETTINGS = {
     "ANSIBLE_COLLECTIONS_PATH": str(ROOT / ".link"),
     "ANSIBLE_NOCOLOR": "1",
 }
+# The playbooks that have run successfully in this process, other than in check mode.
+EXECUTED: set[str] = set()
 JSON_OUTPUT = {"ANSIBLE_STDOUT_CALLBACK": "ansible.posix.json"}
 
 
@@ -113,6 +115,8 @@ def run(words: Sequence[str], environment: Mapping[str, str], cwd: Path = ROOT) 
             check=False,
         )
         print(done.stdout, done.stderr, f"exit status {done.returncode}", sep="\n", file=log)
+    if done.returncode == 0 and "--check" not in words:
+        EXECUTED.update(Path(word).stem for word in words if Path(word).parent == Path("playbooks"))
     return Run(done.returncode, done.stdout, done.stderr)
 
 

@@ -11,10 +11,19 @@ from pathlib import Path
 
 import pytest
 
-from harness import ROOT, artifacts, results
+from harness import ROOT, artifacts, playbook, results
 from harness.results import FAILED, NOT_RUN, PASSED, Result
 
 TIERS = ("test", "e2e", "e2e-full")
+# The playbooks that CI cannot run, and the file whose tests run each of them in `make e2e-full`.
+FULL_ONLY = {
+    "adopt": "test_adopt.py",
+    "akka_azure_migrate": "test_azure_migration.py",
+    "demote_cluster": "test_standby_cluster.py",
+    "promote_cluster": "test_standby_cluster.py",
+    "upgrade_postgresql": "test_upgrade_postgresql.py",
+    "upgrade_release": "test_upgrade_release.py",
+}
 # The name of the lab that a test uses, set by the lab fixture; and whether the test has failed so far.
 LAB_NAME = pytest.StashKey[str]()
 HAS_FAILED = pytest.StashKey[bool]()
@@ -27,6 +36,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         "--results", type=Path, help="record results on this page, and skip the tests that it lists as passed"
     )
     group.addoption("--since", default="", help="with --results: also rerun the tests that passed before this commit")
+    group.addoption("--all-playbooks", action="store_true", help="fail unless every playbook of CI has run for real")
     group.addoption("--keep-lab", action="store_true", help="leave the test lab running when the run ends")
 
 
@@ -106,7 +116,22 @@ def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, pytest.TestR
     return report
 
 
+def missing_playbooks(config: pytest.Config) -> list[str]:
+    """Return the playbooks that this run had to execute and did not."""
+    required = {path.stem for path in ROOT.glob("playbooks/*.yml")} if config.getoption("all_playbooks") else set()
+    return sorted(required - FULL_ONLY.keys() - playbook.EXECUTED)
+
+
+def pytest_sessionfinish(session: pytest.Session) -> None:
+    if session.exitstatus == pytest.ExitCode.OK and missing_playbooks(session.config):
+        session.exitstatus = pytest.ExitCode.TESTS_FAILED
+
+
 def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
+    if missing := missing_playbooks(terminalreporter.config):
+        terminalreporter.write_line(
+            f"No test ran these playbooks: {', '.join(missing)}. Add them to tests/e2e/test_playbooks.py.", red=True
+        )
     for report in (*terminalreporter.getreports("failed"), *terminalreporter.getreports("error")):
         if directory := dict(getattr(report, "user_properties", ())).get("artifacts"):
             terminalreporter.write_line(f"Journals and playbook output of {report.nodeid}: {directory}")

@@ -59,4 +59,4 @@ def test_the_life_of_connections_is_not_seen_where_all_pools_are_of_sessions(
     suite: str, certificates: pathlib.Path, tmp_path: pathlib.Path
 ) -> None:
     desired = {"pgbouncer_pool_mode": "session"}
-    assert planned(render(suite, certificates, tmp_path, **desired)).variables == desired
+    assert planned(render(suite, certificates, tmp_path, cluster_vip="", **desired)).variables == desired

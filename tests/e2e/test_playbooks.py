@@ -1,0 +1,138 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The playbooks that no other test of CI runs, one after the other on one cluster. Other files test each of them in depth."""
+
+from __future__ import annotations
+
+import subprocess
+from pathlib import Path
+
+import pytest
+import yaml
+from event_stores import DATA, without_rows
+from harness import INVENTORIES, TLS
+from harness.lab import Lab, eventually
+from harness.snapshots import create_hosts
+from harness.workload import check, data, started
+
+pytestmark = pytest.mark.ci
+APPLICATIONS = f"--inventory={INVENTORIES / 'applications'}"
+
+
+@pytest.mark.nondestructive
+def test_reports_and_exports_describe_the_cluster(lab: Lab, tmp_path: Path) -> None:
+    assert lab.play("preflight").changes == {}
+    assert lab.leader() in lab.play("status").stdout
+    lab.play("report", report_file=tmp_path / "report.html")
+    assert lab.leader() in (tmp_path / "report.html").read_text()
+    lab.play("export_inventory", export_inventory_dir=tmp_path / "inventory", export_inventory_services="postgresql")
+    assert all(host in (tmp_path / "inventory/hosts.yml").read_text() for host in lab.hosts)
+    bucket = {
+        "name": "s3",
+        "type": "s3",
+        "bucket": "b",
+        "endpoint": "s3.example.net",
+        "region": "r",
+        "key": "k",
+        "key_secret": "s",
+    }
+    lab.play(
+        "kubernetes",
+        kubernetes_dir=tmp_path / "manifests",
+        kubernetes_image="holdfast:1",
+        pgbackrest_repositories=[bucket],
+    )
+    documents = [
+        one for path in (tmp_path / "manifests").glob("*.y*ml") for one in yaml.safe_load_all(path.read_text())
+    ]
+    assert "Cluster" in {document["kind"] for document in documents}
+
+
+@pytest.mark.parametrize(
+    ("kind", "dump", "rows"),
+    [
+        (
+            "events",
+            "marten-9.58.0/guid.sql",
+            "SELECT count(*), md5(string_agg(e::text, '' ORDER BY seq_id)) FROM events.mt_events e",
+        ),
+        (
+            "akka",
+            "akka-sql-1.5.73/default-plain.sql",
+            "SELECT count(*), sum(length(message)) FROM journal",
+        ),
+    ],
+    ids=["marten", "akka"],
+)
+@pytest.mark.nondestructive
+def test_event_store_is_exported_and_imported(lab: Lab, kind: str, dump: str, rows: str) -> None:
+    script = (DATA / dump).read_text()
+    for database, content in (("exported", script), ("imported", without_rows(script))):
+        lab.sql(f"CREATE DATABASE {database}")
+        lab.sql(content, database)
+    exported = lab.play(f"{kind}_export", "-e", f"{kind}_export_database=exported {kind}_export_archive={kind}")
+    lab.play(f"{kind}_import", "-e", f"{kind}_import_database=imported {kind}_import_archive={kind}")
+    assert lab.sql(rows, "imported") == lab.sql(rows, "exported")
+    lab.sql("DROP DATABASE exported WITH (FORCE); DROP DATABASE imported WITH (FORCE)")
+    lab.backup.check_output("rm -r %s", exported.summary["path"])
+
+
+@pytest.mark.nondestructive
+def test_switchover_promotes_the_candidate(lab: Lab) -> None:
+    candidate = min(set(lab.hosts) - {lab.leader()})
+    assert lab.play("switchover", switchover_candidate=candidate).summary["leader"] == candidate
+    assert lab.leader() == candidate
+    lab.wait_for_replicas()
+
+
+def test_maintenance_restarts_nothing_and_keeps_clients_working(lab: Lab, tmp_path: Path) -> None:
+    processes, password = started(lab), lab.secret("postgresql_user_orderuser")
+    certificate = lab.hosts["node1"].file(f"{TLS}/postgresql.pem").sha256sum
+    assert lab.play("update").changes == {}
+    lab.play("reclaim_etcd")
+    with lab.connect() as connection:
+        connection.execute("SELECT 1")
+        assert lab.play("renew_pools", renew_pools_database="orderdb").changes
+    lab.play("rotate_certificates")
+    assert lab.hosts["node1"].file(f"{TLS}/postgresql.pem").sha256sum != certificate
+    lab.play("rotate_passwords")
+    lab.play("rotate_passwords", rotate_passwords_finish=True)
+    assert lab.secret("postgresql_user_orderuser") != password
+    lab.connect(password=lab.secret("postgresql_user_orderuser")).close()
+    assert started(lab) == processes
+
+    lab.play("site", APPLICATIONS)
+    lab.play("endpoints", APPLICATIONS)
+    assert list((lab.secrets / "endpoints").iterdir())
+    check(lab)
+
+    lost = lab.secrets.rename(lab.secrets.with_name("lost"))
+    lab.play("recover_secrets", confirm_recover_secrets=lab.cluster)
+    for name in ("postgresql_superuser", "etcd_root", "valkey_admin"):
+        assert lab.secret(name) == (lost / name).read_text().strip()
+
+
+def test_host_is_replaced_renumbered_and_removed_and_the_cluster_destroyed(lab: Lab) -> None:
+    data(lab)
+    host = max(set(lab.hosts) - {lab.leader()})
+    container = f"{lab.name}-{host}"
+    subprocess.run(["docker", "rm", "--force", container], check=True, capture_output=True)
+    create_hosts(lab)
+    lab.play("replace_node", replace_node_host=host)
+    lab.wait_for_replicas()
+
+    octets = {"node1": 11, "node2": 12, "node3": 13, "backup1": 14, host: 33}
+    address = f"{lab.vip.rpartition('.')[0]}.33"
+    subprocess.run(["docker", "network", "disconnect", "--force", lab.name, container], check=True)
+    subprocess.run(["docker", "network", "connect", "--ip", address, lab.name, container], check=True)
+    lab.play("renumber", lab_last_octet=octets)
+    assert address in eventually(lambda: [member["Host"] for member in lab.members()], lambda found: address in found)
+    lab.play("check", lab_last_octet=octets)
+
+    # etcd and Valkey have no host to spare.
+    lab.play("remove_node", "--tags", "patroni", remove_node_host=host, lab_last_octet=octets)
+    assert host not in [member["Member"] for member in lab.members()]
+
+    lab.play("destroy", confirm_destroy=lab.cluster, lab_last_octet=octets)
+    for one in lab.hosts.values():
+        assert not one.service("patroni").is_running
+        assert one.check_output(f"ls -d /var/lib/etcd/lab /var/lib/postgresql/*/lab {TLS} 2> /dev/null || true") == ""
