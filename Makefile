@@ -18,7 +18,8 @@ SHELL_FILES = $(shell grep --files-with-matches --extended-regexp '^\#!/bin/(ba)
 # Tests of servers spend much of their time waiting, so three workers keep two cores busy.
 WORKERS ?= 3
 PYTEST = python -m pytest $(if $(SEED),--random-order-seed=$(SEED))
-PARALLEL = --numprocesses=$(WORKERS) --dist=loadfile
+# A test that hangs fails after 15 minutes, with a stack trace.
+PARALLEL = --numprocesses=$(WORKERS) --dist=loadfile -o faulthandler_timeout=900 -o faulthandler_exit_on_timeout=true
 TEST_PACKAGES = . tools/lib.sh && install_packages zstd=zstd age=age rclone=rclone shellcheck=shellcheck
 BENCHMARKS = $(basename $(notdir $(shell grep --files-with-matches '^if __name__' tests/bench/*.py)))
 

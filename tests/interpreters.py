@@ -9,6 +9,8 @@ import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 
+from downloads import download
+
 CACHE = Path(__file__).resolve().parents[1] / ".cache/python"
 
 
@@ -26,9 +28,7 @@ def find_python(version: str) -> Path | None:
     if micromamba is None:
         return None
     channel = ["--override-channels", "--channel", "conda-forge"]
-    subprocess.run(
-        [micromamba, "create", "--yes", "--quiet", "--prefix", str(prefix), *channel, f"python={version}"], check=True
-    )
+    download([micromamba, "create", "--yes", "--quiet", "--prefix", str(prefix), *channel, f"python={version}"])
     return cached
 
 

@@ -9,10 +9,10 @@ from __future__ import annotations
 
 import functools
 import os
-import subprocess
 from pathlib import Path
 
 import pytest
+from downloads import download
 
 ROOT = Path(__file__).parents[2]
 SUITES = ["trixie", *(pytest.param(suite, marks=pytest.mark.full) for suite in ("bookworm", "forky"))]
@@ -27,8 +27,7 @@ def unpack(suite: str, *packages: str) -> Path:
         packages = COMMON[suite]
     cache = {"XDG_CACHE_HOME": "/var/tmp"} if os.geteuid() == 0 else {}
     command = [str(ROOT / "tools/servers"), suite, *packages]
-    done = subprocess.run(command, env={**os.environ, **cache}, stdout=subprocess.PIPE, text=True, check=True)
-    return Path(done.stdout.strip())
+    return Path(download(command, {**os.environ, **cache}).strip())
 
 
 def lay_out(suite: str, version: int, folder: Path) -> Path:
