@@ -10,6 +10,7 @@ action_groups:
     - etcd_space
   patroni:
     - _patroni_data_directory
+    - _patroni_standby
     - patroni_cluster_info
     - patroni_config
     - patroni_member

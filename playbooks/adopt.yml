@@ -68,7 +68,6 @@
       ansible.builtin.set_fact:
         # A cluster that leads before this run has finished the adoption, or was never to begin it.
         __adopt_done: "{{ 'leader' in (__adopt_cluster.members | default([]) | map(attribute='role')) }}"
-        __adopt_glibc_version: "{{ __adopt_glibc.stdout.split() | last }}"
 
 - name: Make the cluster follow the standalone server
   hosts: standalone
@@ -90,15 +89,15 @@
         target:
           version: "{{ __adopt.cluster_plan.platform.postgresql.version | string }}"
           settings: "{{ __adopt.cluster_plan.patroni.dynamic.postgresql.parameters }}"
-          glibc: "{{ __adopt.__adopt_glibc_version }}"
+          glibc: "{{ __adopt.__adopt_glibc.stdout.split() | last }}"
         accept: "{{ __options.adopt_accept }}"
-      register: __adopt_look
+      register: __adopt_checked
       when: not __adopt.__adopt_done
 
     - name: Show which settings the inventory should declare
       ansible.builtin.debug:
-        msg: "{{ __adopt_look.settings }}"
-      when: __adopt_look.settings is defined
+        msg: "{{ __adopt_checked.settings }}"
+      when: __adopt_checked.settings is defined
 
     - name: Issue a certificate of the cluster's CA for the standalone server
       holdfast.persistence._tls_files:
@@ -126,103 +125,68 @@
   vars:
     patroni_standby_cluster:
       host: "{{ hostvars[groups['standalone'][0]].cluster_plan.address }}"
-      port: "{{ hostvars[groups['standalone'][0]].__adopt_look.port }}"
+      port: "{{ hostvars[groups['standalone'][0]].__adopt_checked.port }}"
   when: not ansible_check_mode and not hostvars[groups['postgresql'][0]].__adopt_done
 
-- name: Stop the standalone server once all writes are sent
-  hosts: standalone
+- name: Find the leader of the standby cluster
+  hosts: postgresql
   gather_facts: false
   strategy: ansible.builtin.linear
   become: true
   any_errors_fatal: true
+  module_defaults:
+    group/holdfast.persistence.patroni: "{{ cluster_plan.patroni.connection }}"
+  tasks:
+    - name: Find the leader
+      holdfast.persistence.patroni_cluster_info:
+        wait: 30
+        expect: {leader: true}
+      register: __adopt_cluster
+      run_once: true
+      when: not ansible_check_mode and not __adopt_done
+
+- name: Stop the standalone server and promote the cluster
+  hosts: standalone
+  gather_facts: false
+  strategy: ansible.builtin.linear
+  become: true
   vars:
     __adopt: "{{ hostvars[groups['postgresql'][0]] }}"
   module_defaults:
     holdfast.persistence._postgresql_standalone: *standalone
+    group/holdfast.persistence.patroni: "{{ hostvars[__adopt.__adopt_cluster.leader | default(groups['postgresql'][0])].cluster_plan.patroni.connection }}"
   tasks:
-    - name: Stop the standalone server
+    - name: Stop the standalone server once it has sent all WAL
       holdfast.persistence._postgresql_standalone:
         state: stopped
       register: __adopt_end
       when: not ansible_check_mode and not __adopt.__adopt_done
 
-- name: Promote the cluster
-  hosts: postgresql
-  gather_facts: false
-  strategy: ansible.builtin.linear
-  become: true
-  vars:
-    __adopt_end: "{{ hostvars[groups['standalone'][0]].__adopt_end }}"
-    __adopt_wanted: "{{ not ansible_check_mode and not __adopt_done }}"
-  module_defaults:
-    group/holdfast.persistence.patroni: "{{ cluster_plan.patroni.connection }}"
-    community.postgresql.postgresql_query:
-      login_unix_socket: /var/run/postgresql
-      login_port: "{{ cluster_plan.ports.postgresql }}"
-      login_user: postgres
-      login_db: postgres
-  tasks:
-    - name: Take over
-      when: __adopt_wanted
+    - name: Promote the cluster, or restart the standalone server
+      when: not ansible_check_mode and not __adopt.__adopt_done
       block:
-        - name: Ask who leads the standby
-          holdfast.persistence.patroni_cluster_info:
+        # Ansible also evaluates delegate_to for a skipped task.
+        - name: Wait for the last WAL, and promote
+          holdfast.persistence._patroni_standby:
+            state: primary
+            checkpoint: "{{ __adopt_end.position }}"
             wait: 30
-          register: __adopt_leader
-
-        - name: Wait until all writes have arrived
-          community.postgresql.postgresql_query:
-            query: SELECT pg_last_wal_replay_lsn() > %s::pg_lsn AS arrived, pg_last_wal_replay_lsn()::text AS position
-            positional_args: ["{{ __adopt_end.position }}"]
-          register: __adopt_arrived
-          until: __adopt_arrived.query_result[0].arrived
-          retries: 30
-          delay: 0
-          when: inventory_hostname == __adopt_leader.leader
-
-        - name: Lead
-          holdfast.persistence.patroni_config:
-            config: {standby_cluster: null}
-          when: inventory_hostname == __adopt_leader.leader
-
-        - name: Wait until the new primary takes writes
-          community.postgresql.postgresql_query:
-            query: SELECT pg_is_in_recovery() AS replica
-          register: __adopt_leads
-          until: not __adopt_leads.query_result[0].replica
-          retries: 150
-          delay: 0
-          when: inventory_hostname == __adopt_leader.leader
+            port: "{{ __adopt.cluster_plan.ports.postgresql }}"
+          delegate_to: "{{ __adopt.__adopt_cluster.leader | default(inventory_hostname) }}"
+          register: __role_change
       rescue:
-        - name: Remember that the cluster did not take over
-          ansible.builtin.set_fact:
-            # Once the cluster was told to lead there is no way back, only forward.
-            __adopt_back: "{{ __adopt_leads is not defined }}"
+        # Once Patroni may have received the request, the old server must stay down.
+        - name: Start the standalone server again
+          holdfast.persistence._postgresql_standalone:
+            state: started
+          when: __role_change is not changed and __role_change.module_stderr is not defined
 
-- name: Go back where the cluster could not take over
-  hosts: standalone
-  gather_facts: false
-  strategy: ansible.builtin.linear
-  become: true
-  vars:
-    __adopt: "{{ hostvars[groups['postgresql'][0]] }}"
-    __adopt_failed: >-
-      {{ groups['postgresql'] | map('extract', hostvars) | selectattr('__adopt_back', 'defined') | map(attribute='__adopt_back') }}
-  module_defaults:
-    holdfast.persistence._postgresql_standalone: *standalone
-  tasks:
-    - name: Start the standalone server again
-      holdfast.persistence._postgresql_standalone:
-        state: started
-      when: __adopt_failed | length > 0 and __adopt_failed is all
-
-    - name: Show what to do next
-      ansible.builtin.fail:
-        msg: >-
-          The cluster did not take over; the message above names the reason.
-          {{ 'The standalone server runs again, unchanged.' if __adopt_failed is all else
-             'The cluster was promoted already: read its journal (journalctl -u patroni), then run this playbook again.' }}
-      when: __adopt_failed | length > 0
+        - name: Report the failure
+          ansible.builtin.fail:
+            msg: >-
+              The cluster did not take over: {{ __role_change.msg }}.
+              {{ 'It may have been promoted, so the standalone server stays down. Run this playbook again.'
+                 if __role_change is changed or __role_change.module_stderr is defined else 'The standalone server is running again, unchanged.' }}
 
 - name: Declare what the inventory says
   ansible.builtin.import_playbook: site.yml

@@ -1,0 +1,50 @@
+# SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
+"""Checks that precede the promotion or demotion of a whole cluster. No I/O."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from ..refusal import Refusal
+
+# The timeline is that of the current WAL file, because the control file has it only after the next checkpoint.
+QUERY = """
+SELECT (SELECT system_identifier::text FROM pg_control_system()),
+       pg_is_in_recovery(),
+       CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_lsn() END::text,
+       CASE WHEN NOT pg_is_in_recovery() THEN substr(pg_walfile_name(pg_current_wal_lsn()), 1, 8) END"""
+
+
+@dataclass(frozen=True)
+class Site:
+    """A row of QUERY. position is the LSN that the server has written or replayed. Only a primary has a timeline."""
+
+    system: str
+    replica: bool
+    position: str
+    timeline: str | None = None
+
+
+def check_promotion(host: str, upstream: Site | None, beside_primary: bool) -> None:
+    """Raise Refusal if both sites would accept writes. upstream is None if the server at host does not answer."""
+    if upstream and not upstream.replica and not beside_primary:
+        raise Refusal(
+            f"Nothing was changed. {host} is a primary and takes writes, so two sites would take writes",
+            "Run demote_cluster.yml there first, or stop that server. For two independent clusters, add -e promote_beside_primary=true",
+        )
+
+
+def check_demotion(host: str, upstream: Site, own: Site) -> None:
+    """Raise Refusal if this cluster's primary cannot replicate from the server at host."""
+    if upstream.system != own.system:
+        raise Refusal(
+            f"Nothing was changed. {host} has the system identifier {upstream.system}, but this cluster has {own.system}",
+            "Correct patroni_standby_cluster",
+        )
+    # Two sites that were promoted independently can choose the same number, and pg_rewind then sees no divergence.
+    if upstream.timeline == own.timeline:
+        raise Refusal(
+            f"Nothing was changed. This site and {host} are both primaries, each on its own timeline {own.timeline},"
+            " so this site cannot follow",
+            "Save the data that only this site has, then rebuild it as a standby with destroy.yml and site.yml",
+        )

@@ -1,0 +1,215 @@
+#!/usr/bin/python
+# Copyright: the holdfast.persistence authors
+# Apache License 2.0 (see LICENSE) or, at your option,
+# GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
+# SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
+"""Module that promotes a standby cluster, or demotes a cluster to a standby."""
+
+from __future__ import annotations
+
+DOCUMENTATION = r"""
+module: _patroni_standby
+short_description: Promote a standby cluster, or demote a cluster to a standby
+version_added: 0.3.0
+author:
+  - The holdfast.persistence authors (@holdfast)
+description:
+  - This module is private to the collection. It can change or be removed in any release.
+  - Runs on the leader. It checks the other site, waits for replication, and changes C(standby_cluster) in Patroni's configuration.
+  - A failure reports a change if the configuration may have been sent.
+options:
+  state:
+    description: The role of the cluster.
+    type: str
+    choices: [primary, standby]
+    required: true
+  upstream:
+    description: For V(standby), the value of C(standby_cluster), with at least C(host) and C(port).
+    type: dict
+  password:
+    description: Password of the user C(rewinder) at the other site.
+    type: str
+  beside_primary:
+    description: Promote although the other site is a primary.
+    type: bool
+    default: false
+  checkpoint:
+    description: For V(primary), the LSN of the shutdown checkpoint of a stopped upstream server. That server is then not contacted.
+    type: str
+  wait:
+    description: Seconds to wait for replication.
+    type: float
+    default: 60
+  port:
+    description: Port of the local PostgreSQL server.
+    type: int
+    default: 5432
+extends_documentation_fragment:
+  - holdfast.persistence.patroni
+attributes:
+  check_mode:
+    description: Checks the other site and changes nothing.
+    support: full
+  diff_mode:
+    description: Shows the role of the cluster.
+    support: full
+"""
+
+EXAMPLES = r"""
+- name: Promote the cluster
+  holdfast.persistence._patroni_standby:
+    state: primary
+    password: "{{ vault_rewind_password }}"
+
+- name: Replicate from another site
+  holdfast.persistence._patroni_standby:
+    state: standby
+    upstream: {host: 198.51.100.11, port: 5432}
+    password: "{{ vault_rewind_password }}"
+"""
+
+RETURN = r"""
+msg:
+  description: What was done, and what to do next.
+  type: str
+  returned: always
+  sample: node1 is already a primary.
+"""
+
+import contextlib
+import time
+from collections.abc import Callable, Mapping
+from typing import Any
+
+from ansible.module_utils.basic import AnsibleModule
+
+from ..module_utils.patroni.cluster import parse_cluster
+from ..module_utils.patroni.connection import argument_spec, client_of
+from ..module_utils.patroni.rest import PatroniError
+from ..module_utils.postgresql import standby
+from ..module_utils.postgresql.reader import connect, find_driver, one_line, verified_tls
+from ..module_utils.refusal import Refusal
+
+SOCKET_DIR = "/var/run/postgresql"
+# Patroni acts in its next loop. A demotion includes a shutdown checkpoint and possibly pg_rewind.
+ROLE_CHANGE_SECONDS = 180
+
+
+def row(server: Mapping[str, Any], query: str, *parameters: str) -> Any:
+    """Return the only row of a query. server holds the arguments of connect. Raises Refusal."""
+    try:
+        with contextlib.closing(connect(**server)) as connection, connection.cursor() as cursor:
+            cursor.execute(query, parameters or None)
+            return cursor.fetchone()
+    except find_driver().Error as error:
+        raise Refusal(f"Cannot query PostgreSQL at {server['host']}: {one_line(error)}") from error
+
+
+def wait_until(condition: Callable[[], object], seconds: float, problem: str) -> None:
+    """Wait for a condition whose query may fail while a server restarts. Raises Refusal."""
+    deadline = time.monotonic() + seconds
+    while True:
+        try:
+            if condition():
+                return
+            reason = ""
+        except (PatroniError, Refusal) as error:
+            reason = f" ({error})"
+        if time.monotonic() >= deadline:
+            raise Refusal(f"{problem} after {seconds:g} s{reason}", "See journalctl -u patroni, then run the playbook again")
+        time.sleep(0.2)
+
+
+class RoleChange:
+    """A promotion or demotion. Its methods raise PatroniError and Refusal."""
+
+    def __init__(self, module: AnsibleModule) -> None:
+        self._module, self._params = module, module.params
+        self._client, self._local = client_of(module.params), {"host": SOCKET_DIR, "port": module.params["port"]}
+        self.changed = False
+
+    def run(self) -> str:
+        """Change the role if necessary, and return a message."""
+        cluster, state = parse_cluster(self._client.get("/cluster")), self._params["state"]
+        if cluster.leader is None:
+            raise Refusal("Nothing was changed. The cluster has no leader", "See status.yml")
+        if cluster.is_standby != (state == "standby"):
+            return self._demote(cluster.leader.name) if state == "standby" else self._promote(cluster.leader.name)
+        return f"{cluster.leader.name} is already the leader of a {state} cluster: nothing to do."
+
+    def _remote(self, upstream: Mapping[str, Any]) -> dict[str, Any]:
+        login = {"user": "rewinder", "password": self._params["password"], **verified_tls(self._params)}
+        return {"host": upstream["host"], "port": upstream.get("port", 5432), **login}
+
+    def _promote(self, leader: str) -> str:
+        # An interrupted run may have removed the key already.
+        upstream = self._client.get("/config").get("standby_cluster")
+        other, warning = None, ""
+        if upstream and not self._params["checkpoint"]:
+            try:
+                other = standby.Site(*row(self._remote(upstream), standby.QUERY))
+            except Refusal as error:
+                warning = f" {error}. Transactions that it has not sent are lost, and it must not return as a primary."
+            standby.check_promotion(upstream["host"], other, self._params["beside_primary"])
+        if self._params["checkpoint"]:
+            # The LSN of a checkpoint is where its record starts.
+            self._await_replay(self._local, ">", self._params["checkpoint"])
+        elif other:
+            self._await_replay(self._local, ">=", other.position)
+        self._apply(None, lambda: not row(self._local, "SELECT pg_is_in_recovery()")[0])
+        verb = "Would promote" if self._module.check_mode else "Promoted"
+        return f"{verb} {leader}.{warning} Remove patroni_standby_cluster from the inventory, then run site.yml."
+
+    def _demote(self, leader: str) -> str:
+        upstream = self._params["upstream"]
+        remote = self._remote(upstream)
+        own, other = (standby.Site(*row(server, standby.QUERY)) for server in (self._local, remote))
+        standby.check_demotion(upstream["host"], other, own)
+        if other.replica:
+            self._await_replay(remote, ">=", own.position)
+        self._apply(upstream, lambda: parse_cluster(self._client.get("/cluster")).is_standby)
+        verb = "Would demote" if self._module.check_mode else "Demoted"
+        hint = " No site takes writes until promote_cluster.yml runs there." if other.replica else ""
+        return f"{verb} {leader} to replicate from {upstream['host']}.{hint}"
+
+    def _await_replay(self, server: Mapping[str, Any], operator: str, position: str) -> None:
+        query = f"SELECT pg_last_wal_replay_lsn() {operator} %s::pg_lsn"
+        if not self._module.check_mode:
+            problem = f"Nothing was changed. The standby has not replayed the WAL up to {position}"
+            wait_until(lambda: row(server, query, position)[0], self._params["wait"], problem)
+
+    def _apply(self, upstream: Mapping[str, Any] | None, is_done: Callable[[], object]) -> None:
+        self.changed = True
+        if not self._module.check_mode:
+            self._client.patch("/config", {"standby_cluster": upstream})
+            wait_until(is_done, ROLE_CHANGE_SECONDS, f"The cluster has not become a {self._params['state']}")
+
+
+def main() -> None:
+    """Run the module."""
+    module = AnsibleModule(
+        argument_spec=argument_spec(
+            state={"type": "str", "choices": ["primary", "standby"], "required": True},
+            upstream={"type": "dict"},
+            password={"type": "str", "no_log": True},
+            beside_primary={"type": "bool", "default": False},
+            checkpoint={"type": "str"},
+            wait={"type": "float", "default": 60},
+            port={"type": "int", "default": 5432},
+        ),
+        required_if=[("state", "standby", ["upstream"])],
+        supports_check_mode=True,
+    )
+    change, state = None, module.params["state"]
+    try:
+        change = RoleChange(module)
+        message = change.run()
+    except (PatroniError, Refusal) as error:
+        module.fail_json(msg=str(error), changed=bool(change and change.changed))
+    else:
+        before = {"primary": "standby", "standby": "primary"}[state] if change.changed else state
+        module.exit_json(changed=change.changed, msg=message, diff={"before": f"{before}\n", "after": f"{state}\n"})
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,26 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A promotion never creates two primaries by accident, and a demotion never attaches a cluster to another history."""
+
+from __future__ import annotations
+
+import pytest
+from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.standby import Site, check_demotion, check_promotion
+from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+
+PRIMARY, STANDBY = Site("42", False, "0/3000060", "00000002"), Site("42", True, "0/3000060")
+
+
+def test_promotion_needs_the_other_site_to_be_down_or_demoted() -> None:
+    for upstream, beside_primary in ((None, False), (STANDBY, False), (PRIMARY, True)):
+        check_promotion("east", upstream, beside_primary)
+    with pytest.raises(Refusal, match="east is a primary and takes writes"):
+        check_promotion("east", PRIMARY, False)
+
+
+def test_demotion_needs_the_same_system_and_another_timeline() -> None:
+    check_demotion("east", STANDBY, PRIMARY)
+    check_demotion("east", Site("42", False, "0/4000000", "00000003"), PRIMARY)
+    with pytest.raises(Refusal, match="system identifier 43, but this cluster has 42"):
+        check_demotion("east", Site("43", True, "0/3000060"), PRIMARY)
+    with pytest.raises(Refusal, match="each on its own timeline 00000002"):
+        check_demotion("east", PRIMARY, PRIMARY)
