@@ -19,9 +19,9 @@ breaking_changes:
     ``run_lock``, ``screen``, ``secrets_recovery``, ``settled``, ``status``, ``teardown``, ``tls_check``, ``tls_files``,
     ``tls_rotation``, ``unit``, ``valkey_config``, ``valkey_flush``, ``valkey_identity``.
   - >-
-    The filters ``alert_rules``, ``in_networks``, ``patroni_restart_order``, ``release_order``, ``valkey_restart_order``,
-    ``weak_passwords`` are now private. The filters ``database_admission``, ``declared``, ``hba_networks``, ``pgbouncer_lines``,
-    ``schema_access``, ``settled_together``, ``valkey_nodes`` are removed.
+    The filters ``alert_rules``, ``patroni_restart_order`` and ``valkey_restart_order`` are now private. The filters
+    ``database_admission``, ``declared``, ``hba_networks``, ``in_networks``, ``pgbouncer_lines``, ``release_order``,
+    ``schema_access``, ``settled_together``, ``valkey_nodes`` and ``weak_passwords`` are removed.
   - >-
     The role ``cluster`` no longer defines derived variables such as ``cluster_ports``, ``cluster_groups`` and
     ``cluster_etcd_connection``. Use the inventory variables, such as ``cluster_port_patroni``. ``cluster_platform`` is still
@@ -37,4 +37,5 @@ deprecated_features:
   - >-
     site - ``site_all_tiers`` and ``site_all_tiers_after`` have no effect, and print a warning.
 bugfixes:
+  - rotate_passwords - a weak password in a ``.next`` file is now also rejected for Valkey.
   - valkey - ACL users that were changed by hand after a restart of the server were not repaired.

@@ -18,22 +18,11 @@
         name: holdfast.persistence.cluster
         rolespec_validate: false
 
-    - name: Reject empty or weak passwords
-      ansible.builtin.include_role:
-        name: holdfast.persistence.cluster
-        tasks_from: secrets_strength.yml
-      vars:
-        __cluster_rotating: "{{ cluster_plan.patroni.secrets }}"
-        __cluster_given: "{{ lookup('holdfast.persistence._reveal', cluster_plan.patroni.given_passwords) }}"
-      when: not __options.rotate_passwords_finish
-
-    - name: Generate the new passwords
-      ansible.builtin.include_role:
-        name: holdfast.persistence.cluster
-        tasks_from: secrets_begin.yml
-      vars:
-        __cluster_rotating: "{{ cluster_plan.patroni.secrets }}"
-        __cluster_beginning: "{{ cluster_plan.patroni.secrets_to_rotate }}"
+    - name: Validate the given passwords and generate the others
+      holdfast.persistence._password_rotation:
+        engine: patroni
+        step: begin
+      run_once: true
       when: not __options.rotate_passwords_finish
 
 - name: A user of etcd with the new password
@@ -65,11 +54,10 @@
       when: not __options.rotate_passwords_finish and not ansible_check_mode
 
     - name: Make the new passwords current on the controller
-      ansible.builtin.include_role:
-        name: holdfast.persistence.cluster
-        tasks_from: secrets_switch.yml
-      vars:
-        __cluster_rotating: "{{ cluster_plan.patroni.secrets }}"
+      holdfast.persistence._password_rotation:
+        engine: patroni
+        step: switch
+      run_once: true
       when: not __options.rotate_passwords_finish
 
 - name: Etcd takes the new passwords
@@ -147,11 +135,10 @@
       when: not ansible_check_mode
 
     - name: Delete the old passwords
-      ansible.builtin.include_role:
-        name: holdfast.persistence.cluster
-        tasks_from: secrets_finish.yml
-      vars:
-        __cluster_rotating: "{{ cluster_plan.patroni.secrets }}"
+      holdfast.persistence._password_rotation:
+        engine: patroni
+        step: finish
+      run_once: true
       when: __options.rotate_passwords_finish
 
 - name: The user of etcd that stood in goes

@@ -11,12 +11,10 @@
   tags: [valkey]
   tasks:
     - name: Generate new passwords, unless a rotation is in progress
-      ansible.builtin.include_role:
-        name: holdfast.persistence.cluster
-        tasks_from: secrets_begin.yml
-      vars:
-        __cluster_rotating: "{{ cluster_plan.valkey.secrets }}"
-        __cluster_beginning: "{{ cluster_plan.valkey.secrets }}"
+      holdfast.persistence._password_rotation:
+        engine: valkey
+        step: begin
+      run_once: true
       when: not __options.rotate_passwords_finish
 
     - name: Make the servers accept both passwords

@@ -5,11 +5,10 @@
 
 # The servers' users are written from these files, so the old passwords end here first, and on the servers by the next task.
 - name: rotate_finish | Delete the old passwords
-  ansible.builtin.include_role:
-    name: holdfast.persistence.cluster
-    tasks_from: secrets_finish.yml
-  vars:
-    __cluster_rotating: "{{ cluster_plan.valkey.secrets }}"
+  holdfast.persistence._password_rotation:
+    engine: valkey
+    step: finish
+  run_once: true
 
 - name: rotate_finish | Make the servers accept only the new passwords
   ansible.builtin.import_tasks: configure.yml

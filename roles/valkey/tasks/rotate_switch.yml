@@ -1,11 +1,10 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
 - name: rotate_switch | Make the new passwords current on the controller
-  ansible.builtin.include_role:
-    name: holdfast.persistence.cluster
-    tasks_from: secrets_switch.yml
-  vars:
-    __cluster_rotating: "{{ cluster_plan.valkey.secrets }}"
+  holdfast.persistence._password_rotation:
+    engine: valkey
+    step: switch
+  run_once: true
 
 - name: rotate_switch | Switch the replicas to the new password
   ansible.builtin.import_tasks: configure.yml

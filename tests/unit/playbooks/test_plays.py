@@ -24,6 +24,7 @@ CONTROLLER = {
     "ansible.builtin.meta",
     "ansible.builtin.set_fact",
     "holdfast.persistence._contract",
+    "holdfast.persistence._password_rotation",
     "holdfast.persistence._preflight",
     "holdfast.persistence._resolve",
     "holdfast.persistence._report",
@@ -147,14 +148,12 @@ def test_new_secrets_never_escalates_on_the_controller(tmp_path: Path) -> None:
             },
         }
     }
-    begin = {"name": "holdfast.persistence.cluster", "tasks_from": "secrets_begin.yml"}
-    names = {"__cluster_rotating": ["one"], "__cluster_beginning": ["one"]}
     play = {
         "hosts": "all",
         "gather_facts": False,
         "become": True,
-        "vars": {"cluster_plan": {"secrets_dir": str(secrets)}},
-        "tasks": [{"ansible.builtin.include_role": begin, "vars": names}],
+        "vars": {"cluster_plan": {"secrets_dir": str(secrets), "valkey": {"secrets": ["one"]}}},
+        "tasks": [{"holdfast.persistence._password_rotation": {"engine": "valkey", "step": "begin"}}],
     }
     (tmp_path / "hosts.yml").write_text(yaml.safe_dump(inventory))
     (tmp_path / "rotate.yml").write_text(yaml.safe_dump([play]))

@@ -3,7 +3,6 @@
 
 from __future__ import annotations
 
-from ansible_collections.holdfast.persistence.plugins.filter._weak_passwords import weak_passwords
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.scram import matches, verifier
 from hypothesis import given
 from hypothesis import settings as options
@@ -34,20 +33,3 @@ def test_a_verifier_is_of_its_password_alone(password, salt):
     assert matches(made, password)
     assert not matches(made, password + "x")
     assert "'" not in made
-
-
-def test_weak_passwords_are_named_and_never_shown():
-    found = weak_passwords({
-        "empty": "", "short": "hunter2", "name_of_it": "name_of_it", "well": "changeme12345", "same": "a" * 20,
-        "line": "with a\nline break in it", "umlaut": "Käsebrötchen mit Ei", "good": "Zm9vYmFyYmF6cXV4MTIz",
-    })  # fmt: skip
-    assert [text.partition(":")[0] for text in found] == [
-        "empty",
-        "short",
-        "name_of_it",
-        "well",
-        "same",
-        "line",
-        "umlaut",
-    ]
-    assert "hunter2" not in "".join(found)

@@ -1,0 +1,71 @@
+# Copyright: the holdfast.persistence authors
+# Apache License 2.0 (see LICENSE) or, at your option,
+# GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
+# SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
+"""Action plugin that applies a step of a password rotation to the secrets directory."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from ansible.errors import AnsibleActionFail
+from ansible.plugins.action import ActionBase
+from ansible.utils.display import Display
+
+from ..module_utils.files.content import replace_file, sync
+from ..module_utils.refusal import Refusal
+from ..modules._password_rotation import DOCUMENTATION
+from ..plugin_utils.arguments import documented
+from ..plugin_utils.model.reveal import Secrets, read_or_create
+from ..plugin_utils.operations import password_rotation
+
+
+class ActionModule(ActionBase):
+    """Runs on the controller, without a connection."""
+
+    _requires_connection = False
+
+    def run(self, tmp=None, task_vars=None):
+        result = super().run(tmp, task_vars)
+        _spec, options = self.validate_argument_spec(documented(DOCUMENTATION))
+        directory = Path(task_vars["cluster_plan"]["secrets_dir"]).expanduser()
+        engine = task_vars["cluster_plan"][options["engine"]]
+        names, files = engine["secrets"], {path.name for path in directory.glob("*")}
+        try:
+            if options["step"] == "begin":
+                given = Secrets(self._loader, task_vars).reveal(engine.get("given_passwords", {}))
+                new = (directory / f"{name}.next" for name in names)
+                validate({**given, **{str(path): read(path).rstrip() for path in new if path.name in files}})
+            changes, notice = password_rotation.plan(options["step"], names, engine.get("secrets_to_rotate", names), files)
+            for change in () if self._task.check_mode else changes:
+                apply(change, directory)
+        except (Refusal, OSError, ValueError) as error:
+            raise AnsibleActionFail(str(error)) from None
+        if notice:
+            Display().display(notice)
+        return {**result, "changed": bool(changes), "changes": [f"{one.verb} {one.target}" for one in changes]}
+
+
+def read(path):
+    """Return the content of a secret's file."""
+    return path.read_text(encoding="utf-8")
+
+
+def validate(passwords):
+    """Raise Refusal if a password is weak."""
+    if weak := password_rotation.weak_passwords(passwords):
+        raise Refusal(f"Nothing was changed. {'; '.join(weak)}", "Use a stronger password, or delete the file to have one generated")
+
+
+def apply(change, directory):
+    """Make one change durably, so that a crash cannot reorder it with the next."""
+    target, source = directory / change.target, directory / change.source
+    if change.verb == "generate":
+        read_or_create(str(directory), change.target)
+    elif change.verb == "copy":
+        replace_file(str(target), read(source), mode=0o600)
+    elif change.verb == "move":
+        source.replace(target)
+    else:
+        target.unlink()
+    sync(str(directory))

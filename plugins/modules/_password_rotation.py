@@ -1,0 +1,56 @@
+#!/usr/bin/python
+# Copyright: the holdfast.persistence authors
+# Apache License 2.0 (see LICENSE) or, at your option,
+# GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
+# SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
+"""Documentation of the action plugin `_password_rotation`."""
+
+from __future__ import annotations
+
+DOCUMENTATION = r"""
+module: _password_rotation
+short_description: Take a step of a password rotation in the secrets directory
+version_added: 0.3.0
+author:
+  - The holdfast.persistence authors (@holdfast)
+description:
+  - This module is private to the collection. It can change or be removed in any release.
+  - Runs on the controller, and takes the names of the secrets from C(cluster_plan). Each step can be repeated.
+options:
+  engine:
+    description: The role whose secrets are rotated.
+    type: str
+    choices: [patroni, valkey]
+    required: true
+  step:
+    description: V(begin) validates and generates the new passwords, V(switch) makes them current, and V(finish) deletes the old ones.
+    type: str
+    choices: [begin, switch, finish]
+    required: true
+attributes:
+  check_mode:
+    description: Changes no file.
+    support: full
+  diff_mode:
+    description: Never shows passwords.
+    support: none
+"""
+
+EXAMPLES = r"""
+- name: Generate new passwords
+  holdfast.persistence._password_rotation: {engine: valkey, step: begin}
+  run_once: true
+
+- name: Delete the old passwords
+  holdfast.persistence._password_rotation: {engine: valkey, step: finish}
+  run_once: true
+"""
+
+RETURN = r"""
+changes:
+  description: What was done in the directory.
+  type: list
+  elements: str
+  returned: success
+  sample: [generate valkey_admin.next]
+"""

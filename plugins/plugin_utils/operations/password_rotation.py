@@ -1,0 +1,59 @@
+# SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
+"""The changes that a password rotation makes to the secrets directory. No I/O.
+
+NAME is the current password, NAME.next the new one, and NAME.previous the old one. The servers accept all that exist, so a rotation can
+be interrupted between any two changes.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping, Sequence
+from typing import Literal, NamedTuple
+
+from ...module_utils.refusal import Refusal
+from ..preflight.variables import secret_fault
+
+
+class Change(NamedTuple):
+    """An operation on the file `target`."""
+
+    verb: Literal["generate", "copy", "move", "delete"]
+    target: str
+    source: str = ""
+
+
+def plan(step: str, names: Sequence[str], selected: Collection[str], files: Collection[str]) -> tuple[list[Change], str]:
+    """Return the changes of the step begin, switch or finish in order, and a notice for the operator. Raises Refusal.
+
+    names are an engine's secrets, selected those that get new passwords, and files the contents of the directory.
+    """
+    new, old = ([name for name in names if f"{name}.{suffix}" in files] for suffix in ("next", "previous"))
+    if step == "switch":
+        # The copy comes first, because applications that have the old password must be served throughout.
+        copies = [Change("copy", f"{name}.previous", name) for name in new]
+        return [*copies, *(Change("move", name, f"{name}.next") for name in new)], ""
+    if step == "finish":
+        if new:
+            raise Refusal(
+                f"Nothing was changed. The new passwords of {', '.join(new)} are not current yet",
+                "Run the playbook without rotate_passwords_finish first, and give applications the new passwords",
+            )
+        return [Change("delete", f"{name}.previous") for name in old], "" if old else "No rotation is in progress."
+    if old:
+        return [], (
+            f"No new passwords are generated, because the old passwords of {', '.join(old)} are still valid. This run completes that"
+            " rotation. To start another one, run the playbook with rotate_passwords_finish=true first."
+        )
+    # A secret without a file comes from the inventory. An existing NAME.next stays, because servers may accept it already.
+    return [Change("generate", f"{name}.next") for name in names if name in selected and name in files and name not in new], ""
+
+
+def weak_passwords(passwords: Mapping[str, object]) -> list[str]:
+    """Describe each password that the preflight would reject, or that clients encode in different ways, without showing it."""
+    faults = {
+        name: secret_fault(password, [name])
+        if all(" " <= character <= "~" for character in str(password))
+        else "characters that are not plain ASCII"
+        for name, password in passwords.items()
+    }
+    return [f"{name}: found {fault}" for name, fault in faults.items() if fault]
