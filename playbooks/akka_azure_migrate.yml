@@ -22,48 +22,42 @@
         quiet: true
 
     - name: Ask what PostgreSQL has
-      holdfast.persistence._progress:
-        module: ansible.builtin.command
-        options:
-          argv: [holdfast-backup, events-known]
-          stdin: "{{ __known_wish | to_json }}"
-      vars:
-        __known_wish:
+      holdfast.persistence._backup_command:
+        arguments: [events-known]
+        request:
           database: "{{ __options.akka_azure_migrate_database }}"
           mapping: "{{ __options.akka_azure_migrate_mapping }}"
           schema: "{{ __options.akka_azure_migrate_schema }}"
           snapshot_schema: "{{ __options.akka_azure_migrate_snapshot_schema }}"
-      register: __azure_known
+      register: __backup_result
       changed_when: false
       check_mode: false
 
     # The archive is only on its way, and deleted at the end: it is no change.
     - name: Read what Azure has beyond that
       holdfast.persistence._akka_azure_migrate:
-        connection_string: "{{ __azure_string or omit }}"
+        connection_string: "{{ __options.akka_azure_migrate_connection_string
+          or ('' if __options.akka_azure_migrate_account else lookup('ansible.builtin.env', 'AZURE_STORAGE_CONNECTION_STRING')) or omit }}"
         account: "{{ __options.akka_azure_migrate_account or omit }}"
         table: "{{ __options.akka_azure_migrate_table }}"
         container: "{{ __options.akka_azure_migrate_container }}"
         snapshots_folder: "{{ __options.akka_azure_migrate_snapshots_folder }}"
         accept_adapters: "{{ __options.akka_azure_migrate_accept_adapters }}"
         mapping: "{{ __options.akka_azure_migrate_mapping }}"
-        known: "{{ __azure_known.stdout | from_json }}"
+        known: "{{ __backup_result.output }}"
         folder: "{{ __options.akka_azure_migrate_dir or cluster_plan.secrets_dir ~ '/azure' }}"
       delegate_to: localhost
       vars:
         ansible_become: false
         ansible_connection: local
         ansible_python_interpreter: "{{ ansible_playbook_python }}"
-        __azure_string: "{{ __options.akka_azure_migrate_connection_string
-          or ('' if __options.akka_azure_migrate_account else lookup('ansible.builtin.env', 'AZURE_STORAGE_CONNECTION_STRING')) }}"
       register: __azure_read
       changed_when: false
 
     - name: Show what Azure has
       ansible.builtin.debug:
-        msg: "{{ __azure_read | dict2items | selectattr('key', 'in', __azure_told) | items2dict }}"
-      vars:
-        __azure_told: [actors, events, snapshots, foreign_snapshots, half_written, left_behind]
+        msg: "{{ __azure_read | dict2items
+          | selectattr('key', 'in', ['actors', 'events', 'snapshots', 'foreign_snapshots', 'half_written', 'left_behind']) | items2dict }}"
 
     - name: Make room for the archive
       ansible.builtin.file:
@@ -99,9 +93,8 @@
     - name: Import and prove the archive
       ansible.builtin.import_tasks: _common/tasks/run_backup_program.yml
       vars:
-        __tell_command: events-import
-        __tell_changes: true
-        __tell_wish:
+        __backup_command: events-import
+        __backup_request:
           kind: akka
           folder: "{{ cluster_plan.backup.dir }}/azure"
           archive: "{{ __azure_read.label }}"

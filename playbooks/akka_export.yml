@@ -33,13 +33,9 @@
       when: __options.akka_export_recipients | length > 0
 
     - name: Write the archive
-      holdfast.persistence._progress:
-        module: ansible.builtin.command
-        options:
-          argv: "{{ ['holdfast-backup', 'events-export'] + (['--check'] if ansible_check_mode else []) }}"
-          stdin: "{{ __export_wish | to_json }}"
-      vars:
-        __export_wish:
+      holdfast.persistence._backup_command:
+        arguments: [events-export]
+        request:
           kind: akka
           database: "{{ __options.akka_export_database }}"
           mapping: "{{ __options.akka_export_mapping }}"
@@ -50,10 +46,8 @@
           parallel: "{{ __options.akka_export_parallel }}"
           rate: "{{ __options.akka_export_rate }}"
           source: "{{ __options.akka_export_source }}"
-      register: __export_done
-      changed_when: __export_done.rc == 0 and (__export_done.stdout | from_json).changed
-      check_mode: false
+      register: __backup_result
 
     - name: Show what was written
       ansible.builtin.debug:
-        msg: "{{ __export_done.stdout | from_json }}"
+        msg: "{{ __backup_result.output }}"

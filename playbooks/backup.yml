@@ -12,8 +12,6 @@
   gather_facts: false
   strategy: ansible.builtin.linear
   become: true
-  vars:
-    __backup_now_id: "{{ hostvars[ansible_play_hosts_all | first].__backup_now_stamp.stdout | default('') }}"
   tasks:
     - name: Select the engines that this host backs up
       ansible.builtin.set_fact:
@@ -42,24 +40,19 @@
       check_mode: false
 
     - name: Back up every engine of this host
-      holdfast.persistence._progress:
-        module: ansible.builtin.command
-        options:
-          argv: "{{ ['holdfast-backup', 'now', '--set', __backup_now_id, '--type', __options.backup_type, '--engines', __backup_now_engines | join(',')]
-            + (['--upload'] if __options.backup_upload and cluster_plan.backup.stores_files else [])
-            + (['--expire-protected'] if __options.confirm_expire == cluster_plan.name else []) }}"
-      register: __backup_now
-      changed_when: not (__backup_now.stdout | from_json).skipped
+      holdfast.persistence._backup_command:
+        arguments: "{{ ['now', '--set', __backup_now_stamp.stdout, '--type', __options.backup_type, '--engines', __backup_now_engines | join(',')]
+          + (['--upload'] if __options.backup_upload and cluster_plan.backup.stores_files else [])
+          + (['--expire-protected'] if __options.confirm_expire == cluster_plan.name else []) }}"
+      register: __backup_result
       when:
         - __backup_now_engines | length > 0
         - not ansible_check_mode
 
     - name: Show which backups were made
       ansible.builtin.debug:
-        msg: "{{ __backup_now.stdout | from_json }}"
-      when:
-        - __backup_now is not skipped
-        - not (__backup_now.stdout | from_json).skipped
+        msg: "{{ __backup_result.output }}"
+      when: __backup_result is changed
 
     - name: Show which backups would be made
       ansible.builtin.debug:
@@ -68,14 +61,11 @@
 
     - name: Fail where no host has made anything
       ansible.builtin.assert:
-        that: __backup_now_made | length > 0
+        that: ansible_play_hosts | map('extract', hostvars, '__backup_result') | select('changed') | length > 0
         fail_msg: >-
           Nothing was backed up: each of {{ ansible_play_hosts | join(', ') }} left the backup to the primary, and none of them is the primary.
           Find out who leads (status.yml), then run this playbook again.
         quiet: true
-      vars:
-        __backup_now_made: "{{ ansible_play_hosts | map('extract', hostvars, '__backup_now') | selectattr('stdout', 'defined')
-          | map(attribute='stdout') | map('from_json') | rejectattr('skipped') }}"
       run_once: true
       # A host that failed has said why.
       when: not ansible_check_mode and ansible_play_hosts == ansible_play_hosts_all

@@ -35,18 +35,15 @@
       when: __options.events_export_recipients | length > 0
 
     - name: Write the archive
-      holdfast.persistence._progress:
-        module: ansible.builtin.command
-        options:
-          argv: "{{ ['holdfast-backup', 'events-export'] + (['--check'] if ansible_check_mode else []) }}"
-          stdin: "{{ __export_wish | combine({'until': __options.events_export_until}) | to_json }}"
-      vars:
-        __export_wish:
+      holdfast.persistence._backup_command:
+        arguments: [events-export]
+        request:
           kind: marten
           database: "{{ __options.events_export_database }}"
           schema: "{{ __options.events_export_schema }}"
           archive: "{{ __options.events_export_archive }}"
           since: "{{ __options.events_export_since }}"
+          until: "{{ __options.events_export_until }}" # noqa: jinja[spacing]
           tenants: "{{ __options.events_export_tenants }}"
           types: "{{ __options.events_export_types }}"
           archived: "{{ __options.events_export_archived }}"
@@ -57,10 +54,8 @@
           parallel: "{{ __options.events_export_parallel }}"
           rate: "{{ __options.events_export_rate }}"
           source: "{{ __options.events_export_source }}"
-      register: __export_done
-      changed_when: __export_done.rc == 0 and (__export_done.stdout | from_json).changed
-      check_mode: false
+      register: __backup_result
 
     - name: Show what was written
       ansible.builtin.debug:
-        msg: "{{ __export_done.stdout | from_json }}"
+        msg: "{{ __backup_result.output }}"

@@ -48,9 +48,8 @@
     - name: Import the archive
       ansible.builtin.import_tasks: _common/tasks/run_backup_program.yml
       vars:
-        __tell_command: events-import
-        __tell_changes: true
-        __tell_wish:
+        __backup_command: events-import
+        __backup_request:
           kind: marten
           archive: "{{ __options.events_import_archive }}"
           database: "{{ __options.events_import_database }}"

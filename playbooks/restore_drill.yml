@@ -23,22 +23,21 @@
       when: not ansible_check_mode
       block:
         - name: Restore and examine the newest backups
-          holdfast.persistence._progress:
-            module: ansible.builtin.command
-            options:
-              argv: [holdfast-backup, run, drill-by-hand, --kind, drill, --options, "{{ __drill_options | to_json }}"]
-          vars:
-            __drill_options: >-
-              {{ {'probes': cluster_plan.backup.drill_probes} | combine({'engines': __options.restore_drill_engines}
-              if __options.restore_drill_engines else {}) }}
-          changed_when: true
+          holdfast.persistence._backup_command:
+            arguments:
+              - run
+              - drill-by-hand
+              - --kind=drill
+              - --options
+              - probes: "{{ cluster_plan.backup.drill_probes }}"
+                engines: "{{ __options.restore_drill_engines or omit }}"
       always:
         - name: Read the verdicts
-          ansible.builtin.command:
-            argv: [holdfast-backup, catalogue]
-          register: __drill_catalogue
+          holdfast.persistence._backup_command:
+            arguments: [catalogue]
+          register: __backup_result
           changed_when: false
 
         - name: Show what is proven
           ansible.builtin.debug:
-            msg: "{{ (__drill_catalogue.stdout | from_json).summary }}"
+            msg: "{{ __backup_result.output.summary }}"

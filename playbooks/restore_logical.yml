@@ -23,7 +23,7 @@
   strategy: ansible.builtin.linear
   become: true
   vars:
-    __tell_wish:
+    __backup_request:
       source: "{{ __options.restore_source }}"
       database: "{{ __options.restore_database }}"
       into: "{{ __options.restore_into }}"
@@ -42,8 +42,7 @@
     - name: Restore
       ansible.builtin.import_tasks: _common/tasks/run_backup_program.yml
       vars:
-        __tell_command: restore
-        __tell_changes: false
+        __backup_command: restore
 
 - name: Close PostgreSQL to the backup host
   ansible.builtin.import_playbook: _common/restorer.yml

@@ -18,37 +18,25 @@ from ansible.utils.display import Display
 
 from ..module_utils.figures import span
 from ..module_utils.status.targets import single_query
-from ..modules._progress import DOCUMENTATION
-from ..plugin_utils.arguments import documented
 
 DISPLAY = Display()
 # From one question to the next. A line comes at least every 10 s: an answer takes a moment.
 SECONDS = 8.0
-OWN = "holdfast.persistence._progress"
 # Reads what is under way, and nothing else of a host.
 WORK_QUERY = {"module_name": "holdfast.persistence._status", "module_args": single_query("host", certificates="")}
 
 
 class ActionModule(Normal):
-    """Stands in for the modules that meta/runtime.yml leads here, and runs the one that the module `progress` names.
+    """Runs the modules that meta/runtime.yml routes here.
 
-    A module speaks only at its end. So this one asks the host beside it, over a connection of its own.
+    A module returns output only when it ends, so a second connection queries its progress.
     """
 
     def run(self, tmp=None, task_vars=None):
-        if self._task.action == OWN:
-            _spec, options = self.validate_argument_spec(documented(DOCUMENTATION))
-            # From here on it is a task of that module.
-            self._task = copy.copy(self._task)
-            self._task.action, self._task.args = options["module"], dict(options["options"])
         if self._task.check_mode or self._task.async_val:
             return super().run(tmp, task_vars)
         with self._publishing(task_vars or {}):
-            result = super().run(tmp, task_vars)
-        # A program has said why it refuses; the module `command` only that it did.
-        if result.get("rc") and result.get("cmd") and result.get("stderr"):
-            result["msg"] = result["stderr"].strip()
-        return result
+            return super().run(tmp, task_vars)
 
     @contextlib.contextmanager
     def _publishing(self, task_vars):

@@ -3,65 +3,48 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Documentation of the action plugin `progress`."""
+"""Documentation of the action plugin `_progress`."""
 
 from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: _progress
-short_description: Run a module, and tell how far the work on its host is
+short_description: Print the progress of the collection's long-running modules
 version_added: 0.3.0
 author:
   - The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
-  - Runs a module as if its own task did. Until the module ends, a line every 10 seconds says what is done of how much, at which rate, and
-    the time left, or for how long the work lasts where nobody can know more.
-  - The modules of this collection that can take long do so by themselves. This one is for others, such as a command that calls
-    C(holdfast-backup).
-options:
-  module:
-    description: Full name of the module.
-    type: str
-    required: true
-  options:
-    description: Its options.
-    type: dict
-    default: {}
+  - C(meta/runtime.yml) routes modules to the action plugin of this name. No task calls it directly.
+  - Every 10 seconds it prints the amount done, the rate and the remaining time, or else the elapsed time.
+options: {}
 attributes:
   check_mode:
-    description: As the module does.
+    description: As the routed module does.
     support: partial
   diff_mode:
-    description: As the module does.
+    description: As the routed module does.
     support: partial
-seealso:
-  - module: holdfast.persistence._status
 """
 
 EXAMPLES = r"""
-- name: Back up now
-  holdfast.persistence._progress:
-    module: ansible.builtin.command
-    options:
-      argv: [holdfast-backup, now]
-  become: true
+- name: Move slots, with progress lines
+  holdfast.persistence.valkey_cluster:
+    nodes: "{{ cluster_plan.valkey.declared_nodes }}"
 
-- name: Rebuild an index while the table is in use
-  holdfast.persistence._progress:
-    module: community.postgresql.postgresql_query
-    options:
-      login_db: orderdb
-      query: REINDEX INDEX CONCURRENTLY orders_by_customer
-      autocommit: true
-  become: true
-  become_user: postgres
+- name: Wait for a replica, with progress lines
+  holdfast.persistence.patroni_cluster_info:
+    url: https://192.0.2.11:8008
+    ca_cert: /etc/ssl/holdfast/ca.crt
+    client_cert: /etc/ssl/holdfast/postgresql.pem
+    wait: 300
+    expect: {members: [node2]}
 """
 
 RETURN = r"""
 msg:
-  description: This and everything else is what the module returns.
+  description: The result is that of the routed module.
   type: str
   returned: failure
-  sample: "non-zero return code"
+  sample: The cluster is not as expected
 """

@@ -68,12 +68,10 @@ def test_a_play_for_all_hosts_leaves_out_those_that_are_not_ours(play: Play, pat
 
 def tells_secrets(task: Task, around: object) -> bool:
     """Return whether a program is told on its standard input what may hold a password, and Ansible notes it in the host's journal."""
-    options = task.get("ansible.builtin.command") or (task.get("holdfast.persistence._progress") or {}).get(
-        "options", {}
-    )
-    stdin = str((options if isinstance(options, dict) else {}).get("stdin", ""))
+    command, backup = task.get("ansible.builtin.command"), task.get("holdfast.persistence._backup_command", {})
+    stdin = str((command if isinstance(command, dict) else {}).get("stdin") or backup.get("request", ""))
     # What a file of tasks is handed may hold anything.
-    return not task.get("no_log") and "__" in stdin and "password" in f"{task['vars']} {around}"
+    return not task.get("no_log") and "__" in stdin and "password" in f"{stdin} {task['vars']} {around}"
 
 
 def test_no_password_goes_through_the_journal() -> None:
@@ -91,9 +89,8 @@ def test_no_password_goes_through_the_journal() -> None:
         if tells_secrets(task, "password")
     ]
     assert found == []
-    desired = {"stdin": "{{ __wish }}"}
-    for said in ({"ansible.builtin.command": desired}, {"holdfast.persistence._progress": {"options": desired}}):
-        assert tells_secrets({"vars": {}, **said}, {"__wish": {"password": "x"}})
+    for module, option in (("ansible.builtin.command", "stdin"), ("holdfast.persistence._backup_command", "request")):
+        assert tells_secrets({"vars": {}, module: {option: "{{ __request }}"}}, {"__request": {"password": "x"}})
 
 
 def test_queries_are_given_no_lists() -> None:

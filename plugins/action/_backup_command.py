@@ -1,0 +1,33 @@
+# Copyright: the holdfast.persistence authors
+# Apache License 2.0 (see LICENSE) or, at your option,
+# GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
+# SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
+"""Action plugin that runs a command of holdfast-backup."""
+
+from __future__ import annotations
+
+import copy
+import json
+
+from ..modules._backup_command import DOCUMENTATION
+from ..plugin_utils.arguments import documented
+from ..plugin_utils.templates import plain
+from ._progress import ActionModule as WithProgress
+
+
+class ActionModule(WithProgress):
+    """Turns the task into one of the module `command`."""
+
+    def run(self, tmp=None, task_vars=None):
+        _spec, options = self.validate_argument_spec(documented(DOCUMENTATION))
+        arguments = [json.dumps(one) if isinstance(one, dict) else str(one) for one in plain(options["arguments"])]
+        command = {"argv": ["holdfast-backup", *arguments, *(["--check"] if self._task.check_mode else [])]}
+        if options["request"]:
+            command["stdin"] = json.dumps(plain(options["request"]))
+        self._task = copy.copy(self._task)
+        self._task.action, self._task.args, self._task.check_mode = "ansible.builtin.command", command, False
+        result = super().run(tmp, task_vars)
+        if result.get("failed") or result.get("rc"):
+            return {"failed": True, "msg": result.get("stderr", "").strip() or result.get("msg", "holdfast-backup failed")}
+        output = json.loads(result["stdout"])
+        return {"changed": bool(output.get("changed", not output.get("skipped"))), "output": output}

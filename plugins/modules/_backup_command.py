@@ -1,0 +1,55 @@
+#!/usr/bin/python
+# Copyright: the holdfast.persistence authors
+# Apache License 2.0 (see LICENSE) or, at your option,
+# GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
+# SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
+"""Documentation of the action plugin `_backup_command`."""
+
+from __future__ import annotations
+
+DOCUMENTATION = r"""
+module: _backup_command
+short_description: Run a command of holdfast-backup
+version_added: 0.3.0
+author:
+  - The holdfast.persistence authors (@holdfast)
+description:
+  - This module is private to the collection. It can change or be removed in any release.
+  - Prints the progress of the command, and returns its JSON output.
+  - The task reports a change unless the output has a false C(changed) or a true C(skipped).
+options:
+  arguments:
+    description: The command and its arguments. A mapping is passed as JSON.
+    type: list
+    elements: raw
+    required: true
+  request:
+    description: What the command reads from its standard input. Use C(no_log) if it contains a secret.
+    type: dict
+attributes:
+  check_mode:
+    description: Adds C(--check) to the arguments.
+    support: full
+  diff_mode:
+    description: There is nothing to show.
+    support: none
+"""
+
+EXAMPLES = r"""
+- name: Back up Valkey
+  holdfast.persistence._backup_command:
+    arguments: [now, --engines, valkey]
+
+- name: Export an event store
+  holdfast.persistence._backup_command:
+    arguments: [events-export]
+    request: {kind: marten, database: orderdb, archive: orders}
+"""
+
+RETURN = r"""
+output:
+  description: What the command has printed.
+  type: dict
+  returned: success
+  sample: {changed: true, inserted: 86}
+"""
