@@ -22,7 +22,7 @@
   ansible.builtin.import_playbook: _common/lock.yml
 
 - name: Remember where the moving hosts were
-  hosts: __renumber_moving
+  hosts: "all{{ ['standalone', 'application'] | select('in', groups) | map('regex_replace', '^', ':!') | join }}"
   gather_facts: false
   strategy: ansible.builtin.linear
   become: true
@@ -33,7 +33,8 @@
       holdfast.persistence._service:
         files:
           - path: /etc/holdfast/address
-            content: "{{ __renumber_former }}\n"
+            content: "{{ __renumber.former }}\n"
+      when: __renumber.former != cluster_plan.address
 
 - name: Resolve the inventory with the former addresses
   ansible.builtin.import_playbook: _common/resolve.yml

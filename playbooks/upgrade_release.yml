@@ -28,16 +28,16 @@
 - name: Upgrade all hosts but the one that leads PostgreSQL
   ansible.builtin.import_playbook: _upgrade_release/hosts.yml
   vars:
-    __upgrade_now: "{{ __upgrade_plan.first }}"
+    __release_hosts: "{{ __release.first }}"
 
 - name: Switch to an upgraded member while the pools wait
   ansible.builtin.import_playbook: switchover.yml
-  when: __upgrade_plan.last | default([]) | length > 0
+  when: __release.last | default([]) | length > 0
 
 - name: Upgrade the host that led
   ansible.builtin.import_playbook: _upgrade_release/hosts.yml
   vars:
-    __upgrade_now: "{{ __upgrade_plan.last }}"
+    __release_hosts: "{{ __release.last }}"
 
 - name: Upgrade pgBackRest
   hosts: postgresql:backup

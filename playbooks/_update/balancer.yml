@@ -17,14 +17,7 @@
         packages: [pgbouncer]
       - name: keepalived.service
         packages: [keepalived]
-    __balancer_reasons: "{{ dict(ansible_play_hosts | zip(ansible_play_hosts | map('extract', hostvars) | map(attribute='__balancer_status.reasons'))) }}"
-    # The address moves once, to balancers that are up to date, if its holder comes last.
-    __balancer_holders: >-
-      {{ dict(ansible_play_hosts | zip(ansible_play_hosts | map('extract', hostvars) | map(attribute='__balancer_host.addresses')))
-         | dict2items | selectattr('value', 'contains', cluster_plan.vip) | map(attribute='key') | list }}
-    __balancer_order: >-
-      {{ (ansible_play_hosts | reject('in', __balancer_holders) | list + __balancer_holders)
-         | select('in', __balancer_reasons | dict2items | selectattr('value') | map(attribute='key')) | list }}
+    __balancer_update: "{{ lookup('holdfast.persistence._decide', 'balancer_update') }}"
   tasks:
     - name: Look at the packages, and at the programs that run
       holdfast.persistence._package_status:
@@ -39,14 +32,14 @@
 
     - name: Show which balancers are updated, in this order, and why
       ansible.builtin.debug:
-        msg: "{{ item }}: {{ __balancer_reasons[item] | join(', ') }}"
-      loop: "{{ __balancer_order }}"
+        msg: "{{ item }}: {{ hostvars[item].__balancer_status.reasons | join(', ') }}"
+      loop: "{{ __balancer_update.order }}"
       changed_when: ansible_check_mode
       run_once: true
 
     - name: Update one after the other, and stop at the first that does not come back
       ansible.builtin.include_tasks: tasks/balancer.yml
-      loop: "{{ __balancer_order }}"
+      loop: "{{ __balancer_update.order }}"
       loop_control:
         loop_var: __balancer
       when: not ansible_check_mode

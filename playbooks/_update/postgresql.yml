@@ -46,10 +46,6 @@
 
 - name: Restart the primary in place
   ansible.builtin.import_playbook: ../_common/restart_primary.yml
-  vars:
-    __restart_ignored: "{{ __options.switchover_ignored_balancers }}"
-    __restart_hold: "{{ __options.switchover_hold }}"
-    __restart_pause_timeout: "{{ __options.switchover_pause_timeout }}"
 
 - name: Update the replicas that could not take those settings before
   hosts: postgresql

@@ -32,10 +32,6 @@
 
 - name: Restart the primary if the WAL level is new
   ansible.builtin.import_playbook: ../_common/restart_primary.yml
-  vars:
-    __restart_ignored: []
-    __restart_hold: "{{ __options.upgrade_hold }}"
-    __restart_pause_timeout: "{{ __options.upgrade_pause_timeout }}"
 
 - name: Copy the data while clients work
   hosts: postgresql

@@ -1,6 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# __upgrade_now: the hosts that go, in this order. All hosts walk through the steps of each together; its own host acts.
+# __release_hosts: the hosts that go, in this order. All hosts walk through the steps of each together; its own host acts.
 - name: Bring hosts to the next release, one after the other
   hosts: "all{{ ['standalone', 'application'] | select('in', groups) | map('regex_replace', '^', ':!') | join }}"
   gather_facts: false
@@ -13,14 +13,14 @@
       ansible.builtin.assert:
         that: ansible_play_hosts | length == ansible_play_hosts_all | length
         fail_msg: >-
-          Stopped before {{ __upgrade_now | join(', ') or 'the end' }}: {{ ansible_play_hosts_all | difference(ansible_play_hosts) | join(', ') }} failed.
+          Stopped before {{ __release_hosts | join(', ') or 'the end' }}: {{ ansible_play_hosts_all | difference(ansible_play_hosts) | join(', ') }} failed.
           The messages above name the reason. Repair what they name, then run upgrade_release.yml again: the upgrade continues here.
         quiet: true
       run_once: true
 
     - name: Upgrade one host after the other, and stop at the first that does not come back
       ansible.builtin.include_tasks: tasks/host.yml
-      loop: "{{ __upgrade_now }}"
+      loop: "{{ __release_hosts }}"
       loop_control:
-        loop_var: __upgraded
+        loop_var: __release_host
       when: not ansible_check_mode

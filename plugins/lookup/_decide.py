@@ -20,7 +20,7 @@ description:
 options:
   _terms:
     description: The operation.
-    choices: [postgresql_upgrade, switchover]
+    choices: [balancer_update, postgresql_upgrade, primary_restart, release_upgrade, renumber, switchover]
     required: true
 """
 
@@ -39,10 +39,15 @@ _raw:
 
 from ansible.plugins.lookup import LookupBase
 
-from ..plugin_utils.operations import postgresql_upgrade, switchover
+from ..plugin_utils.operations import balancer_update, postgresql_upgrade, primary_restart, release_upgrade, renumber, switchover
 from ..plugin_utils.operations.run import Run
 
-OPERATIONS = {"postgresql_upgrade": postgresql_upgrade, "switchover": switchover}
+OPERATIONS = {
+    operation.__name__.rpartition(".")[2]: operation
+    for operation in (balancer_update, postgresql_upgrade, primary_restart, release_upgrade, renumber, switchover)
+}
+# An operation gets the variables that start with its prefix, and these.
+SHARED = ("cluster_plan", "cluster_probe", "__asked_patroni", "__patroni_now")
 
 
 class LookupModule(LookupBase):
@@ -50,14 +55,13 @@ class LookupModule(LookupBase):
 
     def run(self, terms, variables=None, **kwargs):
         operation, hostvars, groups = OPERATIONS[terms[0]], variables["hostvars"], variables["groups"]
-        hosts = dict.fromkeys(name for group in ("postgresql", "balancer", "backup") for name in groups.get(group, ()))
         results = {
             name: {
                 key.removeprefix(operation.PREFIX): value
                 for key, value in hostvars.raw_get(name).items()
-                if key.startswith(operation.PREFIX)
+                if key.startswith(operation.PREFIX) or key in SHARED
             }
-            for name in hosts
+            for name in groups["all"]
         }
         run = Run(variables["__options"], groups, results, variables["ansible_check_mode"])
         return [operation.decide(run, variables["inventory_hostname"])]

@@ -3,7 +3,7 @@
 # The virtual address comes back to the host that had it, so that its clients' connections live on: nobody else may take it meanwhile.
 # A timer on each host brings keepalived back should this playbook be killed here.
 - name: Keep the others from taking the address
-  when: inventory_hostname != __balancer and __balancer in __balancer_holders
+  when: inventory_hostname != __balancer and __balancer in __balancer_update.holders
   block:
     - name: Set a timer that starts keepalived again
       ansible.builtin.command:
@@ -30,10 +30,10 @@
       until: cluster_plan.vip in __balancer_addresses.addresses
       retries: 30
       delay: 1
-      when: __balancer in __balancer_holders
+      when: __balancer in __balancer_update.holders
 
 - name: Start keepalived on the other balancers
-  when: inventory_hostname != __balancer and __balancer in __balancer_holders
+  when: inventory_hostname != __balancer and __balancer in __balancer_update.holders
   block:
     - name: Start keepalived
       ansible.builtin.systemd_service:

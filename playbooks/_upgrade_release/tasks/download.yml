@@ -16,8 +16,8 @@
     - name: Point the package sources back
       holdfast.persistence._apt_release:
         former: "{{ __options.upgrade_to }}"
-        release: "{{ __upgrade_found.release }}"
-      when: __upgrade_found.release != __options.upgrade_to
+        release: "{{ __release.release }}"
+      when: __release.release != __options.upgrade_to
 
     - name: Show why the packages can't be had
       ansible.builtin.fail:

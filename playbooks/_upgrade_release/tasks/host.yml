@@ -10,31 +10,27 @@
 
 - name: One host
   any_errors_fatal: true
-  when: inventory_hostname == __upgraded
-  vars:
-    # What starts or stops Patroni ends before it.
-    __upgrade_stops: "{{ (cluster_plan.units | select('match', 'patroni-')) + (cluster_plan.units | select('match', 'patroni[.]')) }}"
-    __upgrade_units: "{{ __upgrade_stops + (cluster_plan.units | difference(__upgrade_stops)) }}"
+  when: inventory_hostname == __release_host
   block:
     # An interrupted host is away itself; the others were healthy when it left.
     - name: Begin only while the others serve
       ansible.builtin.include_tasks: wait_until_healthy.yml
-      when: not __upgrade_found.begun
+      when: not __release.begun
 
     - name: Point the package sources to the next release
       holdfast.persistence._apt_release:
-        former: "{{ __upgrade_found.release }}"
+        former: "{{ __release.release }}"
         release: "{{ __options.upgrade_to }}"
 
     - name: Fetch the packages while the host serves
       ansible.builtin.include_tasks: download.yml
-      when: not __upgrade_found.begun
+      when: not __release.begun
 
     - name: Hand Valkey's shards over to other hosts
       ansible.builtin.include_role:
         name: holdfast.persistence.valkey
         tasks_from: leave.yml
-      when: "'valkey' in group_names and not __upgrade_found.begun"
+      when: "'valkey' in group_names and not __release.begun"
 
     # Transactions end, and clients wait for the moment until another balancer has the virtual address.
     - name: Pause the pools
@@ -43,7 +39,7 @@
         state: paused
         hold: "{{ __options.switchover_hold }}"
         pause_timeout: "{{ __options.switchover_pause_timeout }}"
-      when: "'balancer' in group_names and not __upgrade_found.begun"
+      when: "'balancer' in group_names and not __release.begun"
 
     - name: Note that the upgrade begins
       holdfast.persistence._service:
@@ -62,12 +58,12 @@
       ansible.builtin.systemd_service:
         name: "{{ item }}"
         state: stopped
-      loop: "{{ __upgrade_units }}"
+      loop: "{{ __release.units }}"
 
     - name: Upgrade all packages
       ansible.builtin.apt:
         upgrade: full
-        update_cache: "{{ __upgrade_found.begun }}"
+        update_cache: "{{ __release.begun }}"
         # Configuration files that this collection has written stay; new ones come from site.yml.
         dpkg_options: force-confdef,force-confold
         policy_rc_d: 101
@@ -93,7 +89,7 @@
       ansible.builtin.systemd_service:
         name: "{{ item }}"
         state: started
-      loop: "{{ __upgrade_units | reverse }}"
+      loop: "{{ __release.units | reverse }}"
 
     - name: Know the new release
       ansible.builtin.include_role:
@@ -111,5 +107,5 @@
     - name: Show how to continue
       ansible.builtin.fail:
         msg: >-
-          Stopped at {{ __upgraded }} ({{ ansible_failed_task.name }}): {{ ansible_failed_result.msg | default('failed') }}
-          The hosts after {{ __upgraded }} were not touched. Repair this host, then run upgrade_release.yml again: the upgrade continues here.
+          Stopped at {{ __release_host }} ({{ ansible_failed_task.name }}): {{ ansible_failed_result.msg | default('failed') }}
+          The hosts after {{ __release_host }} were not touched. Repair this host, then run upgrade_release.yml again: the upgrade continues here.

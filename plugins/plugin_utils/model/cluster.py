@@ -272,7 +272,7 @@ class Cluster:
     @cached_property
     def former_addresses(self) -> dict[str, str]:
         """The previous address of each host that renumber.yml is moving."""
-        former = {name: host.variables.get("__renumber_former") for name, host in self.hosts.items()}
+        former = {name: host.variables.get("__renumber", {}).get("former") for name, host in self.hosts.items()}
         return {name: address for name, address in former.items() if address and address != self.hosts[name].address}
 
     def valkey_nodes(self, hosts: Iterable[str]) -> list[Plan]:

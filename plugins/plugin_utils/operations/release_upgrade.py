@@ -6,9 +6,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
+from typing import Any
 
+from .run import Run
+
+PREFIX = "__release_"
 # How many hosts a tier needs to serve on while one of them is away.
 _SERVES_ON = {"etcd": 3, "postgresql": 2, "balancer": 2, "valkey": 2}
 # Both releases' packages lie in apt's cache for a while, and obsolete libraries stay installed.
@@ -98,22 +102,38 @@ def _hosts(waits: Sequence[Host]) -> Iterator[str]:
             yield f"{host.name} is at work ({'; '.join(host.work)}): wait until that is done"
 
 
-def from_facts(found: Mapping[str, Mapping[str, object]]) -> list[Host]:
-    """Return hosts from plain data: by name a mapping with the fields of Host."""
-    return [
-        Host(
-            name=name,
-            groups=frozenset(map(str, _list(fields["groups"]))),
-            release=str(fields["release"]),
-            begun=bool(fields["begun"]),
-            has_address=bool(fields["has_address"]),
-            free_mib=int(str(fields["free_mib"])),
-            foreign=tuple(map(str, _list(fields["foreign"]))),
-            work=tuple(map(str, _list(fields["work"]))),
-        )
-        for name, fields in found.items()
-    ]
+def decide(run: Run, host: str) -> dict[str, Any]:
+    """Return the order of the hosts, what prevents the upgrade, and a host's own state before it."""
+    hosts = {name: _observed(run, name) for name in run.managed if run.of(name, "sources")}
+    plan, target = run.of(host, "cluster_plan"), run.options["upgrade_to"]
+    leader = run.first("__asked_patroni", "result").get("result", {}).get("leader", "")
+    first, last = order(list(hosts.values()), target, leader)
+    return {
+        "first": first,
+        "last": last,
+        "problems": problems(list(hosts.values()), target, list(plan["releases"])),
+        "announcement": (
+            f"Upgrading to Debian {target} in this order: {', '.join(first + last)}. Until the last host is done, Patroni has members"
+            f" of two releases. PostgreSQL stays at version {plan['platform']['postgresql']['version']}."
+            if first or last
+            else f"All hosts already have Debian {target}."
+        ),
+        "release": hosts[host].release,
+        "begun": hosts[host].begun,
+        # In stop order. The helper programs can start or stop Patroni, so they stop before it.
+        "units": sorted(plan["units"], key=lambda unit: (not unit.startswith("patroni-"), unit != "patroni.service")),
+    }
 
 
-def _list(value: object) -> Sequence[object]:
-    return value if isinstance(value, Sequence) else ()
+def _observed(run: Run, name: str) -> Host:
+    plan, status = run.of(name, "cluster_plan"), run.of(name, "status")
+    return Host(
+        name=name,
+        groups=frozenset(group for group, members in run.groups.items() if name in members),
+        release=plan["release"],
+        begun=run.of(name, "marker")["stat"]["exists"],
+        has_address=plan["vip"] in status["addresses"],
+        free_mib=run.of(name, "space")["filesystems"][0]["free_mib"],
+        foreign=tuple(run.of(name, "sources")["foreign"]),
+        work=tuple(work["text"] for work in status["work"]),
+    )

@@ -7,6 +7,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
+from ..model.cluster import UNMANAGED_GROUPS
+
 Result = Mapping[str, Any]
 
 
@@ -28,6 +30,12 @@ class Run:
     def balancers(self) -> list[str]:
         """The hosts that run PgBouncer."""
         return list(self.groups.get("balancer", ()))
+
+    @property
+    def managed(self) -> list[str]:
+        """The hosts that the collection configures."""
+        others = {name for group in UNMANAGED_GROUPS for name in self.groups.get(group, ())}
+        return [name for name in self.groups["all"] if name not in others]
 
     def of(self, host: str, name: str) -> Result:
         """Return a host's result, which is empty if the task has not run."""

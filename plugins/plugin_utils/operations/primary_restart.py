@@ -1,0 +1,36 @@
+# SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
+"""The decisions of restarting the primary in place, for update.yml and upgrade_postgresql.yml. No I/O.
+
+The primary restarts only after every balancer has paused its pools.
+"""
+
+from __future__ import annotations
+
+from typing import Any
+
+from .run import Run, steps
+
+PREFIX = "__restart_"
+
+
+def decide(run: Run, host: str) -> dict[str, Any]:
+    """Return the steps that a host takes next, and the values that they need."""
+    cluster = run.first("__patroni_now", "leader")
+    leader, operation = cluster.get("leader", ""), "upgrade" if "upgrade_hold" in run.options else "switchover"
+    wanted = leader in cluster.get("pending_restart", ()) and not run.check_mode
+    balancers = [name for name in run.balancers if name not in run.options.get("switchover_ignored_balancers", ())]
+    paused = [name for name in balancers if "pause" in run.of(name, "pause")]
+    return {
+        "steps": steps(
+            pause=wanted and host in balancers,
+            restart=wanted and host == leader and paused == balancers,
+            resume=host in paused,
+            fail=wanted and "seconds" not in run.of(leader, "done"),
+        ),
+        "hold": run.options[f"{operation}_hold"],
+        "pause_timeout": run.options[f"{operation}_pause_timeout"],
+        "failure": (
+            f"{leader} was not restarted, and the pools have resumed. {len(paused)} of {len(balancers)} balancers"
+            f" ({', '.join(balancers)}) were paused. Correct the errors above, then run the playbook again."
+        ),
+    }
