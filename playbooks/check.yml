@@ -7,16 +7,11 @@
   vars:
     __playbook: check
 
-- name: Ask hosts and engines
-  ansible.builtin.import_playbook: _status/collect.yml
-  vars:
-    __rules: true
-
 - name: Judge the cluster
-  ansible.builtin.import_playbook: _status/report.yml
+  ansible.builtin.import_playbook: _common/status.yml
   vars:
-    __screen:
-      view: check
+    __playbook: check
+    __report:
       format: "{{ __options.check_format }}"
       fail_on: "{{ __options.check_fail_on }}"
       certificate_days_warning: "{{ __options.check_certificate_days_warning }}"

@@ -6,33 +6,24 @@
   ansible.builtin.import_playbook: _common/contract.yml
   vars:
     __playbook: report
-    __trends: true
 
 - name: Know where the page goes
   hosts: all
   gather_facts: false
   strategy: ansible.builtin.linear
   tasks:
-    - name: Refuse a folder that is not there
+    - name: Check that the directory exists
       ansible.builtin.assert:
-        that: (__report_folder or '.') is ansible.builtin.directory
+        that: (__options.report_file | expanduser | dirname or '.') is ansible.builtin.directory
         fail_msg: >-
-          Nothing was read. report_file is {{ __options.report_file }}, but this controller has no folder {{ __report_folder }}. Create the
-          folder, or name another one.
+          Nothing was read. report_file is {{ __options.report_file }}, but its directory does not exist on the controller. Create the
+          directory, or choose another file.
         quiet: true
-      vars:
-        __report_folder: "{{ __options.report_file | expanduser | dirname }}"
       run_once: true
 
-- name: Ask hosts and engines
-  ansible.builtin.import_playbook: _status/collect.yml
-  vars:
-    __rules: true
-
 - name: Write the page
-  ansible.builtin.import_playbook: _status/report.yml
+  ansible.builtin.import_playbook: _common/status.yml
   vars:
-    __screen:
-      view: report
-      format: text
+    __playbook: report
+    __report:
       file: "{{ __options.report_file }}"

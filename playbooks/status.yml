@@ -6,12 +6,9 @@
   vars:
     __playbook: status
 
-- name: Ask hosts and engines
-  ansible.builtin.import_playbook: _status/collect.yml
-
 - name: Show the cluster
-  ansible.builtin.import_playbook: _status/report.yml
+  ansible.builtin.import_playbook: _common/status.yml
   vars:
-    __screen:
-      view: status
+    __playbook: status
+    __report:
       format: "{{ __options.status_format }}"

@@ -26,6 +26,7 @@ from ..modules._report import DOCUMENTATION
 from ..plugin_utils.arguments import documented
 from ..plugin_utils.programs import collection
 from ..plugin_utils.report import page, terminal
+from ..plugin_utils.templates import plain
 
 DISPLAY = Display()
 # The question with an engine's own rules, and what the inventory has where they apply.
@@ -33,37 +34,39 @@ CHECKS = {"replication": ("postgresql", "patroni"), "shards": ("valkey", "valkey
 
 
 class ActionModule(ActionBase):
-    """Prints through Ansible's display, past the callback, so that lines stay lines; see the module `screen`."""
+    """Prints through Ansible's display, past the callback, so that lines stay lines."""
 
     _requires_connection = False
 
     def run(self, tmp=None, task_vars=None):
         result = super().run(tmp, task_vars)
         _spec, options = self.validate_argument_spec(documented(DOCUMENTATION))
-        answers = model.by_question(options["answers"], options["again"] or [{}] * len(options["answers"]))
+        plan = plain(task_vars["cluster_plan"])
+        hosts = [task_vars["hostvars"].raw_get(name) for name in plan["addresses"]]
+        answers = model.by_question(*([plain(host.get(name, {})) for host in hosts] for name in ("__status", "__status_again")))
         seen = model.build(
-            cluster=options["cluster"],
+            cluster=plan["name"],
             time=datetime.datetime.now(datetime.UTC).strftime("%Y-%m-%d %H:%M:%S UTC"),
-            timing=options["timing"],
-            vip=options["vip"],
-            addresses=options["addresses"],
-            engines=options["engines"],
+            timing=plan["patroni"]["timing"],
+            vip=plan["vip"],
+            addresses=plan["addresses"],
+            engines=plan["checks"]["engines"],
             answers={**answers, "programs": [evaluated(answer) for answer in answers["programs"]]},
-            declared=options["declared"],
-            authorities=read_authorities(options["authority"]),
-            zones=options["zones"],
+            declared=plan["checks"]["timing"],
+            authorities=read_authorities(os.path.expanduser(f"{plan['tls']['folder']}/ca.crt")),
+            zones=plan["checks"]["zones"],
         )
         if options["view"] == "status":
             show(options["format"], seen, terminal.render(seen))
             return {**result, "changed": False}
-        findings = evaluate(seen, answers, options)
+        findings = evaluate(seen, answers, plan, options)
         if options["view"] == "report":
             return {**result, **self._write(options["file"], seen, findings)}
         summary = {"findings": [to_dict(finding) for finding in findings], "worst": worst(findings) or ""}
-        show(options["format"], {"cluster": options["cluster"], **summary}, verdict.text(options["cluster"], findings))
+        show(options["format"], {"cluster": plan["name"], **summary}, verdict.text(plan["name"], findings))
         grave = at_least(findings, options["fail_on"])
         if grave:
-            message = f"{options['cluster']}: {verdict.headline(grave)}; each is listed above with its remedy"
+            message = f"{plan['name']}: {verdict.headline(grave)}; each is listed above with its remedy"
             return {**result, "changed": False, "failed": True, "msg": message}
         return {**result, "changed": False}
 
@@ -98,10 +101,10 @@ def evaluated(answer):
     return {"programs": found, "errors": answer.get("errors", [])}
 
 
-def evaluate(seen, answers, options):
+def evaluate(seen, answers, plan, options):
     """Return the findings of the model, of the engines' own rules, and of what pools and their primary tell only together."""
     checks = {
-        name: next(filter(None, answers[question]), {}) if engine in options["engines"] else None
+        name: next(filter(None, answers[question]), {}) if engine in plan["checks"]["engines"] else None
         for question, (name, engine) in CHECKS.items()
     }
     days = options["certificate_days_warning"], options["certificate_days_critical"]
@@ -109,7 +112,7 @@ def evaluate(seen, answers, options):
     sessions = [Session(**session) for session in primary.get("sessions", [])]
     pools = {
         balancer: answer["servers"]
-        for balancer, answer in zip(options["addresses"], answers["pgbouncer"], strict=True)
+        for balancer, answer in zip(plan["addresses"], answers["pgbouncer"], strict=True)
         if answer
     }
     return by_severity([*verdict.evaluate(seen, checks, days), *check_pools(sessions, pools)])

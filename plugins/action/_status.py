@@ -28,7 +28,7 @@ class ActionModule(ActionBase):
         _spec, options = self.validate_argument_spec(
             {
                 "rules": {"type": "bool", "default": False},
-                "silent": {"type": "list", "elements": "str"},
+                "retry": {"type": "bool", "default": False},
                 "query": {"type": "str"},
             }
         )
@@ -36,7 +36,9 @@ class ActionModule(ActionBase):
             return self._one(options["query"], task_vars)
         host, present = task_vars["inventory_hostname"], task_vars["ansible_play_hosts_all"]
         groups = {name: [each for each in hosts if each in present] for name, hosts in task_vars["groups"].items()}
-        names = questions(host, groups, options["rules"], options["silent"])
+        first = {name: task_vars["hostvars"].raw_get(name).get("__status", {}) for name in present if options["retry"]}
+        silent = [name for name, answer in first.items() if answer.get("errors", True)]
+        names = questions(host, groups, options["rules"], silent if options["retry"] else None)
         queries, secrets = task_vars["cluster_plan"]["checks"]["queries"], Secrets(self._loader, task_vars)
         try:
             wanted = {name: secrets.reveal(queries[name]) for name in names if name in queries}

@@ -19,7 +19,7 @@ description:
     It prints by itself, so that the text looks the same with every callback.
   - With O(view=check) it judges the picture, prints every finding with its remedy, and fails from O(fail_on) on.
   - With O(view=report) it judges as well, and writes the picture and its findings as one HTML file.
-  - Used by the playbooks C(status.yml), C(check.yml) and C(report.yml). It runs on the controller and connects to nothing.
+  - Runs on the controller, with C(cluster_plan) and the results that each host has registered as C(__status) and C(__status_again).
 options:
   view:
     description: Whether to show the cluster, the findings, or both on one page.
@@ -35,50 +35,6 @@ options:
     description: With O(view=report), where to write the page on the controller.
     type: path
     default: report.html
-  cluster:
-    description: Name of the cluster.
-    type: str
-    required: true
-  timing:
-    description: Name of the timing profile.
-    type: str
-    required: true
-  vip:
-    description: Virtual address, empty for none.
-    type: str
-    default: ""
-  addresses:
-    description: Address of each host by its name.
-    type: dict
-    required: true
-  zones:
-    description: Failure domain of each host by its name.
-    type: dict
-    default: {}
-  declared:
-    description: Patroni's timings as the inventory wants them, in seconds.
-    type: dict
-    default: {}
-  authority:
-    description: File on the controller with the certificates of the cluster's authorities, of which hosts must trust one.
-    type: path
-    default: ""
-  engines:
-    description: What the inventory has.
-    type: list
-    elements: str
-    choices: [patroni, etcd, valkey]
-    required: true
-  answers:
-    description: Results of M(holdfast.persistence._status) for the hosts of O(addresses), in the same order. Empty where one was not asked.
-    type: list
-    elements: dict
-    required: true
-  again:
-    description: The same of the second time, where some host was silent (O(holdfast.persistence._status#module:silent)).
-    type: list
-    elements: dict
-    default: []
   certificate_days_warning:
     description: A certificate that lasts this many days or fewer is a warning.
     type: int
@@ -104,24 +60,13 @@ attributes:
 EXAMPLES = r"""
 - name: Show the cluster
   holdfast.persistence._report:
-    cluster: "{{ cluster_name }}"
-    timing: "{{ patroni_timing | default('fast') }}"
-    vip: "{{ cluster_vip }}"
-    addresses: "{{ cluster_addresses }}"
-    engines: [patroni, etcd]
-    answers: "{{ groups['all'] | map('extract', hostvars) | map(attribute='__status', default={}) }}"
   run_once: true
 
-- name: Fail where a rule of the check is broken, and print JSON
+- name: Fail for any warning, and print JSON
   holdfast.persistence._report:
     view: check
     format: json
     fail_on: warning
-    cluster: "{{ cluster_name }}"
-    timing: "{{ patroni_timing | default('fast') }}"
-    addresses: "{{ cluster_addresses }}"
-    engines: [patroni]
-    answers: "{{ groups['all'] | map('extract', hostvars) | map(attribute='__status', default={}) }}"
   run_once: true
 """
 

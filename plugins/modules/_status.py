@@ -24,10 +24,10 @@ options:
     description: Whether all that the rules of C(check.yml) need is asked as well.
     type: bool
     default: false
-  silent:
-    description: Hosts that did not answer the first time. Others of their groups tell what those were to tell of an engine.
-    type: list
-    elements: str
+  retry:
+    description: Run only the engine queries of hosts whose first result, registered as C(__status), has errors.
+    type: bool
+    default: false
   query:
     description: Run only this query, such as V(host). The task then returns its result directly, and fails if there is none.
     type: str
@@ -56,7 +56,7 @@ EXAMPLES = r"""
 
 - name: Ask others about the engines of which a host that is away was to tell
   holdfast.persistence._status:
-    silent: [node1]
+    retry: true
   become: true
   register: __status_again
 """
@@ -90,7 +90,7 @@ def main() -> None:
     module = AnsibleModule(
         argument_spec={
             "rules": {"type": "bool", "default": False},
-            "silent": {"type": "list", "elements": "str"},
+            "retry": {"type": "bool", "default": False},
             "query": {"type": "str"},
             # As text, which Ansible hides as a whole: of a mapping it would hide every value, wherever that is told.
             "questions": {"type": "json", "default": "{}", "no_log": True},

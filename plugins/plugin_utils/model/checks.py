@@ -46,7 +46,7 @@ def plan(cluster: Cluster, host: Host) -> Plan:
         candidates = {"host": [node["address"] for node in nodes], "port": [node["port"] for node in nodes]}
         queries["valkey"] = {**connection, "candidates": candidates}
         queries["shards"] = {**connection, "nodes": nodes, "replicas": host["valkey_replicas"]}
-    if host.runs("monitoring") and host.variables.get("__trends"):
+    if host.runs("monitoring") and host.variables.get("__playbook") == "report":
         queries["trends"] = {"host": host.address, "port": host.ports["prometheus"], **host.client_tls("monitoring")}
     return {
         "queries": queries,
