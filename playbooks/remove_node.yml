@@ -7,33 +7,6 @@
   vars:
     __playbook: remove_node
 
-- name: Refuse a host that is not in the inventory
-  hosts: all
-  gather_facts: false
-  strategy: ansible.builtin.linear
-  run_once: true
-  tags: [always]
-  tasks:
-    - name: Refuse without the name of a host
-      ansible.builtin.assert:
-        that: __options.remove_node_host in groups['all']
-        fail_msg: >-
-          Nothing was changed. remove_node_host is '{{ __options.remove_node_host }}'.
-          This playbook moves data off that host, takes it out of the cluster and deletes the data there.
-          Run the playbook again with -e remove_node_host=NAME, one of {{ groups['all'] | sort | join(', ') }}.
-        quiet: true
-
-    - name: Refuse a tier that the host is not in
-      ansible.builtin.assert:
-        that: "'all' in ansible_run_tags or 'host' in ansible_run_tags or ansible_run_tags | intersect(__remove_tags) | length > 0"
-        fail_msg: >-
-          Nothing was changed. {{ remove_node_host }} is in none of the tiers {{ ansible_run_tags | join(', ') }}; --tags can name
-          {{ __remove_tags | join(', ') or 'no tier' }}.
-        quiet: true
-      vars:
-        __remove_tiers: {etcd: [etcd], postgresql: [patroni, pgbackrest], balancer: [balancer, pgbouncer, haproxy], valkey: [valkey], backup: [pgbackrest]}
-        __remove_tags: "{{ hostvars[remove_node_host].group_names | select('in', __remove_tiers) | map('extract', __remove_tiers) | flatten | unique }}"
-
 - name: Refuse an inventory that could not be, before anything changes
   ansible.builtin.import_playbook: _remove_node/inventory.yml
 

@@ -59,9 +59,7 @@
       holdfast.persistence.valkey_replication_check:
         nodes: "{{ cluster_plan.valkey.nodes }}"
         replicas: "{{ cluster_plan.valkey.replicas }}"
-        fail_on: none
-      register: __restore_replicas
-      until: __restore_replicas is not failed and __restore_replicas.findings | selectattr('severity', 'equalto', 'critical') | length == 0
+        fail_on: critical
       retries: 120
       delay: 1
       when: not ansible_check_mode

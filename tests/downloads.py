@@ -19,7 +19,9 @@ def download(command: Sequence[str], environment: Mapping[str, str] | None = Non
     for _attempt in range(ATTEMPTS):
         # A pipe would stay open for as long as any process that the command has started.
         with tempfile.TemporaryFile("w+") as output:
-            process = subprocess.Popen(command, env=environment, stdin=subprocess.DEVNULL, stdout=output, start_new_session=True)
+            process = subprocess.Popen(
+                command, env=environment, stdin=subprocess.DEVNULL, stdout=output, start_new_session=True
+            )
             try:
                 status = process.wait(seconds)
             except subprocess.TimeoutExpired:

@@ -48,11 +48,4 @@
         skip_rules: "{{ preflight_skip_rules | default([]) }}"
         details: false
         leaving_host: "{{ remove_node_host }}"
-        leaving_groups: "{{ __remove_left }}"
-      vars:
-        __remove_tier_tags: {etcd: etcd, postgresql: patroni, balancer: balancer, valkey: valkey, backup: pgbackrest}
-        __remove_left: "{{ hostvars[remove_node_host].group_names | select('in', __remove_tier_tags)
-          | select('in', __remove_tier_tags | dict2items | selectattr('value', 'in', ansible_run_tags) | map(attribute='key')
-            if 'all' not in ansible_run_tags else __remove_tier_tags) }}"
-      when: __remove_left | length > 0
       tags: [always]

@@ -19,3 +19,13 @@ argument_specs:
 includes: [switchover]
 # What --tags may name.
 tags: [backup, balancer, etcd, haproxy, host, monitoring, patroni, pgbackrest, pgbouncer, tls, valkey]
+# The option that names the host, and the tags that apply to it in each group.
+target:
+  option: remove_node_host
+  tags:
+    all: [host]
+    etcd: [etcd]
+    postgresql: [patroni, pgbackrest]
+    balancer: [balancer, haproxy, pgbouncer]
+    valkey: [valkey]
+    backup: [pgbackrest]

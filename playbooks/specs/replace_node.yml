@@ -14,3 +14,13 @@ argument_specs:
 includes: [site, preflight]
 # What --tags may name.
 tags: [backup, etcd, haproxy, host, monitoring, patroni, pgbackrest, pgbouncer, tls, valkey]
+# The option that names the host, and the tags that apply to it in each group.
+target:
+  option: replace_node_host
+  tags:
+    all: [host, tls]
+    etcd: [etcd]
+    postgresql: [backup, patroni, pgbackrest]
+    balancer: [haproxy, pgbouncer]
+    valkey: [valkey]
+    backup: [backup, pgbackrest]

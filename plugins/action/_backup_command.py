@@ -28,6 +28,9 @@ class ActionModule(WithProgress):
         self._task.action, self._task.args, self._task.check_mode = "ansible.builtin.command", command, False
         result = super().run(tmp, task_vars)
         if result.get("failed") or result.get("rc"):
-            return {"failed": True, "msg": result.get("stderr", "").strip() or result.get("msg", "holdfast-backup failed")}
+            return {
+                "failed": True,
+                "msg": result.get("stderr", "").strip() or result.get("msg", "holdfast-backup failed"),
+            }
         output = json.loads(result["stdout"])
         return {"changed": bool(output.get("changed", not output.get("skipped"))), "output": output}

@@ -66,6 +66,9 @@ class ActionModule(ActionBase):
                 chosen[name] = self._chosen(name, option, hosts)
             except Refusal as error:
                 faults.append(str(error))
+        if target := contracts[playbook].target:
+            host, selected = chosen.get(target["option"], ""), task_vars["ansible_run_tags"]
+            faults += names.wrong_target(contracts[playbook], host, selected, task_vars["groups"])
         for name in DEPRECATED:
             if name in options and by_host(name, hosts):
                 DISPLAY.deprecated(

@@ -36,7 +36,9 @@ class ActionModule(ActionBase):
                 given = Secrets(self._loader, task_vars).reveal(engine.get("given_passwords", {}))
                 new = (directory / f"{name}.next" for name in names)
                 validate({**given, **{str(path): read(path).rstrip() for path in new if path.name in files}})
-            changes, notice = password_rotation.plan(options["step"], names, engine.get("secrets_to_rotate", names), files)
+            changes, notice = password_rotation.plan(
+                options["step"], names, engine.get("secrets_to_rotate", names), files
+            )
             for change in () if self._task.check_mode else changes:
                 apply(change, directory)
         except (Refusal, OSError, ValueError) as error:
@@ -54,7 +56,10 @@ def read(path):
 def validate(passwords):
     """Raise Refusal if a password is weak."""
     if weak := password_rotation.weak_passwords(passwords):
-        raise Refusal(f"Nothing was changed. {'; '.join(weak)}", "Use a stronger password, or delete the file to have one generated")
+        raise Refusal(
+            f"Nothing was changed. {'; '.join(weak)}",
+            "Use a stronger password, or delete the file to have one generated",
+        )
 
 
 def apply(change, directory):

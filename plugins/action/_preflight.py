@@ -26,6 +26,9 @@ from ..plugin_utils.model.cluster import VariableError
 from ..plugin_utils.preflight import validation
 from ..plugin_utils.preflight.model import KNOWN_GROUPS, Collection, Host, Inventory, Probe, Problem
 
+# The tag with which remove_node.yml takes a host out of each group.
+TAGS = {"etcd": "etcd", "postgresql": "patroni", "balancer": "balancer", "valkey": "valkey", "backup": "pgbackrest"}
+
 
 class ActionModule(ActionBase):
     """Runs on the controller alone: it needs no connection and changes nothing."""
@@ -38,11 +41,11 @@ class ActionModule(ActionBase):
         result = super().run(tmp, task_vars)
         _validation, arguments = self.validate_argument_spec(
             documented(DOCUMENTATION),
-            required_together=[("leaving_host", "leaving_groups")],
         )
         inventory = read_inventory(self._loader, task_vars, arguments)
-        leaving, tiers = arguments["leaving_host"], arguments["leaving_groups"]
-        if leaving:
+        if leaving := arguments["leaving_host"]:
+            tags, groups = task_vars["ansible_run_tags"], task_vars["groups"]
+            tiers = [name for name, tag in TAGS.items() if leaving in groups.get(name, ()) and {"all", tag} & set(tags)]
             verdict = validation.evaluate_without(inventory, leaving, tiers, arguments["skip_rules"])
             message = _message_left(leaving, tiers, verdict)
         else:

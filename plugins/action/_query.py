@@ -14,7 +14,7 @@ from ..plugin_utils.arguments import documented
 
 
 class ActionModule(ActionBase):
-    """Runs a reading module with the options of each candidate until it succeeds; see the module `ask`."""
+    """Runs a reading module with the options of each candidate until it succeeds; see the module `_query`."""
 
     def run(self, tmp=None, task_vars=None):
         result = super().run(tmp, task_vars)

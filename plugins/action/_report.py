@@ -43,7 +43,9 @@ class ActionModule(ActionBase):
         _spec, options = self.validate_argument_spec(documented(DOCUMENTATION))
         plan = plain(task_vars["cluster_plan"])
         hosts = [task_vars["hostvars"].raw_get(name) for name in plan["addresses"]]
-        answers = model.by_question(*([plain(host.get(name, {})) for host in hosts] for name in ("__status", "__status_again")))
+        answers = model.by_question(
+            *([plain(host.get(name, {})) for host in hosts] for name in ("__status", "__status_again"))
+        )
         seen = model.build(
             cluster=plan["name"],
             time=datetime.datetime.now(datetime.UTC).strftime("%Y-%m-%d %H:%M:%S UTC"),

@@ -2,7 +2,7 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Action plugin `resolve`: builds the cluster model on the controller and returns each host's plan."""
+"""Action plugin `_resolve`: builds the cluster model on the controller and returns each host's plan."""
 
 from __future__ import annotations
 

@@ -2,7 +2,7 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Action plugin `service`: renders templates and collects the code of helper programs, then runs service_apply."""
+"""Action plugin `_service`: renders templates and collects the code of helper programs, then runs service_apply."""
 
 from __future__ import annotations
 

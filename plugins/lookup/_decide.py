@@ -39,7 +39,14 @@ _raw:
 
 from ansible.plugins.lookup import LookupBase
 
-from ..plugin_utils.operations import balancer_update, postgresql_upgrade, primary_restart, release_upgrade, renumber, switchover
+from ..plugin_utils.operations import (
+    balancer_update,
+    postgresql_upgrade,
+    primary_restart,
+    release_upgrade,
+    renumber,
+    switchover,
+)
 from ..plugin_utils.operations.run import Run
 
 OPERATIONS = {

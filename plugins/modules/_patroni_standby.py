@@ -116,7 +116,9 @@ def wait_until(condition: Callable[[], object], seconds: float, problem: str) ->
         except (PatroniError, Refusal) as error:
             reason = f" ({error})"
         if time.monotonic() >= deadline:
-            raise Refusal(f"{problem} after {seconds:g} s{reason}", "See journalctl -u patroni, then run the playbook again")
+            raise Refusal(
+                f"{problem} after {seconds:g} s{reason}", "See journalctl -u patroni, then run the playbook again"
+            )
         time.sleep(0.2)
 
 

@@ -52,14 +52,9 @@ options:
     type: bool
     default: true
   leaving_host:
-    description: Name of a host that is about to leave; judged is the inventory that it leaves, and of that only its shape.
+    description: A host that is about to leave the groups that C(--tags) selects. Only the topology without it is validated.
     type: str
     default: ""
-  leaving_groups:
-    description: Names of the groups that O(leaving_host) leaves.
-    type: list
-    elements: str
-    default: []
   packages:
     description: Name of the variable in which each host's result of M(holdfast.persistence._package_probe) was registered.
     type: str
@@ -82,7 +77,6 @@ EXAMPLES = r"""
 - name: Judge what one host less in etcd would be
   holdfast.persistence._preflight:
     leaving_host: node5
-    leaving_groups: [etcd]
   run_once: true
 """
 

@@ -3,7 +3,7 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Documentation of the action plugin `service`."""
+"""Documentation of the action plugin `_service`."""
 
 from __future__ import annotations
 

@@ -134,8 +134,6 @@ from ..module_utils.postgresql.reader import connect, find_driver, login, one_li
 from ..module_utils.postgresql.scram import is_verifier, matches, new_verifier
 from ..module_utils.refusal import Refusal
 
-CONNECT_SECONDS = 5
-
 
 class Pools:
     """Consoles of PgBouncers, open before anything changes. Raises Refusal where one cannot be reached."""

@@ -135,8 +135,6 @@ from ..module_utils.postgresql.defaults import QUERY, Default, affected, differi
 from ..module_utils.postgresql.reader import connect, find_driver, login, one_line, verified_tls
 from ..module_utils.refusal import Refusal
 
-CONNECT_SECONDS = 5
-
 
 def read(cursor: Any) -> dict[tuple[str, str], dict[str, str]]:
     """Return what is stored."""

@@ -213,7 +213,9 @@ class ValkeyServers:
             command += ["--tls", "--cacert", str(self.certificates.ca), "--cert", combined, "--key", combined]
             command += ["--user", "admin", "--pass", PASSWORD]
         command += ["-p", str(port)] if port else []
-        found = subprocess.run([*command, *words], capture_output=True, text=True, check=False, env=_environment(), timeout=600)
+        found = subprocess.run(
+            [*command, *words], capture_output=True, text=True, check=False, env=_environment(), timeout=600
+        )
         if check and (found.returncode or found.stdout.startswith(("ERR", "NOAUTH", "WRONGPASS"))):
             raise AssertionError(f"{' '.join(words)}: {found.stdout}{found.stderr}")
         return found.stdout.strip()

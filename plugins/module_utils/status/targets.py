@@ -31,5 +31,5 @@ def questions(
 
 
 def single_query(name: str, **options: object) -> dict[str, str]:
-    """Return the arguments with which the module `status` runs one query on its own host."""
+    """Return the arguments with which the module `_status` runs one query on its own host."""
     return {"questions": json.dumps({name: {"candidates": [{}], "options": options}})}

@@ -15,7 +15,8 @@ HELP = "help"
 class Contract:
     """The specification of one playbook, as its file under playbooks/specs/ has it.
 
-    An option without a default may be absent. Of each entry of needs one group must have a host.
+    An option without a default may be absent. Of each entry of needs one group must have a host. If the playbook acts on one
+    host, target has the `option` that names it, and the `tags` that apply to the hosts of each group.
     """
 
     playbook: str
@@ -26,6 +27,7 @@ class Contract:
     includes: tuple[str, ...]
     tags: frozenset[str]
     needs: tuple[tuple[str, ...], ...]
+    target: Mapping[str, Any]
 
     @property
     def names(self) -> frozenset[str]:
@@ -48,6 +50,7 @@ def read(playbook: str, content: Mapping[str, Any]) -> Contract:
         includes=tuple(content.get("includes", ())),
         tags=frozenset(content.get("tags", ())),
         needs=tuple(map(tuple, content.get("needs", ()))),
+        target=content.get("target", {}),
     )
 
 

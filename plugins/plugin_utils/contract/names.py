@@ -96,6 +96,20 @@ def idle_tags(given: Collection[str], hosts: Collection[str], groups: Mapping[st
             yield f"there is no host in the group {' or '.join(kind)}{outside}, so --tags {tag} would do nothing"
 
 
+def wrong_target(
+    contract: Contract, host: str, tags: Collection[str], groups: Mapping[str, Collection[str]]
+) -> Iterator[str]:
+    """Yield a sentence if the host that a playbook acts on is unknown, or if none of `--tags` applies to it."""
+    if host not in groups["all"]:
+        yield f"{contract.target['option']} is '{host}'. Choose from {', '.join(sorted(groups['all']))}"
+        return
+    own = sorted(
+        {tag for group, listed in contract.target["tags"].items() if host in groups.get(group, ()) for tag in listed}
+    )
+    if {"all", *own}.isdisjoint(tags):
+        yield f"--tags {','.join(tags)} does not apply to {host}. Choose from {', '.join(own)}"
+
+
 def _unknown(name: str, known: Collection[str], prefixes: tuple[str, ...]) -> Iterator[str]:
     with_prefix = name.startswith(prefixes)
     meant = nearest(name, known, 0.6 if with_prefix else _MISSPELT)

@@ -14,7 +14,7 @@ PARAMETERS = [
 
 
 def plan(cluster: Cluster, host: Host) -> Plan:
-    """Return the options of each query of the module `status` that applies to the host, and what the report needs.
+    """Return the options of each query of the module `_status` that applies to the host, and what the report needs.
 
     Any member can answer for its engine, so `candidates` lists them all and one that is down hides nothing.
     """

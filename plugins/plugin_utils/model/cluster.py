@@ -224,7 +224,7 @@ class Host:
         ]
 
     def program(self, name: str, **options: Any) -> Plan:
-        """Return a helper program as the module `service` takes it."""
+        """Return a helper program as the module `_service` takes it."""
         return {"name": name, "state": "present" if name in self.programs else "absent", **options}
 
     @property

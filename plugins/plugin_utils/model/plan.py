@@ -11,7 +11,7 @@ from ..applications.model import LISTS, SOURCES
 from ..preflight import typed
 from ..preflight.variables import holds_secrets
 from . import backup, balancer, checks, etcd, machine, monitoring, patroni, secrets, tls, valkey
-from .cluster import GROUPS, POSTGRESQL_SOCKET_DIR, Cluster, Host, Plan, VariableError
+from .cluster import GROUPS, Cluster, Host, Plan, VariableError
 
 Options = Mapping[str, Mapping[str, Mapping[str, Any]]]
 
@@ -59,7 +59,6 @@ def plan(cluster: Cluster, host: Host, options: Options, applications: Sequence[
         "units": host.units,
         "archiving": host.archiving,
         "ca_cert": host.tls("ca.crt"),
-        "postgresql_login": {"login_unix_socket": POSTGRESQL_SOCKET_DIR, "login_port": host.ports["postgresql"]},
         "applications": _applications(host, applications),
         "secrets": _secrets(host),
         "checks": checks.plan(cluster, host),

@@ -22,7 +22,9 @@ class Change(NamedTuple):
     source: str = ""
 
 
-def plan(step: str, names: Sequence[str], selected: Collection[str], files: Collection[str]) -> tuple[list[Change], str]:
+def plan(
+    step: str, names: Sequence[str], selected: Collection[str], files: Collection[str]
+) -> tuple[list[Change], str]:
     """Return the changes of the step begin, switch or finish in order, and a notice for the operator. Raises Refusal.
 
     names are an engine's secrets, selected those that get new passwords, and files the contents of the directory.
@@ -45,7 +47,9 @@ def plan(step: str, names: Sequence[str], selected: Collection[str], files: Coll
             " rotation. To start another one, run the playbook with rotate_passwords_finish=true first."
         )
     # A secret without a file comes from the inventory. An existing NAME.next stays, because servers may accept it already.
-    return [Change("generate", f"{name}.next") for name in names if name in selected and name in files and name not in new], ""
+    return [
+        Change("generate", f"{name}.next") for name in names if name in selected and name in files and name not in new
+    ], ""
 
 
 def weak_passwords(passwords: Mapping[str, object]) -> list[str]:

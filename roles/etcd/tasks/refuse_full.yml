@@ -12,9 +12,9 @@
   ansible.builtin.assert:
     that: __etcd_found | length == 0
     fail_msg: >-
-      Nothing was changed. etcd has an alarm: {{ __etcd_found | join(', ') }}. If Patroni restarts now, the cluster stays without a leader, and no member can
+      Nothing was changed. etcd has an alarm: {{ __etcd_found | map(attribute='alarm') | unique | join(', ') }} on
+      {{ __etcd_found | map(attribute='member') | unique | join(', ') }}. If Patroni restarts now, the cluster stays without a leader, and no member can
       take over. Do not restart Patroni; if the alarm is NOSPACE, run reclaim_etcd.yml (docs/runbooks/etcd-full.md), then this playbook again.
     quiet: true
   vars:
-    __etcd_told: "{{ (__etcd_alarms.result.cluster | default({})).alarms | default([]) }}"
-    __etcd_found: "{{ __etcd_told | map(attribute='member') | zip(__etcd_told | map(attribute='alarm')) | map('join', ' ') }}"
+    __etcd_found: "{{ (__etcd_alarms.result.cluster | default({})).alarms | default([]) }}"

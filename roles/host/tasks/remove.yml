@@ -4,9 +4,8 @@
 - name: remove | Delete the host's own files
   holdfast.persistence._service:
     absent_units: [holdfast-firewall-back.timer, holdfast-firewall.service]
-    absent_paths: "{{ __host_paths + ([] if cluster_plan.host.foreign_policy else ['/usr/sbin/policy-rc.d']) }}"
-  vars:
-    __host_paths:
+    absent_paths:
+      - "{{ omit if cluster_plan.host.foreign_policy else '/usr/sbin/policy-rc.d' }}"
       - /etc/needrestart/conf.d/holdfast.conf
       - /etc/holdfast
       - /usr/local/lib/holdfast

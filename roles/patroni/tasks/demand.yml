@@ -4,7 +4,7 @@
 # in failsafe mode, so nobody demands anything before every host has told.
 - name: demand | Wait until the member shows certificates of users
   community.postgresql.postgresql_query:
-    login_unix_socket: "{{ cluster_plan.postgresql_login.login_unix_socket }}"
+    login_unix_socket: /var/run/postgresql
     login_port: "{{ cluster_plan.ports.postgresql }}"
     login_user: postgres
     login_db: postgres

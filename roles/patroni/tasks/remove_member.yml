@@ -23,7 +23,7 @@
 
 - name: remove_member | Wait until the member's slot is gone
   community.postgresql.postgresql_query:
-    login_unix_socket: "{{ cluster_plan.postgresql_login.login_unix_socket }}"
+    login_unix_socket: /var/run/postgresql
     login_port: "{{ cluster_plan.ports.postgresql }}"
     login_user: postgres
     login_db: postgres

@@ -18,8 +18,6 @@
       holdfast.persistence.patroni_cluster_info:
       module_defaults:
         group/holdfast.persistence.patroni: "{{ cluster_plan.patroni.connection }}"
-      register: __patroni_found
-      until: __patroni_found is succeeded
       retries: "{{ cluster_plan.timing.patroni.ttl // 2 }}"
       delay: 2
       when: not ansible_check_mode

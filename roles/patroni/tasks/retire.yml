@@ -3,7 +3,7 @@
 # Users of applications that are gone can't log in any more. They stay, as they may own data.
 - name: retire | Look for users of applications that are gone
   community.postgresql.postgresql_query:
-    login_unix_socket: "{{ cluster_plan.postgresql_login.login_unix_socket }}"
+    login_unix_socket: /var/run/postgresql
     login_port: "{{ cluster_plan.ports.postgresql }}"
     login_user: postgres
     login_db: postgres
@@ -15,7 +15,7 @@
 
 - name: retire | Lock the users of applications that are gone
   community.postgresql.postgresql_query:
-    login_unix_socket: "{{ cluster_plan.postgresql_login.login_unix_socket }}"
+    login_unix_socket: /var/run/postgresql
     login_port: "{{ cluster_plan.ports.postgresql }}"
     login_user: postgres
     login_db: postgres
@@ -26,7 +26,7 @@
 # an ended session stays ended.
 - name: retire | End the sessions of applications that are gone
   community.postgresql.postgresql_query:
-    login_unix_socket: "{{ cluster_plan.postgresql_login.login_unix_socket }}"
+    login_unix_socket: /var/run/postgresql
     login_port: "{{ cluster_plan.ports.postgresql }}"
     login_user: postgres
     login_db: postgres

@@ -9,8 +9,6 @@
     login_password: "{{ lookup('holdfast.persistence._reveal', cluster_plan.postgresql_rewind_password) }}"
     ca_cert: "{{ cluster_plan.ca_cert }}"
     client_cert: "{{ cluster_plan.tls_dir }}/rewinder.pem"
-  register: __patroni_proof
-  until: __patroni_proof is succeeded
   # A replica's next attempt to connect comes after up to wal_retrieve_retry_interval (5 s).
   retries: 6
   delay: 5

@@ -130,6 +130,15 @@ def test_a_playbook_without_its_hosts_is_refused() -> None:
     ]
 
 
+def test_target_host_must_exist_and_match_the_tags() -> None:
+    def faults(host: str, *tags: str) -> list[str]:
+        return list(names.wrong_target(CONTRACTS["remove_node"], host, tags, {"all": ["a", "b"], "etcd": ["a"]}))
+
+    assert faults("b", "all") == faults("a", "etcd", "valkey") == []
+    assert faults("", "all") == ["remove_node_host is ''. Choose from a, b"]
+    assert faults("b", "etcd") == ["--tags etcd does not apply to b. Choose from host"]
+
+
 def test_a_tag_without_its_hosts_is_refused() -> None:
     groups = {"etcd": ["a"], "valkey": ["b"], "balancer": []}
     assert list(names.idle_tags(["etcd", "host", "all"], ["a"], groups)) == []

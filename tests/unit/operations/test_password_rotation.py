@@ -7,7 +7,10 @@ import itertools
 
 import pytest
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.operations.password_rotation import plan, weak_passwords
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.operations.password_rotation import (
+    plan,
+    weak_passwords,
+)
 from hypothesis import given
 from hypothesis import strategies as st
 

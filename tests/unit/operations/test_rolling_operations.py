@@ -5,7 +5,11 @@ from __future__ import annotations
 
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.operations import balancer_update, primary_restart, renumber
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.operations import (
+    balancer_update,
+    primary_restart,
+    renumber,
+)
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.operations.run import Run
 from hypothesis import given
 from hypothesis import strategies as st
@@ -15,7 +19,9 @@ SUBSETS = st.sets(st.sampled_from(HOSTS))
 
 
 @given(SUBSETS, SUBSETS, st.booleans(), st.booleans())
-def test_primary_restarts_only_behind_paused_pools(ignored: set[str], failing: set[str], pending: bool, check: bool) -> None:
+def test_primary_restarts_only_behind_paused_pools(
+    ignored: set[str], failing: set[str], pending: bool, check: bool
+) -> None:
     results: dict[str, dict[str, Any]] = {host: {} for host in ("db", *HOSTS)}
     results["db"]["__patroni_now"] = {"leader": "db", "pending_restart": ["db"] if pending else []}
     options = {"switchover_ignored_balancers": ignored, "switchover_hold": 15, "switchover_pause_timeout": 5}

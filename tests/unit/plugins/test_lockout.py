@@ -4,7 +4,7 @@
 from __future__ import annotations
 
 import pytest
-from ansible_collections.holdfast.persistence.plugins.filter._in_networks import in_networks
+from ansible_collections.holdfast.persistence.plugins.filter._lockout import in_networks
 
 
 @pytest.mark.parametrize(

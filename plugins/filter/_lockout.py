@@ -1,0 +1,79 @@
+# Copyright: the holdfast.persistence authors
+# Apache License 2.0 (see LICENSE) or, at your option,
+# GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
+# SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
+"""Filter that checks firewall rules against the operator's SSH connection."""
+
+from __future__ import annotations
+
+DOCUMENTATION = r"""
+name: _lockout
+short_description: Describe why the firewall would reject an SSH connection
+version_added: 0.3.0
+author: The holdfast.persistence authors (@holdfast)
+description:
+  - This filter is private to the collection. It can change or be removed in any release.
+positional: host
+options:
+  _input:
+    description: The value of E(SSH_CONNECTION), which is the client's address and port followed by the server's. Empty without SSH.
+    type: str
+    required: true
+  host:
+    description: The section C(host) of the host's plan.
+    type: dict
+    required: true
+"""
+
+EXAMPLES = r"""
+- name: Check that the operator can still log in
+  ansible.builtin.assert:
+    that: "'192.0.2.7 50000 192.0.2.1 22' | holdfast.persistence._lockout(cluster_plan.host) == ''"
+"""
+
+RETURN = r"""
+_value:
+  description: The problem and its remedy, or an empty string.
+  type: str
+"""
+
+import ipaddress
+from collections.abc import Callable, Iterable, Mapping
+from typing import Any
+
+
+def lockout(connection: str, host: Mapping[str, Any]) -> str:
+    """Return why host_firewall would reject a connection, or an empty string."""
+    if not connection:
+        return ""
+    source, *_others, port = connection.split()
+    networks = ["127.0.0.0/8", "::1", *(host["firewall_management"] if int(port) in host["management_ports"] else ())]
+    networks += [
+        network for entry in host["firewall_open"] if str(entry["port"]) == port for network in entry["networks"]
+    ]
+    if in_networks(source, networks):
+        return ""
+    return (
+        f"this run comes from {source} to port {port}, and host_firewall would admit only"
+        f" {', '.join(host['firewall_management']) or 'nobody'} to the ports {', '.join(map(str, host['management_ports']))}."
+        " Add the address to host_firewall_management, or the port to host_firewall_management_ports."
+    )
+
+
+def in_networks(address: str, networks: Iterable[str]) -> bool:
+    """Return whether one of the networks holds the address."""
+    return any(_holds(str(network), str(address)) for network in networks)
+
+
+def _holds(network: str, address: str) -> bool:
+    try:
+        return ipaddress.ip_address(address) in ipaddress.ip_network(network, strict=False)
+    except ValueError:
+        return False
+
+
+class FilterModule:
+    """The filters of this file, by name."""
+
+    def filters(self) -> dict[str, Callable[..., Any]]:
+        return {"_lockout": lockout}
