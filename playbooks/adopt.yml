@@ -156,7 +156,7 @@
     holdfast.persistence._postgresql_standalone: *standalone
     group/holdfast.persistence.patroni: "{{ hostvars[__adopt.__adopt_cluster.leader | default(groups['postgresql'][0])].cluster_plan.patroni.connection }}"
   tasks:
-    - name: Stop the standalone server once it has sent all WAL
+    - name: Stop the standalone server once all WAL is sent
       holdfast.persistence._postgresql_standalone:
         state: stopped
       register: __adopt_end

@@ -29,7 +29,7 @@
           mapping: "{{ __options.akka_azure_migrate_mapping }}"
           schema: "{{ __options.akka_azure_migrate_schema }}"
           snapshot_schema: "{{ __options.akka_azure_migrate_snapshot_schema }}"
-      register: __backup_result
+      register: __program_result
       changed_when: false
       check_mode: false
 
@@ -44,7 +44,7 @@
         snapshots_folder: "{{ __options.akka_azure_migrate_snapshots_folder }}"
         accept_adapters: "{{ __options.akka_azure_migrate_accept_adapters }}"
         mapping: "{{ __options.akka_azure_migrate_mapping }}"
-        known: "{{ __backup_result.output }}"
+        known: "{{ __program_result.output }}"
         folder: "{{ __options.akka_azure_migrate_dir or cluster_plan.secrets_dir ~ '/azure' }}"
       delegate_to: localhost
       vars:
@@ -93,8 +93,8 @@
     - name: Import and prove the archive
       ansible.builtin.import_tasks: _common/tasks/run_backup_program.yml
       vars:
-        __backup_command: events-import
-        __backup_request:
+        __program_command: events-import
+        __program_request:
           kind: akka
           folder: "{{ cluster_plan.backup.dir }}/azure"
           archive: "{{ __azure_read.label }}"

@@ -46,8 +46,8 @@
           parallel: "{{ __options.akka_export_parallel }}"
           rate: "{{ __options.akka_export_rate }}"
           source: "{{ __options.akka_export_source }}"
-      register: __backup_result
+      register: __program_result
 
     - name: Show what was written
       ansible.builtin.debug:
-        msg: "{{ __backup_result.output }}"
+        msg: "{{ __program_result.output }}"

@@ -44,15 +44,15 @@
         arguments: "{{ ['now', '--set', __backup_now_stamp.stdout, '--type', __options.backup_type, '--engines', __backup_now_engines | join(',')]
           + (['--upload'] if __options.backup_upload and cluster_plan.backup.stores_files else [])
           + (['--expire-protected'] if __options.confirm_expire == cluster_plan.name else []) }}"
-      register: __backup_result
+      register: __program_result
       when:
         - __backup_now_engines | length > 0
         - not ansible_check_mode
 
     - name: Show which backups were made
       ansible.builtin.debug:
-        msg: "{{ __backup_result.output }}"
-      when: __backup_result is changed
+        msg: "{{ __program_result.output }}"
+      when: __program_result is changed
 
     - name: Show which backups would be made
       ansible.builtin.debug:
@@ -61,7 +61,7 @@
 
     - name: Fail where no host has made anything
       ansible.builtin.assert:
-        that: ansible_play_hosts | map('extract', hostvars, '__backup_result') | select('changed') | length > 0
+        that: ansible_play_hosts | map('extract', hostvars, '__program_result') | select('changed') | length > 0
         fail_msg: >-
           Nothing was backed up: each of {{ ansible_play_hosts | join(', ') }} left the backup to the primary, and none of them is the primary.
           Find out who leads (status.yml), then run this playbook again.

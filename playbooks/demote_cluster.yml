@@ -40,11 +40,11 @@
         quiet: true
       run_once: true
 
-    - name: Check the other site, wait for its replication, and demote
+    - name: Check the other site, wait for replication, and demote
       holdfast.persistence._patroni_standby:
         state: standby
         upstream: "{{ {'port': cluster_plan.ports.postgresql} | combine(cluster_plan.patroni.standby_cluster) }}"
-        password: "{{ lookup('holdfast.persistence._reveal', cluster_plan.postgresql_rewind_password) }}"
+        rewind_password: "{{ lookup('holdfast.persistence._reveal', cluster_plan.postgresql_rewind_password) }}"
         port: "{{ cluster_plan.ports.postgresql }}"
       register: __role_change
       when: inventory_hostname == __asked_patroni.result.leader

@@ -54,8 +54,8 @@
           parallel: "{{ __options.events_export_parallel }}"
           rate: "{{ __options.events_export_rate }}"
           source: "{{ __options.events_export_source }}"
-      register: __backup_result
+      register: __program_result
 
     - name: Show what was written
       ansible.builtin.debug:
-        msg: "{{ __backup_result.output }}"
+        msg: "{{ __program_result.output }}"

@@ -48,8 +48,8 @@
     - name: Import the archive
       ansible.builtin.import_tasks: _common/tasks/run_backup_program.yml
       vars:
-        __backup_command: events-import
-        __backup_request:
+        __program_command: events-import
+        __program_request:
           kind: marten
           archive: "{{ __options.events_import_archive }}"
           database: "{{ __options.events_import_database }}"

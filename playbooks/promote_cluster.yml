@@ -37,12 +37,12 @@
         quiet: true
       run_once: true
 
-    - name: Check the other site, wait for its WAL, and promote
+    - name: Check the other site, wait for replication, and promote
       holdfast.persistence._patroni_standby:
         state: primary
         beside_primary: "{{ __options.promote_beside_primary }}"
         wait: "{{ __options.promote_wait }}"
-        password: "{{ lookup('holdfast.persistence._reveal', cluster_plan.postgresql_rewind_password) }}"
+        rewind_password: "{{ lookup('holdfast.persistence._reveal', cluster_plan.postgresql_rewind_password) }}"
         port: "{{ cluster_plan.ports.postgresql }}"
       register: __role_change
       when: inventory_hostname == __asked_patroni.result.leader

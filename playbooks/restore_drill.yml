@@ -35,9 +35,9 @@
         - name: Read the verdicts
           holdfast.persistence._backup_command:
             arguments: [catalogue]
-          register: __backup_result
+          register: __program_result
           changed_when: false
 
         - name: Show what is proven
           ansible.builtin.debug:
-            msg: "{{ __backup_result.output.summary }}"
+            msg: "{{ __program_result.output.summary }}"

@@ -23,7 +23,7 @@
   strategy: ansible.builtin.linear
   become: true
   vars:
-    __backup_request:
+    __program_request:
       source: "{{ __options.restore_source }}"
       database: "{{ __options.restore_database }}"
       into: "{{ __options.restore_into }}"
@@ -42,7 +42,7 @@
     - name: Restore
       ansible.builtin.import_tasks: _common/tasks/run_backup_program.yml
       vars:
-        __backup_command: restore
+        __program_command: restore
 
 - name: Close PostgreSQL to the backup host
   ansible.builtin.import_playbook: _common/restorer.yml

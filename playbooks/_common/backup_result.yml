@@ -8,5 +8,5 @@
   tasks:
     - name: Fail with the reason of the backup program
       ansible.builtin.fail:
-        msg: "{{ __backup_failure }}"
-      when: __backup_failure is defined
+        msg: "{{ __program_failure }}"
+      when: __program_failure is defined

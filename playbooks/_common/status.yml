@@ -11,7 +11,7 @@
       rules: "{{ __playbook != 'status' }}"
     holdfast.persistence._report: "{{ __report }}"
   tasks:
-    - name: Query every host, and each engine through the first host of its group
+    - name: Query every host, and each engine through one member
       holdfast.persistence._status:
       register: __status
 

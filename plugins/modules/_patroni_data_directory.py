@@ -181,6 +181,7 @@ def is_running(params: dict) -> bool:
 
 def digest(paths: list[str]) -> str:
     """Return one digest of those files that exist."""
+    # Release 0.2 wrote this value into config.yml. Another formula would reload every Patroni in an upgrade.
     contents = [_read(*os.path.split(path)) for path in paths if path and os.path.exists(path)]
     checksums = sorted(hashlib.sha1(content, usedforsecurity=False).hexdigest() for content in contents)
     return hashlib.sha256("".join(checksums).encode()).hexdigest()

@@ -26,7 +26,7 @@ options:
   upstream:
     description: For V(standby), the value of C(standby_cluster), with at least C(host) and C(port).
     type: dict
-  password:
+  rewind_password:
     description: Password of the user C(rewinder) at the other site.
     type: str
   beside_primary:
@@ -58,14 +58,20 @@ attributes:
 EXAMPLES = r"""
 - name: Promote the cluster
   holdfast.persistence._patroni_standby:
+    url: https://192.0.2.11:8008
+    ca_cert: /etc/ssl/holdfast/ca.crt
+    client_cert: /etc/ssl/holdfast/postgresql.pem
     state: primary
-    password: "{{ vault_rewind_password }}"
+    rewind_password: "{{ vault_rewind_password }}"
 
 - name: Replicate from another site
   holdfast.persistence._patroni_standby:
+    url: https://192.0.2.11:8008
+    ca_cert: /etc/ssl/holdfast/ca.crt
+    client_cert: /etc/ssl/holdfast/postgresql.pem
     state: standby
     upstream: {host: 198.51.100.11, port: 5432}
-    password: "{{ vault_rewind_password }}"
+    rewind_password: "{{ vault_rewind_password }}"
 """
 
 RETURN = r"""
@@ -140,7 +146,7 @@ class RoleChange:
         return f"{cluster.leader.name} is already the leader of a {state} cluster: nothing to do."
 
     def _remote(self, upstream: Mapping[str, Any]) -> dict[str, Any]:
-        login = {"user": "rewinder", "password": self._params["password"], **verified_tls(self._params)}
+        login = {"user": "rewinder", "password": self._params["rewind_password"], **verified_tls(self._params)}
         return {"host": upstream["host"], "port": upstream.get("port", 5432), **login}
 
     def _promote(self, leader: str) -> str:
@@ -193,7 +199,7 @@ def main() -> None:
         argument_spec=argument_spec(
             state={"type": "str", "choices": ["primary", "standby"], "required": True},
             upstream={"type": "dict"},
-            password={"type": "str", "no_log": True},
+            rewind_password={"type": "str", "no_log": True},
             beside_primary={"type": "bool", "default": False},
             checkpoint={"type": "str"},
             wait={"type": "float", "default": 60},

@@ -57,4 +57,5 @@
     - name: demand | Apply the configuration
       ansible.builtin.include_tasks: configure.yml
       vars:
+        # The plan belongs to all roles, so it has no prefix of this one.
         cluster_plan: "{{ __patroni_resolved.plans[inventory_hostname] }}" # noqa: var-naming[no-role-prefix]

@@ -7,6 +7,7 @@
   block:
     - name: Inspect the host
       holdfast.persistence._host_probe:
+      # The role `cluster` takes this result instead of probing again.
       register: cluster_probe # noqa: var-naming[no-role-prefix]
 
     - name: Check that the required packages are available
