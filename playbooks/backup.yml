@@ -52,7 +52,7 @@
     - name: Show which backups were made
       ansible.builtin.debug:
         msg: "{{ __program_result.output }}"
-      when: __program_result is changed
+      when: __program_result.output is defined
 
     - name: Show which backups would be made
       ansible.builtin.debug:

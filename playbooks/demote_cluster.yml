@@ -32,7 +32,8 @@
           - __asked_patroni.result.standby or cluster_plan.patroni.standby_cluster.host is defined
           - __asked_patroni.result.standby or ansible_check_mode or __options.confirm_demote == cluster_plan.name
         fail_msg: >-
-          Nothing was changed. The leader is '{{ __asked_patroni.result.leader | default('') }}'; the hosts that answer are {{ ansible_play_hosts | join(', ') }};
+          Nothing was changed. The leader is '{{ __asked_patroni.result.leader | default('') }}';
+          the hosts that answer are {{ ansible_play_hosts | join(', ') }};
           patroni_standby_cluster.host is '{{ cluster_plan.patroni.standby_cluster.host | default('') }}', confirm_demote '{{ __options.confirm_demote }}'.
           This playbook ends all writes of the cluster '{{ cluster_plan.name }}'.
           Declare in patroni_standby_cluster which server the cluster is to follow, then run

@@ -31,7 +31,8 @@
           - __asked_patroni.result.leader | default('') in ansible_play_hosts
           - not __asked_patroni.result.standby or ansible_check_mode or __options.confirm_promote == cluster_plan.name
         fail_msg: >-
-          Nothing was changed. The leader is '{{ __asked_patroni.result.leader | default('') }}'; the hosts that answer are {{ ansible_play_hosts | join(', ') }};
+          Nothing was changed. The leader is '{{ __asked_patroni.result.leader | default('') }}';
+          the hosts that answer are {{ ansible_play_hosts | join(', ') }};
           confirm_promote is '{{ __options.confirm_promote }}'. This playbook makes the standby cluster take writes. Make sure that the site that
           led is off or demoted (demote_cluster.yml), then run this playbook again with: -e confirm_promote={{ cluster_plan.name }}
         quiet: true
