@@ -1,9 +1,15 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
 # `check` switches the WAL segment and waits until it is archived, which check mode must not do.
-- name: verify | Check that WAL reaches every repository and that every member is reachable
-  ansible.builtin.command:
-    argv: [runuser, --user, postgres, --, pgbackrest, "--stanza={{ cluster_plan.name }}", --log-level-console=warn, check]
-    chdir: /
+# Of two checks that switch at the same moment, one can wait for a segment that nothing fills, so backup hosts and members take turns.
+# `raw` saves a Python process on every host, which would cost more than the check.
+- name: verify | Check that WAL reaches the backup host's repositories and that every member is reachable
+  ansible.builtin.raw: &check env --chdir=/ runuser --user postgres -- pgbackrest --stanza={{ cluster_plan.name | quote }} --log-level-console=warn check
   changed_when: false
-  when: cluster_plan.pgbackrest.can_check and not ansible_check_mode
+  throttle: 1
+  when: cluster_plan.pgbackrest.can_check and 'backup' in group_names and not ansible_check_mode
+
+- name: verify | Check that every member reaches every repository
+  ansible.builtin.raw: *check
+  changed_when: false
+  when: cluster_plan.pgbackrest.can_check and 'backup' not in group_names and not ansible_check_mode
