@@ -32,9 +32,9 @@ action_groups:
     - valkey_replication_check
     - valkey_restore
     - valkey_slots
-# Modules that can take long tell how far they are: plugins/action/_progress.py runs them.
 plugin_routing:
   modules:
+    # Modules that can take long report their progress.
     akka_export: &long
       action_plugin: holdfast.persistence._progress
     akka_import: *long
@@ -48,3 +48,43 @@ plugin_routing:
     valkey_cluster: *long
     valkey_restore: *long
     valkey_slots: *long
+    # All others only get the bytecode cache.
+    _akka_azure_migrate: &short
+      action_plugin: holdfast.persistence._module
+    _apt_backports: *short
+    _apt_release: *short
+    backup_info: *short
+    backup_schedule: *short
+    _cluster_facts: *short
+    endpoint_check: *short
+    etcd_auth: *short
+    etcd_cluster_info: *short
+    etcd_member: *short
+    etcd_space: *short
+    haproxy_info: *short
+    _package_status: *short
+    patroni_config: *short
+    _patroni_data_directory: *short
+    patroni_member: *short
+    _patroni_standby: *short
+    patroni_switchover: *short
+    pgbackrest_stanza: *short
+    pgbouncer_info: *short
+    pgbouncer_pool: *short
+    _postgresql_lock_delay: *short
+    postgresql_objects: *short
+    postgresql_passwords: *short
+    postgresql_replication_check: *short
+    postgresql_session_defaults: *short
+    _postgresql_settings: *short
+    _postgresql_standalone: *short
+    _postgresql_upgrade_copy: *short
+    _service_apply: *short
+    valkey_cluster_info: *short
+    _valkey_config: *short
+    valkey_failover: *short
+    _valkey_flush: *short
+    valkey_forget: *short
+    _valkey_identity: *short
+    valkey_meet: *short
+    valkey_replication_check: *short

@@ -4,6 +4,7 @@ major_changes:
     site - the inventory is resolved once, in Python, and each role makes a few module calls. Every run converges all roles. The
     cache that skipped them is removed, also from the hosts.
 minor_changes:
+  - With pipelining, modules keep their bytecode in ``/run/holdfast-bytecode`` on the hosts, and start in about 60% of the time.
   - patroni_cluster_info - new option ``wake``, with which a new cluster forms faster.
   - >-
     patroni - users, databases, memberships, extensions and privileges are reconciled in one call, by the new module
@@ -37,5 +38,8 @@ deprecated_features:
   - >-
     site - ``site_all_tiers`` and ``site_all_tiers_after`` have no effect, and print a warning.
 bugfixes:
+  - >-
+    pgbackrest - ``site.yml`` and ``update.yml`` could fail after 60 s when the backup host and the primary checked archiving at the
+    same moment.
   - rotate_passwords - a weak password in a ``.next`` file is now also rejected for Valkey.
   - valkey - ACL users that were changed by hand after a restart of the server were not repaired.

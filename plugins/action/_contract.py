@@ -6,6 +6,7 @@
 
 from __future__ import annotations
 
+import gc
 import os
 from pathlib import Path
 
@@ -27,6 +28,10 @@ DISPLAY = Display()
 COLLECTION = Path(os.path.realpath(__file__)).parents[2]
 NAMESPACE = "holdfast.persistence."
 DEPRECATED = ("site_all_tiers", "site_all_tiers_after")
+
+# Ansible imports this action in its main process at the start of every playbook, and forks a worker for each task and host.
+# A garbage collection in a worker would scan, and thereby copy, everything it has inherited (see gc.freeze in Python's documentation).
+os.register_at_fork(after_in_child=gc.freeze)
 
 
 class ActionModule(ActionBase):

@@ -11,7 +11,6 @@ import os
 import re
 
 from ansible.errors import AnsibleActionFail, AnsibleError
-from ansible.plugins.action import ActionBase
 
 from ..module_utils.refusal import Refusal
 from ..modules._endpoints import ARGUMENTS
@@ -20,6 +19,7 @@ from ..plugin_utils.applications.access import Actors, Application, Postgresql, 
 from ..plugin_utils.applications.model import EVENT_STORES, GROUP, JOURNALS, entries
 from ..plugin_utils.applications.stores import daemon_pool
 from ..plugin_utils.model import reveal, variables
+from ..plugin_utils.remote import RemoteAction
 from ..plugin_utils.tls.store import read_if_there, write_whole
 
 # What an application gets of its certificate: the file in the folder, and its ending among the clients' files.
@@ -31,7 +31,7 @@ OTHER_FORMS = {"client.der": ".der", "client.p12": ".p12", "client.p12.password"
 VERIFIER = re.compile(r"SCRAM-SHA-256\$|#[0-9a-f]{64}\Z")
 
 
-class ActionModule(ActionBase):
+class ActionModule(RemoteAction):
     """Reads the inventory on the controller, logs in from the task's host, writes on the controller."""
 
     TRANSFERS_FILES = False

@@ -13,7 +13,6 @@ import pwd
 import yaml
 from ansible import template
 from ansible.errors import AnsibleActionFail, AnsibleError
-from ansible.plugins.action import ActionBase
 
 from ..module_utils.inventory.model import Host
 from ..module_utils.refusal import Refusal
@@ -22,6 +21,7 @@ from ..plugin_utils.arguments import documented
 from ..plugin_utils.export import document
 from ..plugin_utils.export.plan import plan
 from ..plugin_utils.model import definitions
+from ..plugin_utils.remote import RemoteAction
 from ..plugin_utils.templates import plain
 
 # How Ansible reaches a host, but for passwords.
@@ -41,7 +41,7 @@ CONNECTION = (
 PASSWORDS = ("ansible_password", "ansible_ssh_pass", "ansible_become_password", "ansible_become_pass")
 
 
-class ActionModule(ActionBase):
+class ActionModule(RemoteAction):
     """Runs on the controller alone; the task is delegated to localhost, where the files are written."""
 
     TRANSFERS_FILES = False

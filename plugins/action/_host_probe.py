@@ -9,14 +9,13 @@ from __future__ import annotations
 import contextlib
 import time
 
-from ansible.plugins.action import ActionBase
-
 from ..module_utils.refusal import Refusal
 from ..plugin_utils.model import monitoring, variables
 from ..plugin_utils.preflight import clock
+from ..plugin_utils.remote import RemoteAction
 
 
-class ActionModule(ActionBase):
+class ActionModule(RemoteAction):
     """Runs the module, then reads the host's clock once more over the warm connection, which bounds it tighter."""
 
     def run(self, tmp=None, task_vars=None):

@@ -12,7 +12,6 @@ import pwd
 
 import yaml
 from ansible.errors import AnsibleActionFail, AnsibleError
-from ansible.plugins.action import ActionBase
 
 from ..module_utils.refusal import Refusal, Refusals
 from ..modules._kubernetes_manifests import DOCUMENTATION
@@ -21,6 +20,7 @@ from ..plugin_utils.kubernetes import render
 from ..plugin_utils.kubernetes.model import Postgresql, Tier, Valkey
 from ..plugin_utils.model import patroni, reveal, secrets, variables
 from ..plugin_utils.model.cluster import Facts
+from ..plugin_utils.remote import RemoteAction
 from ..plugin_utils.templates import plain
 from ..plugin_utils.tls.certificates import IMPORT_ERROR, DesiredState
 from ..plugin_utils.tls.store import Store, Terms, read_if_there
@@ -41,7 +41,7 @@ POOLS = {
 }
 
 
-class ActionModule(ActionBase):
+class ActionModule(RemoteAction):
     """Runs on the controller alone; the task is delegated to localhost, where the files are written."""
 
     TRANSFERS_FILES = False

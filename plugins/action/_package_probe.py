@@ -6,13 +6,12 @@
 
 from __future__ import annotations
 
-from ansible.plugins.action import ActionBase
-
 from ..module_utils.refusal import Refusal
 from ..plugin_utils.model import machine, variables
+from ..plugin_utils.remote import RemoteAction
 
 
-class ActionModule(ActionBase):
+class ActionModule(RemoteAction):
     """Takes the packages from the cluster model, and runs the module if any are missing."""
 
     def run(self, tmp=None, task_vars=None):

@@ -13,11 +13,11 @@ import time
 from threading import Event, Thread
 
 from ansible.errors import AnsibleError
-from ansible.plugins.action.normal import ActionModule as Normal
 from ansible.utils.display import Display
 
 from ..module_utils.figures import span
 from ..module_utils.status.targets import single_query
+from ._module import ActionModule as Normal
 
 DISPLAY = Display()
 # From one question to the next. A line comes at least every 10 s: an answer takes a moment.

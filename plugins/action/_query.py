@@ -7,13 +7,13 @@
 from __future__ import annotations
 
 from ansible.errors import AnsibleActionFail, AnsibleConnectionFailure
-from ansible.plugins.action import ActionBase
 
 from ..modules._query import DOCUMENTATION
 from ..plugin_utils.arguments import documented
+from ..plugin_utils.remote import RemoteAction
 
 
-class ActionModule(ActionBase):
+class ActionModule(RemoteAction):
     """Runs a reading module with the options of each candidate until it succeeds; see the module `_query`."""
 
     def run(self, tmp=None, task_vars=None):

@@ -14,14 +14,14 @@ import socket
 import time
 
 from ansible import context
-from ansible.plugins.action import ActionBase
 
 from ..modules._run_lock import ARGUMENTS
+from ..plugin_utils.remote import RemoteAction
 
 RENEWED_AFTER = 10
 
 
-class ActionModule(ActionBase):
+class ActionModule(RemoteAction):
     """Runs the module as this run; where it took the lock now, a process of its own renews it until the run is over."""
 
     def run(self, tmp=None, task_vars=None):

@@ -10,10 +10,10 @@ import datetime
 import os
 
 from ansible.errors import AnsibleActionFail
-from ansible.plugins.action import ActionBase
 
 from ..module_utils.refusal import Refusal
 from ..modules._secrets_recovery import ARGUMENTS
+from ..plugin_utils.remote import RemoteAction
 from ..plugin_utils.secrets.found import is_same, secrets
 from ..plugin_utils.tls.recovery import recover
 from ..plugin_utils.tls.store import Terms, read_if_there, write_whole
@@ -39,7 +39,7 @@ def keep(folder: str, found: dict[str, str], check_mode: bool) -> list[str]:
     return written
 
 
-class ActionModule(ActionBase):
+class ActionModule(RemoteAction):
     """The action plugin."""
 
     TRANSFERS_FILES = False

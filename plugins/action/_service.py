@@ -10,7 +10,6 @@ import json
 from pathlib import Path
 
 from ansible.errors import AnsibleActionFail
-from ansible.plugins.action import ActionBase
 from ansible.template import trust_as_template
 
 from ..module_utils.programs.layout import VERSION, command_text, path_of
@@ -19,12 +18,13 @@ from ..modules._service import DOCUMENTATION
 from ..plugin_utils.arguments import documented
 from ..plugin_utils.model.reveal import Secrets
 from ..plugin_utils.programs import collection
+from ..plugin_utils.remote import RemoteAction
 
 UNITS = "/etc/systemd/system"
 ARGUMENTS = documented(DOCUMENTATION)
 
 
-class ActionModule(ActionBase):
+class ActionModule(RemoteAction):
     """Prepares everything on the controller, so that the host runs one module."""
 
     TRANSFERS_FILES = False
@@ -33,7 +33,8 @@ class ActionModule(ActionBase):
         super().run(tmp, task_vars)
         _spec, options = self.validate_argument_spec(ARGUMENTS)
         arguments = {name: entries(options[name]) for name in ("files", "units")}
-        arguments |= {name: list(options[name]) for name in ("absent_units", "absent_paths")} | {"programs": []}
+        arguments |= {name: list(options[name]) for name in ("absent_units", "absent_paths")}
+        arguments |= {"kernel_settings": dict(options["kernel_settings"]), "programs": []}
         try:
             for program in entries(options["programs"]):
                 present = program.get("state", "present") == "present"

@@ -10,15 +10,15 @@ import gc
 import json
 
 from ansible.errors import AnsibleActionFail, AnsibleConnectionFailure
-from ansible.plugins.action import ActionBase
 
 from ..module_utils.refusal import Refusal
 from ..module_utils.status.targets import questions, single_query
 from ..plugin_utils.model.reveal import Secrets
+from ..plugin_utils.remote import RemoteAction
 from ._query import reason, rows
 
 
-class ActionModule(ActionBase):
+class ActionModule(RemoteAction):
     """Runs the module once with all questions that are this host's."""
 
     def run(self, tmp=None, task_vars=None):

@@ -9,14 +9,14 @@ from __future__ import annotations
 import datetime
 
 from ansible.errors import AnsibleActionFail
-from ansible.plugins.action import ActionBase
 
 from ..module_utils.refusal import Refusal, Refusals
+from ..plugin_utils.remote import RemoteAction
 from ..plugin_utils.tls.certificates import IMPORT_ERROR
 from ..plugin_utils.tls.rotation import strangers
 
 
-class ActionModule(ActionBase):
+class ActionModule(RemoteAction):
     """The action plugin."""
 
     def run(self, tmp=None, task_vars=None):

@@ -10,10 +10,10 @@ import datetime
 import os
 
 from ansible.errors import AnsibleActionFail
-from ansible.plugins.action import ActionBase
 
 from ..module_utils.refusal import Refusals
 from ..modules._tls_files import ARGUMENTS
+from ..plugin_utils.remote import RemoteAction
 from ..plugin_utils.tls import revocation
 from ..plugin_utils.tls.certificates import IMPORT_ERROR, DesiredState
 from ..plugin_utils.tls.store import Outcome, Store, Terms, foreign
@@ -71,7 +71,7 @@ def to_files(params: dict, outcome: Outcome) -> tuple[list[dict], list[str]]:
     return files, pending
 
 
-class ActionModule(ActionBase):
+class ActionModule(RemoteAction):
     """The action plugin."""
 
     TRANSFERS_FILES = False

@@ -50,6 +50,12 @@ options:
     type: list
     elements: raw
     default: []
+  kernel_settings:
+    description:
+      - Values for the running kernel, by sysctl name or by absolute path below C(/sys).
+      - Settings that the machine does not allow to change, as in a container, cause one warning.
+    type: dict
+    default: {}
   absent_units:
     description: Units to stop and disable.
     type: list

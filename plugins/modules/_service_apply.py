@@ -53,6 +53,10 @@ options:
     type: list
     elements: dict
     default: []
+  kernel_settings:
+    description: See O(holdfast.persistence._service#module:kernel_settings).
+    type: dict
+    default: {}
   absent_units:
     description: Units to stop and disable first.
     type: list
@@ -110,6 +114,7 @@ from ansible.module_utils.basic import AnsibleModule
 
 from ..module_utils.files.content import make_folders, read_text, sync
 from ..module_utils.files.reconcile import FILE, keep_files
+from ..module_utils.kernel.reconcile import keep_settings
 from ..module_utils.programs.disk import read_build
 from ..module_utils.programs.folder import FILE_MODE, Build, diff_of, differences
 from ..module_utils.programs.layout import FOLDER, VERSION, path_of
@@ -242,18 +247,19 @@ def keep_units(module: AnsibleModule, pending: list[str]) -> tuple[dict[str, Any
 
 
 def run(module: AnsibleModule) -> dict[str, Any]:
-    """Remove what is absent, then apply programs, files and units in this order. Raises Refusal and OSError."""
+    """Remove what is absent, then apply programs, files, kernel settings and units in this order. Raises Refusal and OSError."""
     params = module.params
     removed = remove_all(module, params["absent_units"], params["absent_paths"])
     folders = keep_folders(module)
     files = keep_files(module, params["files"])
+    kernel = keep_settings(module, params["kernel_settings"])
     if (files["changed"] or folders["changed"]) and params["units"]:
         # A file that changed just before its unit started would count as not loaded.
         time.sleep(CLOCK_GRAIN)
     versions = [f"{path_of(name)}/{VERSION}" for name in folders["replaced"]]
     units, deferred = keep_units(module, [*files["changed_paths"], *versions])
     remains = remove_all(module, [], folders["remains"])
-    changes = [part for part in (removed, *units.values(), remains) if part["changed"]]
+    changes = [part for part in (removed, kernel, *units.values(), remains) if part["changed"]]
     return {
         "changed": bool(folders["changed"] or files["changed"] or changes),
         "changed_paths": files["changed_paths"],
@@ -285,6 +291,7 @@ def main() -> None:
             "programs": {"type": "list", "elements": "dict", "default": [], "options": program},
             "files": {"type": "list", "elements": "dict", "default": [], "options": FILE},
             "units": {"type": "list", "elements": "dict", "default": []},
+            "kernel_settings": {"type": "dict", "default": {}},
             "absent_units": {"type": "list", "elements": "str", "default": []},
             "absent_paths": {"type": "list", "elements": "path", "default": []},
         },

@@ -43,7 +43,8 @@ def test_imports_follow_the_layers() -> None:
 
 
 def test_module_utils_has_only_what_runs_on_hosts() -> None:
-    used = {name for program in PROGRAMS for name in program.imported(FILES)}
+    # The actions send the bytecode cache ahead of a module.
+    used = {"module_utils/bytecode", *(name for program in PROGRAMS for name in program.imported(FILES))}
     for name in [*used, *(name for name in FILES if name.startswith("modules/"))]:
         used |= rooms.closure(name, FILES)
     assert [

@@ -34,6 +34,7 @@
       - path: /etc/chrony/chrony.conf
         template: chrony.conf.j2
         only_if: "{{ cluster_plan.host.time_sync and cluster_plan.host.time_servers | length > 0 }}"
+    kernel_settings: "{{ cluster_plan.host.sysctl | combine(cluster_plan.host.hugepages) }}"
     units:
       - {name: chrony.service, enabled: true, restart_on: [/etc/chrony/chrony.conf], only_if: "{{ cluster_plan.host.time_sync }}"}
       # A backup host has Valkey's package only for restores and drills.
@@ -47,10 +48,6 @@
         defer: [daemon_reload, enable, disable, start, stop, restart, reload]
         only_if: "{{ cluster_plan.host.has_rules or cluster_plan.host.had_rules }}"
   register: __host_configured
-
-- name: Apply the kernel settings
-  holdfast.persistence._kernel_settings:
-    settings: "{{ cluster_plan.host.sysctl | combine(cluster_plan.host.hugepages) }}"
 
 - name: Report firewall rules that differ from their file
   ansible.builtin.debug:

@@ -16,5 +16,6 @@
       - /etc/apt/sources.list.d/holdfast-backports.sources
       - /etc/apt/preferences.d/holdfast-backports
       - /run/holdfast
+      - /run/holdfast-bytecode
       - "{{ __host_firewall_kept }}"
       - /var/lib/holdfast/settled.json

@@ -68,8 +68,8 @@ def test_a_module_shows_two_examples_with_names(path: Path) -> None:
     assert len(names) >= 2
     assert all(names)
     assert len(set(names)) == len(names)
-    # No task calls _progress, to which other modules are routed.
-    assert any(PREFIX + path.stem in task for task in examples) or path.stem == "_progress"
+    # No task calls the actions to which other modules are routed.
+    assert any(PREFIX + path.stem in task for task in examples) or path.stem in ("_module", "_progress")
 
 
 @pytest.mark.parametrize("path", MODULES, ids=lambda path: path.stem)

@@ -23,7 +23,7 @@ def _run(monkeypatch):
                 raise answer
             return answer
 
-        monkeypatch.setattr(ask.ActionBase, "run", lambda _self, tmp, task_vars: {})
+        monkeypatch.setattr(ask.RemoteAction, "run", lambda _self, tmp, task_vars: {})
         monkeypatch.setattr(ActionModule, "_execute_module", execute)
         monkeypatch.setattr(
             ActionModule,

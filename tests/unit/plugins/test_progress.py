@@ -14,10 +14,14 @@ ROOT = Path(__file__).resolve().parents[3]
 ROUTES = yaml.safe_load((ROOT / "meta/runtime.yml").read_text(encoding="utf-8"))["plugin_routing"]["modules"]
 
 
-def test_the_modules_that_tell_are_there() -> None:
-    assert all((ROOT / f"plugins/modules/{name}.py").exists() for name in ROUTES)
-    assert {tuple(route.items()) for route in ROUTES.values()} == {
-        (("action_plugin", "holdfast.persistence._progress"),)
+def test_every_module_without_an_action_is_routed() -> None:
+    modules, actions = (
+        {path.stem for path in (ROOT / "plugins" / kind).glob("*.py")} for kind in ("modules", "action")
+    )
+    assert set(ROUTES) == modules - actions
+    assert {route["action_plugin"] for route in ROUTES.values()} == {
+        "holdfast.persistence._module",
+        "holdfast.persistence._progress",
     }
 
 

@@ -19,7 +19,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.refusal impor
 from ansible_collections.holdfast.persistence.plugins.modules import _service_apply as service_apply
 
 Run = Callable[..., dict[str, Any]]
-EMPTY: dict[str, Any] = {"files": [], "units": [], "absent_units": [], "absent_paths": []}
+EMPTY: dict[str, Any] = {"files": [], "units": [], "kernel_settings": {}, "absent_units": [], "absent_paths": []}
 
 
 def program(text: str, version: str = "0.2.0") -> dict[str, str]:

@@ -1,0 +1,85 @@
+# SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
+"""A bytecode cache for module payloads, which Python does not keep for ZIP archives.
+
+Ansible sends a module and its imports as source code in a ZIP archive. zipimport compiles each file twice, once to find its name and
+once to run it (CPython 3.11 to 3.13). That is 40 percent of what a short module costs on a host.
+
+plugin_utils/remote.py puts this file in front of the payload, so it can import only the standard library.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import hashlib
+import importlib.util
+import marshal
+import os
+import sys
+import types
+import zipimport
+
+# Only root can create entries in /run, and a reboot empties it.
+DIRECTORY = "/run/holdfast-bytecode"
+
+
+class Importer(zipimport.zipimporter):
+    """Imports from a payload, compiling only source code that the cache does not have."""
+
+    directory: str | None = None
+
+    def get_filename(self, fullname: str) -> str:
+        """Return the path of a module's source code. Raises ZipImportError if the archive has no such module."""
+        base = os.path.join(self.archive, self.prefix, fullname.rpartition(".")[2])
+        return os.path.join(base, "__init__.py") if self.is_package(fullname) else f"{base}.py"
+
+    def get_code(self, fullname: str) -> types.CodeType:
+        """Return a module's code. Raises ZipImportError and SyntaxError."""
+        path = self.get_filename(fullname)
+        return compiled(self.get_data(path), path, self.directory)
+
+
+def compiled(source: bytes, path: str, directory: str | None) -> types.CodeType:
+    """Compile the source code of the file at path, or read the result from the cache directory. Raises SyntaxError.
+
+    An entry is named after its content, so it never becomes stale. A cache that cannot be read or written costs only time.
+    """
+    if directory is None:
+        return compile(source, path, "exec", dont_inherit=True)
+    key = hashlib.sha256(importlib.util.MAGIC_NUMBER + bytes([sys.flags.optimize]) + source).hexdigest()
+    entry = os.path.join(directory, key)
+    with contextlib.suppress(OSError, EOFError, ValueError, TypeError), open(entry, "rb") as stream:
+        return relocated(marshal.loads(stream.read()), path)
+    code = compile(source, path, "exec", dont_inherit=True)
+    with contextlib.suppress(OSError):
+        with open(f"{entry}.{os.getpid()}", "wb") as output:
+            marshal.dump(code, output)
+        os.replace(output.name, entry)
+    return code
+
+
+def relocated(code: types.CodeType, path: str) -> types.CodeType:
+    """Return code with another file name. Each payload has a new path, which tracebacks and deprecation warnings need."""
+    constants = (relocated(one, path) if isinstance(one, types.CodeType) else one for one in code.co_consts)
+    return code.replace(co_filename=path, co_consts=tuple(constants))
+
+
+def private(directory: str) -> str | None:
+    """Create a directory and return it, or None unless it belongs to this user and nobody else has access."""
+    with contextlib.suppress(OSError):
+        os.makedirs(directory, mode=0o700, exist_ok=True)
+        status = os.lstat(directory)
+        if status.st_uid == os.geteuid() and not status.st_mode & 0o077:
+            return directory
+    return None
+
+
+def install(directory: str = DIRECTORY) -> None:
+    """Use Importer for Ansible's payloads in this process."""
+    Importer.directory = private(directory)
+
+    def hook(path: str) -> Importer:
+        if "_payload.zip" not in path:
+            raise ImportError("not a payload", path=path)
+        return Importer(path)
+
+    sys.path_hooks.insert(0, hook)

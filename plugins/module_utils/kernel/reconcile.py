@@ -1,0 +1,59 @@
+# SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
+"""Applies settings to the running kernel."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Mapping
+from typing import Any
+
+from ansible.module_utils.basic import AnsibleModule
+
+from ..refusal import Refusal
+from .settings import REFUSALS, Setting, current, explain, to_setting
+
+
+def read(setting: Setting) -> str:
+    """Return the value in force. Raises OSError."""
+    with open(setting.path, encoding="utf-8") as stream:
+        return current(stream.read())
+
+
+def write(setting: Setting, check_mode: bool) -> None:
+    """Write the desired value, or in check mode only see whether the file is writable. Raises OSError."""
+    if check_mode:
+        os.close(os.open(setting.path, os.O_WRONLY))
+        return
+    with open(setting.path, "w", encoding="utf-8") as stream:
+        stream.write(setting.value + "\n")
+
+
+def keep_settings(module: AnsibleModule, settings: Mapping[str, object]) -> dict[str, Any]:
+    """Write the settings that differ, and return `changed` and `diff`.
+
+    Settings that the machine does not allow to change, as in a container, cause one warning. Raises Refusal for an invalid name or value.
+    """
+    before: dict[str, str] = {}
+    after: dict[str, str] = {}
+    skipped: dict[str, str] = {}
+    for name, value in settings.items():
+        try:
+            setting = to_setting(name, value)
+            found = read(setting)
+            if found == setting.value:
+                continue
+            write(setting, module.check_mode)
+        except ValueError as error:
+            raise Refusal(str(error), "Correct host_sysctl or host_sysctl_extra") from None
+        except OSError as error:
+            if error.errno not in REFUSALS:
+                raise Refusal(
+                    f"{name}: the kernel rejects the value {setting.value!r}: {error.strerror}",
+                    "Correct host_sysctl or host_sysctl_extra",
+                ) from error
+            skipped[name] = REFUSALS[error.errno]
+            continue
+        before[name], after[name] = found, setting.value
+    if skipped:
+        module.warn(explain(skipped))
+    return {"changed": bool(after), "diff": {"before": before, "after": after}}
