@@ -49,7 +49,7 @@
         msg: "{{ __recovered.written | join(', ') or 'Nothing was missing.' }}"
 
 - name: See that nothing is missing
-  ansible.builtin.import_playbook: preflight.yml
+  ansible.builtin.import_playbook: _common/preflight.yml
 
 - name: Make the secrets that no host uses yet, and show what comes next
   hosts: "all{{ ['standalone', 'application'] | select('in', groups) | map('regex_replace', '^', ':!') | join }}"

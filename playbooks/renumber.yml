@@ -8,7 +8,7 @@
     __playbook: renumber
 
 - name: Refuse what cannot work, before anything changes
-  ansible.builtin.import_playbook: preflight.yml
+  ansible.builtin.import_playbook: _common/preflight.yml
   vars:
     __mended_rules: [address_moved]
 

@@ -11,7 +11,7 @@
   ansible.builtin.import_playbook: _replace_node/check.yml
 
 - name: Refuse an inventory that could not be built again, before anything changes
-  ansible.builtin.import_playbook: preflight.yml
+  ansible.builtin.import_playbook: _common/preflight.yml
 
 - name: One run at a time
   ansible.builtin.import_playbook: _common/lock.yml

@@ -45,8 +45,11 @@
   strategy: ansible.builtin.linear
   become: true
   any_errors_fatal: true
-  roles:
-    - role: holdfast.persistence.tls
+  tasks:
+    - name: Apply the role tls
+      ansible.builtin.import_role:
+        name: holdfast.persistence.tls
+        rolespec_validate: false
 
 # New certificates are read for every connection, the trusted ones at the start only.
 - name: See who leads etcd
@@ -76,8 +79,11 @@
   strategy: ansible.builtin.linear
   become: true
   any_errors_fatal: true
-  roles:
-    - role: holdfast.persistence.etcd
+  tasks:
+    - name: Apply the role etcd
+      ansible.builtin.import_role:
+        name: holdfast.persistence.etcd
+        rolespec_validate: false
 
 - name: Leader of etcd
   hosts: __rotate_etcd_leader
@@ -85,8 +91,11 @@
   strategy: ansible.builtin.linear
   become: true
   any_errors_fatal: true
-  roles:
-    - role: holdfast.persistence.etcd
+  tasks:
+    - name: Apply the role etcd
+      ansible.builtin.import_role:
+        name: holdfast.persistence.etcd
+        rolespec_validate: false
 
 - name: The other servers, one host at a time
   hosts: "all{{ ['standalone', 'application'] | select('in', groups) | map('regex_replace', '^', ':!') | join }}"
@@ -107,16 +116,19 @@
     - name: Backups
       ansible.builtin.include_role:
         name: holdfast.persistence.pgbackrest
+        rolespec_validate: false
       when: group_names | intersect(['postgresql', 'backup']) | length > 0
 
     - name: Pools
       ansible.builtin.include_role:
         name: holdfast.persistence.pgbouncer
+        rolespec_validate: false
       when: "'balancer' in group_names"
 
     - name: Routing
       ansible.builtin.include_role:
         name: holdfast.persistence.haproxy
+        rolespec_validate: false
       when: "'balancer' in group_names"
 
     - name: Valkey
@@ -128,6 +140,7 @@
     - name: Metrics and alerts
       ansible.builtin.include_role:
         name: holdfast.persistence.monitoring
+        rolespec_validate: false
       when: cluster_plan.monitoring.enabled
 
     - name: Prove that every server shows the right certificate

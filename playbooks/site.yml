@@ -7,7 +7,7 @@
     __playbook: site
 
 - name: Refuse what cannot work, before anything changes
-  ansible.builtin.import_playbook: preflight.yml
+  ansible.builtin.import_playbook: _common/preflight.yml
 
 - name: One run at a time
   ansible.builtin.import_playbook: _common/lock.yml

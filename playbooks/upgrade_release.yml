@@ -15,7 +15,7 @@
   ansible.builtin.import_playbook: _upgrade_release/repair_packages.yml
 
 - name: Refuse what cannot work, before anything changes
-  ansible.builtin.import_playbook: preflight.yml
+  ansible.builtin.import_playbook: _common/preflight.yml
   vars:
     __mended_rules: [postgresql_release_mixed, pgbackrest_release]
 

@@ -20,6 +20,7 @@
     - name: Move slots and replicas to the others, and forget the host
       ansible.builtin.include_role:
         name: holdfast.persistence.valkey
+        rolespec_validate: false
       when: remove_node_host in groups['valkey']
 
 - name: Valkey leaves the host

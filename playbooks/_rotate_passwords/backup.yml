@@ -11,4 +11,5 @@
     - name: Give the backup jobs the new passwords
       ansible.builtin.include_role:
         name: holdfast.persistence.backup
+        rolespec_validate: false
       when: groups['backup'] | default([]) | length > 0 and not __options.rotate_passwords_finish

@@ -21,4 +21,4 @@ argument_specs:
         elements: str
         default: []
 # Playbooks that this one runs, whose variables it takes as well.
-includes: [site, preflight]
+includes: [site]

@@ -11,7 +11,5 @@ argument_specs:
         description: The cluster's name. Nothing is done without it.
         type: str
         default: ""
-# Playbooks that this one runs, whose variables it takes as well.
-includes: [preflight]
 # Groups without whose hosts it would do nothing: one of each list.
 needs: [[etcd, postgresql, balancer, backup, valkey]]

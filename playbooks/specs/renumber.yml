@@ -8,6 +8,6 @@ argument_specs:
       - The hosts have their new addresses already. Run it again after an interruption.
     options: {}
 # Playbooks that this one runs, whose variables it takes as well.
-includes: [site, preflight]
+includes: [site]
 # Groups without whose hosts it would do nothing: one of each list.
 needs: [[etcd, postgresql, balancer, backup, valkey]]

@@ -11,7 +11,7 @@ argument_specs:
         type: str
         default: ""
 # Playbooks that this one runs, whose variables it takes as well.
-includes: [site, preflight]
+includes: [site]
 # What --tags may name.
 tags: [backup, etcd, haproxy, host, monitoring, patroni, pgbackrest, pgbouncer, tls, valkey]
 # The option that names the host, and the tags that apply to it in each group.

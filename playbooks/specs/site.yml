@@ -25,7 +25,5 @@ argument_specs:
         description: Deprecated and ignored. It was the number of days after which a run converged all roles.
         type: int
         default: 7
-# Playbooks that this one runs, whose variables it takes as well.
-includes: [preflight]
 # What --tags may name.
 tags: [backup, etcd, haproxy, host, monitoring, patroni, pgbackrest, pgbouncer, tls, valkey]

@@ -20,6 +20,6 @@ argument_specs:
         type: int
         default: 900
 # Playbooks that this one runs, whose variables it takes as well.
-includes: [preflight, site, switchover]
+includes: [site, switchover]
 # Groups without whose hosts it would do nothing: one of each list.
 needs: [[etcd, postgresql, balancer, backup, valkey]]

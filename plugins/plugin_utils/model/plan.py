@@ -55,6 +55,7 @@ def plan(cluster: Cluster, host: Host, options: Options, applications: Sequence[
         "group_addresses": {name: cluster.addresses(host, name) for name in GROUPS},
         "former_addresses": cluster.former_addresses,
         "ports": host.ports,
+        "sandbox": host["cluster_sandbox"],
         "timing": host.timing,
         "units": host.units,
         "archiving": host.archiving,

@@ -4,7 +4,7 @@ argument_specs:
   main:
     short_description: What every role must agree on
     description:
-      - Every role of the collection depends on this one. It gathers the few facts that the roles use and changes nothing.
+      - Its variables apply to every role of the collection. It gathers the few facts that the roles use and changes nothing.
     author: The holdfast.persistence authors (@holdfast)
     version_added: 0.1.0
     options:

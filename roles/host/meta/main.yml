@@ -10,5 +10,4 @@ galaxy_info:
     - name: Debian
       versions: [bookworm, trixie]
 dependencies:
-  - role: holdfast.persistence.cluster
-    when: cluster_unresolved
+  - role: holdfast.persistence.plan

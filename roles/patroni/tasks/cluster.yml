@@ -18,7 +18,7 @@
   register: __patroni_cluster
 
 - name: cluster | Check that Patroni presents the current certificate
-  ansible.builtin.import_tasks: certificate.yml
+  ansible.builtin.include_tasks: certificate.yml
   # Patroni has just read its certificate if it was not running before.
   when: __patroni_data.stale_certificate | default(false)
 

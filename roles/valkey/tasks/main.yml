@@ -33,5 +33,7 @@
   ansible.builtin.include_tasks: rolling_restart.yml
   when: __valkey_restart_steps | length > 0
 
+# The timer needs a cluster. On hosts whose servers were already running, service.yml has installed it.
 - name: Keep the primaries spread over the hosts
   ansible.builtin.import_tasks: respread.yml
+  when: not __valkey_configured.running

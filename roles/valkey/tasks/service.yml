@@ -13,7 +13,9 @@
 # valkey-yield keeps a primary that was killed from starting until a replica has been promoted.
 - name: service | Start the host's instances, and stop the one that the package has created
   holdfast.persistence._service:
-    programs: ["{{ cluster_plan.valkey.yield_program }}"]
+    programs:
+      - "{{ cluster_plan.valkey.yield_program }}"
+      - "{{ [cluster_plan.valkey.respread_program] if __valkey_configured.running else [] }}"
     units:
       - {name: valkey-server.service, enabled: false, state: stopped}
       - "{{ cluster_plan.valkey.units }}"

@@ -14,7 +14,8 @@ import yaml
 from jinja2 import nodes
 
 ROOT = Path(__file__).resolve().parents[3]
-ROLES = sorted(path.name for path in (ROOT / "roles").iterdir() if path.is_dir())
+# The private role `plan` has no variables, and no argument specification, whose validation would cost a task.
+ROLES = sorted(path.name for path in (ROOT / "roles").iterdir() if path.is_dir() and path.name != "plan")
 
 # Keys whose text is an expression without braces around it.
 EXPRESSIONS = {"when", "until", "changed_when", "failed_when", "that"}

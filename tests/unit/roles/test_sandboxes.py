@@ -48,6 +48,6 @@ def test_a_sandbox_is_no_reason_to_end_sessions_backups_or_the_hold_of_an_addres
     with_sandbox = {
         path.name
         for path in (ROOT / f"roles/{role}/templates").glob(f"{unit}*")
-        if "cluster_sandbox" in path.read_text()
+        if "cluster_plan.sandbox" in path.read_text()
     }
     assert with_sandbox == {f"{unit}.sandbox.conf.j2"}
