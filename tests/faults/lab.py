@@ -22,9 +22,10 @@ ROOT = Path(__file__).resolve().parents[2]
 TLS = "/etc/ssl/holdfast"
 # Debian's `psql` is a Perl program that takes longer than the question.
 PSQL = "/usr/lib/postgresql/*/bin/psql -h /var/run/postgresql -XAtq -U postgres"
+# Without quorum commit (Patroni 3.0), the replicas besides the synchronous one are `async`.
 STATE_QUERY = (
     "select json_build_object('primary', not pg_is_in_recovery(), 'standbys', (select count(*) from pg_stat_replication"
-    " where state = 'streaming' and sync_state in ('quorum', 'sync')))"
+    " where state = 'streaming' and (sync_state = 'quorum' or 'sync' in (select sync_state from pg_stat_replication))))"
 )
 # One shell for all that a host can say: starting one costs more than the questions.
 WORK_QUERY = """
