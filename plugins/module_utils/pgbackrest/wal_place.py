@@ -6,6 +6,7 @@ Each function can be killed at any line and be called again.
 
 from __future__ import annotations
 
+import errno
 import os
 import shutil
 
@@ -51,6 +52,14 @@ def remove(data: str, wal_dir: str) -> None:
         with rights_of(os.path.dirname(wal)):
             shutil.rmtree(wal)
     with rights_of(os.path.dirname(data)):
+        # patroni-guard creates its probe file again for as long as the directory has other entries, and then deletes it itself.
+        for _attempt in range(2):
+            try:
+                shutil.rmtree(data)
+                return
+            except OSError as error:
+                if error.errno not in (errno.ENOTEMPTY, errno.ENOENT):
+                    raise
         shutil.rmtree(data)
 
 

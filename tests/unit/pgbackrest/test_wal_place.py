@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import contextlib
+import os
 from pathlib import Path
 
 import pytest
@@ -77,3 +78,18 @@ def test_what_is_removed_goes_with_its_wal(data: Path) -> None:
     wal_place.remove(str(data), str(data.parent / "wal/orders"))
     assert [path.name for path in data.parent.iterdir()] == ["wal"]
     assert list((data.parent / "wal").iterdir()) == []
+
+
+def test_data_is_removed_while_the_guard_writes_its_probe(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    data, rmdir = tmp_path / "data", os.rmdir
+    (data / "base").mkdir(parents=True)
+
+    def probe_and_rmdir(path: str, *, dir_fd: int | None = None) -> None:
+        # patroni-guard writes for as long as the directory has other entries.
+        if (data / "base").exists():
+            (data / "probe").touch()
+        rmdir(path, dir_fd=dir_fd)
+
+    monkeypatch.setattr(os, "rmdir", probe_and_rmdir)
+    wal_place.remove(str(data), "")
+    assert not data.exists()
