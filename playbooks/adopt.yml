@@ -8,26 +8,12 @@
   vars:
     __playbook: adopt
 
-- name: Refuse while etcd takes no writes
-  ansible.builtin.import_playbook: _common/check_etcd_alarms.yml
-
-- name: One run at a time
-  ansible.builtin.import_playbook: _common/lock.yml
-
-- name: Look at the cluster that takes over
+- name: Require a confirmation and one standalone server
   hosts: postgresql
   gather_facts: false
   strategy: ansible.builtin.linear
-  become: true
   any_errors_fatal: true
-  module_defaults:
-    group/holdfast.persistence.patroni: "{{ cluster_plan.patroni.connection }}"
   tasks:
-    - name: Gather facts
-      ansible.builtin.import_role:
-        name: holdfast.persistence.cluster
-        rolespec_validate: false
-
     - name: Refuse without a confirmation, and what can't be meant
       ansible.builtin.assert:
         that:
@@ -43,6 +29,28 @@
         quiet: true
       run_once: true
 
+# The cluster is usually new, and its secrets and CAs are only created after a preflight.
+- name: Refuse what cannot work, before anything changes
+  ansible.builtin.import_playbook: _common/preflight.yml
+
+- name: Resolve the inventory
+  ansible.builtin.import_playbook: _common/resolve.yml
+
+- name: Refuse while etcd takes no writes
+  ansible.builtin.import_playbook: _common/check_etcd_alarms.yml
+
+- name: One run at a time
+  ansible.builtin.import_playbook: _common/lock.yml
+
+- name: Look at the cluster that takes over
+  hosts: postgresql
+  gather_facts: false
+  strategy: ansible.builtin.linear
+  become: true
+  any_errors_fatal: true
+  module_defaults:
+    group/holdfast.persistence.patroni: "{{ cluster_plan.patroni.connection }}"
+  tasks:
     # Indexes over text are sorted by the C library: another version may find rows no more.
     - name: Read the version of the C library
       ansible.builtin.command:
@@ -77,6 +85,7 @@
   any_errors_fatal: true
   vars:
     __adopt: "{{ hostvars[groups['postgresql'][0]] }}"
+    __preflight_verdict: "{{ __adopt.__preflight_verdict }}"
   module_defaults:
     holdfast.persistence._postgresql_standalone: &standalone
       version: "{{ __adopt.cluster_plan.platform.postgresql.version | string }}"
@@ -111,6 +120,11 @@
             common_name: "{{ inventory_hostname }}"
             names: ["{{ inventory_hostname }}", "{{ cluster_plan.address }}"]
             owner: postgres
+        days: "{{ cluster_plan.tls.days }}"
+        renew_days: "{{ cluster_plan.tls.renew_days }}"
+        ca_days: "{{ cluster_plan.tls.ca_days }}"
+        revoked: "{{ cluster_plan.tls.revoked }}"
+        keys_folder: "{{ cluster_plan.tls.keys_folder }}"
       when: not __adopt.__adopt_done
 
     - name: Allow the cluster's hosts to replicate from the standalone server

@@ -38,6 +38,7 @@ deprecated_features:
   - >-
     site - ``site_all_tiers`` and ``site_all_tiers_after`` have no effect, and print a warning.
 bugfixes:
+  - adopt - the playbook failed for a new cluster, because its secrets and CAs did not exist yet.
   - upgrade_postgresql - the rollback of a finished upgrade could fail with "Directory not empty" and leave PostgreSQL stopped.
   - >-
     pgbackrest - ``site.yml`` and ``update.yml`` could fail after 60 s when the backup host and the primary checked archiving at the
