@@ -142,65 +142,63 @@
       port: "{{ hostvars[groups['standalone'][0]].__adopt_checked.port }}"
   when: not ansible_check_mode and not hostvars[groups['postgresql'][0]].__adopt_done
 
-- name: Find the leader of the standby cluster
-  hosts: postgresql
+# Not with delegate_to, which reaches the wrong host if ansible_host is made from inventory_hostname.
+- name: Stop the standalone server and promote the cluster
+  hosts: postgresql:standalone
   gather_facts: false
   strategy: ansible.builtin.linear
   become: true
   any_errors_fatal: true
-  module_defaults:
-    group/holdfast.persistence.patroni: "{{ cluster_plan.patroni.connection }}"
-  tasks:
-    - name: Find the leader
-      holdfast.persistence.patroni_cluster_info:
-        wait: 30
-        expect: {leader: true}
-      register: __adopt_cluster
-      run_once: true
-      when: not ansible_check_mode and not __adopt_done
-
-- name: Stop the standalone server and promote the cluster
-  hosts: standalone
-  gather_facts: false
-  strategy: ansible.builtin.linear
-  become: true
   vars:
     __adopt: "{{ hostvars[groups['postgresql'][0]] }}"
   module_defaults:
     holdfast.persistence._postgresql_standalone: *standalone
-    group/holdfast.persistence.patroni: "{{ hostvars[__adopt.__adopt_cluster.leader | default(groups['postgresql'][0])].cluster_plan.patroni.connection }}"
   tasks:
-    - name: Stop the standalone server once all WAL is sent
-      holdfast.persistence._postgresql_standalone:
-        state: stopped
-      register: __adopt_end
-      when: not ansible_check_mode and not __adopt.__adopt_done
-
-    - name: Promote the cluster, or restart the standalone server
+    - name: Switch to the cluster
       when: not ansible_check_mode and not __adopt.__adopt_done
       block:
-        # Ansible also evaluates delegate_to for a skipped task.
-        - name: Wait for the last WAL, and promote
-          holdfast.persistence._patroni_standby:
-            state: primary
-            checkpoint: "{{ __adopt_end.position }}"
+        - name: Find the leader
+          holdfast.persistence.patroni_cluster_info:
             wait: 30
-            port: "{{ __adopt.cluster_plan.ports.postgresql }}"
-          delegate_to: "{{ __adopt.__adopt_cluster.leader | default(inventory_hostname) }}"
-          register: __role_change
-      rescue:
-        # Once Patroni may have received the request, the old server must stay down.
-        - name: Start the standalone server again
-          holdfast.persistence._postgresql_standalone:
-            state: started
-          when: __role_change is not changed and __role_change.module_stderr is not defined
+            expect: {leader: true}
+          module_defaults: &patroni
+            group/holdfast.persistence.patroni: "{{ cluster_plan.patroni.connection | default({}) }}"
+          register: __adopt_cluster
+          when: inventory_hostname == groups['postgresql'][0]
 
-        - name: Report the failure
-          ansible.builtin.fail:
-            msg: >-
-              The cluster did not take over: {{ __role_change.msg }}.
-              {{ 'It may have been promoted, so the standalone server stays down. Run this playbook again.'
-                 if __role_change is changed or __role_change.module_stderr is defined else 'The standalone server is running again, unchanged.' }}
+        - name: Stop the standalone server once all WAL is sent
+          holdfast.persistence._postgresql_standalone:
+            state: stopped
+          register: __adopt_end
+          when: "'standalone' in group_names"
+
+        - name: Promote the cluster, or restart the standalone server
+          vars:
+            __adopt_promotion: "{{ hostvars[__adopt.__adopt_cluster.leader].__role_change }}"
+          block:
+            - name: Wait for the last WAL, and promote
+              holdfast.persistence._patroni_standby:
+                state: primary
+                checkpoint: "{{ hostvars[groups['standalone'][0]].__adopt_end.position }}"
+                wait: 30
+                port: "{{ cluster_plan.ports.postgresql }}"
+              module_defaults: *patroni
+              register: __role_change
+              when: inventory_hostname == __adopt.__adopt_cluster.leader
+          rescue:
+            # Once Patroni may have received the request, the old server must stay down.
+            - name: Start the standalone server again
+              holdfast.persistence._postgresql_standalone:
+                state: started
+              when: "'standalone' in group_names and __adopt_promotion is not changed and __adopt_promotion.module_stderr is not defined"
+
+            - name: Report the failure
+              ansible.builtin.fail:
+                msg: >-
+                  The cluster did not take over: {{ __adopt_promotion.msg }}.
+                  {{ 'It may have been promoted, so the standalone server stays down. Run this playbook again.'
+                     if __adopt_promotion is changed or __adopt_promotion.module_stderr is defined else 'The standalone server is running again, unchanged.' }}
+              when: "'standalone' in group_names"
 
 - name: Declare what the inventory says
   ansible.builtin.import_playbook: site.yml
