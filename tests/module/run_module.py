@@ -90,6 +90,8 @@ class _Server:
 
     def close(self) -> None:
         """Stop an idle server."""
+        # Closing its input is not enough: a process that a test has forked may hold a copy of the pipe.
+        self._process.terminate()
         self._process.communicate()
 
 

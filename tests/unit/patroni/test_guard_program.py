@@ -12,8 +12,11 @@ import pytest
 
 
 @pytest.fixture(name="program")
-def _program(load: Callable[[str], ModuleType]) -> ModuleType:
-    return load("patroni_guard")
+def _program(load: Callable[[str], ModuleType], monkeypatch: pytest.MonkeyPatch) -> ModuleType:
+    program = load("patroni_guard")
+    # Each Disk forks a process, which would outlive the test.
+    monkeypatch.setattr(program, "Disk", lambda *_arguments, **_options: None)
+    return program
 
 
 def test_a_folder_in_use_is_written_to(program: ModuleType, tmp_path: Path) -> None:
