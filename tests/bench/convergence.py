@@ -1,18 +1,20 @@
 # SPDX-License-Identifier: Apache-2.0
-"""How long site.yml takes on an installed cluster, compared with an earlier commit.
+"""How long site.yml takes to install and to converge a cluster, compared with an earlier commit.
 
     tests/bench/convergence.py [--runs 3] [--commit COMMIT] [--hosts 4]
 
-With four hosts, each tree installs a lab of its own and the runs alternate. With more, only one lab exists at a time, and only a run
-without changes is measured. Prints a Markdown table.
+The trees take turns, each with a new lab that has the machine to itself. Additional hosts run Valkey; with them, only the installation
+and a run without changes are measured. Run `make lab lab-down` once beforehand to cache the packages. Prints a Markdown table.
 """
 
 from __future__ import annotations
 
 import argparse
 import statistics
+import sys
 import tempfile
 from collections import defaultdict
+from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -20,12 +22,7 @@ from typing import Any
 from growth import OWN_HOSTS, grown
 from labs import BASE, Cost, Tree, both_trees, machine, measure, spread
 
-UNCHANGED, ONE_OF_EACH, MANY = (
-    "nothing to change",
-    "nothing to change, 1 user and 1 database",
-    "nothing to change, 300 users and 50 databases",
-)
-Costs = dict[tuple[str, str], list[Cost]]
+ONE_OF_EACH = "nothing to change, 1 user and 1 database"
 
 
 def objects(users: int, databases: int = 1) -> dict[str, Any]:
@@ -44,44 +41,28 @@ def site(tree: Tree, *, changes: bool = False, **variables: Any) -> Cost:
     return measure(tree, "site", changes=changes, site_all_tiers=True, **variables)
 
 
-def side_by_side(trees: tuple[Tree, Tree], runs: int, costs: Costs) -> None:
-    """Measure all cases on two labs of four hosts."""
-    for tree in trees:
-        tree.make("lab-hosts")
-        site(tree, changes=True)
-    state: dict[str, Any] = {}
-    for run in range(runs):
-        cases = {
-            UNCHANGED: {},
-            "add one user": objects(run + 2),
-            "change one PgBouncer setting": {"pgbouncer_server_lifetime": 601 + run},
-        }
-        for case, change in cases.items():
-            state |= change
-            for tree in trees:
-                costs[case, tree.name].append(site(tree, changes=bool(change), **state))
-    earlier, present = trees
-    earlier.make("lab-down")
-    # Pools for 50 databases could exceed max_connections, which does not matter without clients.
-    accepted = {"preflight_skip_rules": ["pool_size"]}
-    for case, declared in ((ONE_OF_EACH, objects(1)), (MANY, objects(300, 50))):
-        site(present, changes=True, **declared, **accepted)
-        costs[case, present.name] = [site(present, **declared, **accepted) for _run in range(runs)]
-
-
-def one_at_a_time(trees: tuple[Tree, Tree], hosts: int, runs: int, costs: Costs) -> None:
-    """Measure a run without changes on labs with additional Valkey hosts."""
-    with tempfile.TemporaryDirectory() as directory:
-        source = Path(directory, "hosts.json")
-        source.write_text(grown(hosts), encoding="utf-8")
-        for tree in (replace(one, more=(source,)) for one in trees):
-            tree.make("lab-hosts")
-            try:
-                tree.play("molecule/default/create.yml")
-                site(tree, changes=True)
-                costs[UNCHANGED, tree.name] = [site(tree) for _run in range(runs)]
-            finally:
-                tree.play("molecule/default/destroy.yml")
+def cases(tree: Tree, hosts: int, large_runs: int) -> Iterator[tuple[str, Cost]]:
+    """Create a lab and yield the name and cost of each run on it. large_runs is how often the number of users is compared."""
+    tree.make("lab-hosts")
+    try:
+        if hosts > OWN_HOSTS:
+            tree.play("molecule/default/create.yml")
+        yield "install on bare hosts", site(tree, changes=True)
+        yield "nothing to change", site(tree)
+        if hosts > OWN_HOSTS:
+            return
+        yield "add one user", site(tree, changes=True, **objects(2))
+        setting: dict[str, Any] = {"pgbouncer_server_lifetime": 601}
+        yield "change one PgBouncer setting", site(tree, changes=True, **objects(2), **setting)
+        if not large_runs:
+            return
+        # Pools for 50 databases could exceed max_connections, which does not matter without clients.
+        many = {**objects(300, 50), "preflight_skip_rules": ["pool_size"]}
+        for case, declared in ((ONE_OF_EACH, objects(1)), ("nothing to change, 300 users and 50 databases", many)):
+            site(tree, changes=True, **declared)
+            yield from ((case, site(tree, **declared)) for _run in range(large_runs))
+    finally:
+        tree.play("molecule/default/destroy.yml")
 
 
 def main() -> None:
@@ -91,12 +72,15 @@ def main() -> None:
     parser.add_argument("--commit", default=BASE)
     parser.add_argument("--hosts", type=int, default=OWN_HOSTS)
     options = parser.parse_args()
-    costs: Costs = defaultdict(list)
-    with both_trees(options.commit, "converge") as trees:
-        if options.hosts > OWN_HOSTS:
-            one_at_a_time(trees, options.hosts, options.runs, costs)
-        else:
-            side_by_side(trees, options.runs, costs)
+    costs: dict[tuple[str, str], list[Cost]] = defaultdict(list)
+    with both_trees(options.commit, "converge") as trees, tempfile.TemporaryDirectory() as directory:
+        source = Path(directory, "hosts.json")
+        source.write_text(grown(options.hosts), encoding="utf-8")
+        turns = [replace(tree, more=(source,)) for tree in trees] * options.runs
+        for turn, tree in enumerate(turns, 1):
+            for case, cost in cases(tree, options.hosts, options.runs if turn == len(turns) else 0):
+                print(f"{tree.name}, {case}: {cost}", file=sys.stderr, flush=True)
+                costs[case, tree.name].append(cost)
     print(f"Medians of {options.runs} runs on {options.hosts} hosts. {machine()}.\n")
     print("| run | tree | seconds | ratio | controller CPU seconds | ratio |\n|---|---|---|---|---|---|")
     for (case, name), found in costs.items():
