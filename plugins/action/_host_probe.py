@@ -10,7 +10,7 @@ import contextlib
 import time
 
 from ..module_utils.refusal import Refusal
-from ..plugin_utils.model import monitoring, variables
+from ..plugin_utils.model import machine, monitoring, variables
 from ..plugin_utils.preflight import clock
 from ..plugin_utils.remote import RemoteAction
 
@@ -23,11 +23,7 @@ class ActionModule(RemoteAction):
         result = super().run(tmp, task_vars)
         arguments = {**self._from_inventory(task_vars), **self._task.args}
         before = time.time()
-        result.update(
-            self._execute_module(
-                module_name="holdfast.persistence._host_probe", module_args=arguments, task_vars=task_vars
-            )
-        )
+        result.update(self._probe(arguments, task_vars))
         after = time.time()
         if result.get("failed") or "time" not in result:
             return result
@@ -38,7 +34,15 @@ class ActionModule(RemoteAction):
         ]
         low, high = clock.narrowest(known) if known else (None, None)
         result["clock"] = {"low": low, "high": high} if known else None
+        if arguments.get("check_packages"):
+            # The required packages depend on the release, which only the first execution reveals.
+            own = variables.of_host(self._loader, {**task_vars, variables.PROBE: result})
+            if wanted := wanted_packages(task_vars["inventory_hostname"], own):
+                result.update(self._probe({"wanted": wanted}, task_vars))
         return result
+
+    def _probe(self, arguments, task_vars):
+        return self._execute_module("holdfast.persistence._host_probe", arguments, task_vars=task_vars)
 
     def _from_inventory(self, task_vars):
         """Return the options that follow from the inventory. The preflight reports variables that cannot be evaluated."""
@@ -70,6 +74,26 @@ class ActionModule(RemoteAction):
         except ValueError:
             return []
         return _bounds(before, after, first)
+
+
+def wanted_packages(name, own):
+    """Return the option `wanted` for a host. It is empty if it has every package or the preflight is about to reject it."""
+    if "cluster_platform" not in own:
+        return {}
+    try:
+        host = variables.host(name, own)
+        packages, source = machine.packages(host), machine.valkey_source(host)
+    except (Refusal, AttributeError, TypeError, ValueError):
+        return {}
+    missing = [package for package in packages if package not in own.facts.packages]
+    if not missing:
+        return {}
+    return {
+        "packages": missing,
+        "release": own.facts.release,
+        "suite": source.get("suite", ""),
+        "suite_packages": source.get("packages", []),
+    }
 
 
 def _bounds(before, after, first, elapsed=0.0):

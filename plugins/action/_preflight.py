@@ -74,10 +74,7 @@ def read_inventory(loader, task_vars, arguments):
     groups = without_strangers(task_vars["groups"])
     major, minor = __version__.split(".")[:2]
     return Inventory(
-        hosts=tuple(
-            _read_host(name, groups, task_vars["hostvars"], loader=loader, arguments=arguments)
-            for name in groups.get("all", ())
-        ),
+        hosts=tuple(_read_host(name, groups, task_vars["hostvars"], loader=loader) for name in groups.get("all", ())),
         groups=groups,
         collection=collection(),
         extra_groups=frozenset(arguments["extra_groups"]),
@@ -116,7 +113,7 @@ def without_strangers(groups):
     }
 
 
-def _read_host(name, groups, hostvars, *, loader, arguments):
+def _read_host(name, groups, hostvars, *, loader):
     """Read one host: the variables that rules need and those of ours that the operator set."""
     own = variables.of_inventory_host(loader, hostvars, name)
     set_by_tasks = (variables.PROBE, variables.PLAN, *variables.READ_ONLY)
@@ -145,12 +142,12 @@ def _read_host(name, groups, hostvars, *, loader, arguments):
         exposed=read_exposed(values.get("cluster_secrets_dir") or ""),
         tracked=read_tracked(values.get("cluster_secrets_dir") or ""),
         unwritable=read_unwritable(values.get("monitoring_export_dir")),
-        unavailable=_unavailable(own.raw.get(arguments["packages"])),
+        unavailable=_unavailable(own.raw.get(variables.PROBE)),
     )
 
 
 def _unavailable(result):
-    """Return what the host's apt can't install, out of the result of package_probe."""
+    """Return what the host's apt can't install, out of the result of host_probe."""
     found = result.get("unavailable", ()) if isinstance(result, Mapping) else ()
     return tuple(Unavailable(str(item["package"]), str(item["reason"])) for item in found)
 

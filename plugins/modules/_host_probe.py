@@ -16,7 +16,7 @@ description:
   - This module is private to the collection. It can change or be removed in any release.
   - Reads the release, memory, clock, file systems, addresses, listening ports and existing data directories of a host,
     in one task.
-  - It needs nothing on the host but Python and starts no other program. It changes nothing.
+  - It works on a bare host, and changes nothing.
   - An action plugin adds O(ignore:clock), the bounds of the difference between the host's clock and the controller's.
   - Owners of ports and contents of data directories are only visible to root.
 attributes:
@@ -73,6 +73,15 @@ options:
     type: list
     elements: dict
     default: []
+  check_packages:
+    description: Whether the action plugin checks that apt could install the packages that the host still needs.
+    type: bool
+    default: false
+  wanted:
+    description:
+      - Set by the action plugin for that check, with C(packages), C(release), C(suite) and C(suite_packages).
+      - The module then returns only RV(unavailable).
+    type: dict
 seealso:
   - module: holdfast.persistence._preflight
 """
@@ -90,6 +99,12 @@ EXAMPLES = r"""
 """
 
 RETURN = r"""
+unavailable:
+  description: What apt cannot install. An empty C(reason) means that no source has the C(package); an empty C(package) is a conflict.
+  type: list
+  elements: dict
+  returned: if O(check_packages=true) and packages are missing
+  sample: [{package: rclone, reason: ""}]
 os:
   description: Release of the operating system, with V(id), V(codename) and V(name).
   type: dict
@@ -267,10 +282,12 @@ import socket
 import struct
 import time
 from concurrent.futures import ThreadPoolExecutor
+from dataclasses import asdict
 
 from ansible.module_utils.basic import AnsibleModule
 
 from ..module_utils import host_facts
+from ..module_utils.apt.probe import unavailable
 from ..module_utils.running import finished
 from ..module_utils.tls.ca import digests
 
@@ -587,6 +604,16 @@ def probe(parameters):
     }
 
 
+def check_packages(module):
+    """End the module with the packages that apt cannot install."""
+    try:
+        module.exit_json(changed=False, unavailable=[asdict(one) for one in unavailable(**module.params["wanted"])])
+    except LookupError as error:
+        module.fail_json(msg=f"{error.args[0]}: add a source with the suite by hand and run again")
+    except OSError as error:
+        module.fail_json(msg=f"Cannot check that the required packages are available: {error}")
+
+
 def main():
     """Run the module."""
     wall, started = time.time(), time.monotonic()
@@ -612,9 +639,13 @@ def main():
             "tls_dir": {"type": "path", "default": "/etc/ssl/holdfast"},
             "initdb": {"type": "raw", "default": []},
             "targets": {"type": "list", "elements": "dict", "default": []},
+            "check_packages": {"type": "bool", "default": False},
+            "wanted": {"type": "dict"},
         },
         supports_check_mode=True,
     )
+    if module.params["wanted"]:
+        check_packages(module)
     try:
         result = probe(module.params)
     except OSError as error:

@@ -14,8 +14,7 @@ version_added: 0.3.0
 author: The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
-  - Reads all groups, the variables that matter and what M(holdfast.persistence._host_probe) and
-    M(holdfast.persistence._package_probe) saw on each host, and applies every rule.
+  - Reads all groups, the variables that matter and what M(holdfast.persistence._host_probe) saw on each host, and applies every rule.
   - The result of M(holdfast.persistence._host_probe) must be registered as C(cluster_probe).
   - Fails once, with all problems of the inventory, each with the place, what was found, what is allowed and what to do.
   - It is an action plugin that runs on the controller. Run it once a play. It changes nothing.
@@ -55,13 +54,8 @@ options:
     description: A host that is about to leave the groups that C(--tags) selects. Only the topology without it is validated.
     type: str
     default: ""
-  packages:
-    description: Name of the variable in which each host's result of M(holdfast.persistence._package_probe) was registered.
-    type: str
-    default: __preflight_packages
 seealso:
   - module: holdfast.persistence._host_probe
-  - module: holdfast.persistence._package_probe
 """
 
 EXAMPLES = r"""

@@ -38,7 +38,7 @@ NOBODY_LAYS_A_LINK = {
     f"{UTILS}/backup/valkey/restore_source.py: Source._start": RUN,
     f"{UTILS}/bytecode.py: compiled": "a directory in /run to which only its owner has access",
     f"{UTILS}/kernel/reconcile.py: write": "/proc/sys and /sys are the kernel's",
-    "plugins/modules/_package_probe.py: Apt.prepare": "a temporary folder of its own",
+    f"{UTILS}/apt/probe.py: _prepare": "a temporary folder of its own",
     "plugins/modules/pgbouncer_pool.py: pause": RUN,
     "plugins/modules/_service_apply.py: install": "/usr/local/lib/holdfast is root's",
     "plugins/modules/_service_apply.py: write_files": "/etc and /usr/local are root's",

@@ -1,13 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Which of the packages that a host needs apt could install, out of what dpkg and apt say. No I/O."""
+"""Which of the packages that a host needs apt could install, out of what apt prints. No I/O."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
 _NONE = "(none)"
-_INSTALLED = "installed"
 # Lines of apt-get that say what went wrong (apt-get(8) has no format for programs).
 _COMPLAINTS = ("E: ", "W: ", "Err:")
 _UNMET = "The following packages have unmet dependencies:"
@@ -19,16 +18,6 @@ class Unavailable:
 
     package: str
     reason: str = ""
-
-
-def missing(wanted: Sequence[str], status: str) -> list[str]:
-    """Return the wanted packages that are not installed, in their order.
-
-    Parameters: status, lines `PACKAGE STATUS` of `dpkg-query --show --showformat '${Package} ${db:Status-Status}\\n'`.
-    """
-    pairs = (line.split() for line in status.splitlines())
-    installed = {words[0] for words in pairs if len(words) == 2 and words[1] == _INSTALLED}
-    return [name for name in dict.fromkeys(wanted) if name not in installed]
 
 
 def without_candidate(wanted: Iterable[str], policy: str) -> list[str]:
@@ -73,8 +62,3 @@ def evaluate(lacking: Sequence[str], updated: str, refused: str) -> list[Unavail
     if lacking:
         return [Unavailable(name, updated) for name in lacking]
     return [Unavailable("", refused)] if refused else []
-
-
-def as_results(found: Iterable[Unavailable]) -> list[Mapping[str, str]]:
-    """Return plain data for a task's result."""
-    return [{"package": item.package, "reason": item.reason} for item in found]

@@ -1,19 +1,13 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
 # Hosts in other groups are not configured, and need not be reachable.
-- name: Inspect the hosts
+- name: Inspect the host, and check that the required packages are available
+  holdfast.persistence._host_probe:
+    check_packages: "{{ 'package_unavailable' not in preflight_skip_rules }}"
+  # The role `cluster` takes this result instead of probing again.
+  register: cluster_probe # noqa: var-naming[no-role-prefix]
   when: group_names | intersect(['etcd', 'postgresql', 'balancer', 'valkey', 'backup', 'monitoring']) | length > 0
   tags: [always]
-  block:
-    - name: Inspect the host
-      holdfast.persistence._host_probe:
-      # The role `cluster` takes this result instead of probing again.
-      register: cluster_probe # noqa: var-naming[no-role-prefix]
-
-    - name: Check that the required packages are available
-      holdfast.persistence._package_probe:
-      register: __preflight_packages
-      when: "'package_unavailable' not in preflight_skip_rules"
 
 - name: Validate the inventory and all hosts
   holdfast.persistence._preflight:

@@ -25,7 +25,6 @@ ARGUMENTS = {
     "extra_groups": [],
     "extra_variables": [],
     "free_mib": 2048,
-    "packages": "__preflight_packages",
 }
 
 

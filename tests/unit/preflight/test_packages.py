@@ -8,7 +8,7 @@ from ansible.inventory.manager import InventoryManager
 from ansible.parsing.dataloader import DataLoader
 from ansible.vars.hostvars import HostVars
 from ansible.vars.manager import VariableManager
-from ansible_collections.holdfast.persistence.plugins.action._package_probe import wanted_packages
+from ansible_collections.holdfast.persistence.plugins.action._host_probe import wanted_packages
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.variables import of_inventory_host
 from plans import probe
 
@@ -25,7 +25,7 @@ all:
 
 @pytest.fixture
 def wanted(tmp_path):
-    """Return a function that tells the options of package_probe for a host of a release."""
+    """Return a function that returns what the probe checks on a host of a release."""
 
     def _wanted(host: str, release: str = "trixie", text: str = INVENTORY, noted: str = "", **variables):
         (tmp_path / "hosts.yml").write_text(text, encoding="utf-8")
