@@ -10,8 +10,8 @@ import json
 from pathlib import Path
 
 from ansible.errors import AnsibleActionFail
-from ansible.template import trust_as_template
 
+from ..lookup._template import render
 from ..module_utils.programs.layout import VERSION, command_text, path_of
 from ..module_utils.refusal import Refusal
 from ..modules._service import DOCUMENTATION
@@ -49,19 +49,14 @@ class ActionModule(RemoteAction):
     def _with_content(self, entry):
         file = {key: value for key, value in entry.items() if key not in ("template", "vars", "src", "lines")}
         if "template" in entry:
-            file["content"] = self._render(entry["template"], entry.get("vars", {}))
+            file["content"] = render(
+                self._templar, self._find_needle("templates", entry["template"]), entry.get("vars", {})
+            )
         elif "src" in entry:
             file["content"] = Path(self._find_needle("files", entry["src"])).read_text(encoding="utf-8")
         elif "lines" in entry:
             file["content"] = "".join(f"{line}\n" for line in entry["lines"])
         return file
-
-    def _render(self, name, variables):
-        # The lookup `template` would make a deep copy of all variables for each file, which takes longer than rendering it.
-        path = Path(self._find_needle("templates", name))
-        scope = {**self._templar.available_variables, **variables}
-        templar = self._templar.copy_with_new_env(available_variables=scope, searchpath=[str(path.parent)])
-        return templar.template(trust_as_template(path.read_text(encoding="utf-8")), escape_backslashes=False)
 
 
 def entries(listed):

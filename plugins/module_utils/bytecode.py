@@ -9,7 +9,9 @@ plugin_utils/remote.py puts this file in front of the payload, so it can import 
 
 from __future__ import annotations
 
+import atexit
 import contextlib
+import gc
 import hashlib
 import importlib.util
 import marshal
@@ -20,6 +22,8 @@ import zipimport
 
 # Only root can create entries in /run, and a reboot empties it.
 DIRECTORY = "/run/holdfast-bytecode"
+# Allocations between garbage collections. With the default of 700 to 2,000, imports start many collections that free nothing.
+GC_THRESHOLD = 100_000
 
 
 class Importer(zipimport.zipimporter):
@@ -74,7 +78,10 @@ def private(directory: str) -> str | None:
 
 
 def install(directory: str = DIRECTORY) -> None:
-    """Use Importer for Ansible's payloads in this process."""
+    """Use Importer for Ansible's payloads in this process, and collect garbage less often."""
+    gc.set_threshold(GC_THRESHOLD)
+    # The interpreter would scan every object again just before the process ends.
+    atexit.register(gc.freeze)
     Importer.directory = private(directory)
 
     def hook(path: str) -> Importer:

@@ -110,7 +110,8 @@ from ..module_utils.patroni.connection import argument_spec, client_of
 from ..module_utils.patroni.datadir import DataDirectory, evaluate
 from ..module_utils.patroni.rest import PatroniError, UntrustedError
 from ..module_utils.refusal import Refusal
-from ..module_utils.tls.tls_probe import problems
+from ..module_utils.tls.endpoints import Endpoint
+from ..module_utils.tls.tls_probe import presents_certificate
 
 CONTROL_BYTES = 8
 
@@ -201,12 +202,8 @@ def run(params: dict) -> dict[str, object]:
         return {**result, "state": "empty"}
     if is_running(params):
         url = urlsplit(params["url"])
-        own = {"name": "Patroni", "address": url.hostname, "port": url.port, "certificate": params["client_cert"]}
-        return {
-            **result,
-            "state": "running",
-            "stale_certificate": bool(problems([own], params["ca_cert"], {}, patience=0)),
-        }
+        own = Endpoint("Patroni", url.hostname, url.port, params["client_cert"])
+        return {**result, "state": "running", "stale_certificate": not presents_certificate(own, params["ca_cert"])}
     system = running_system(params, params["peers"])
     return {**result, "state": evaluate(directory, params["cluster_name"], str(params["version"]), system)}
 

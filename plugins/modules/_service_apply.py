@@ -234,8 +234,11 @@ def keep_units(module: AnsibleModule, pending: list[str]) -> tuple[dict[str, Any
         unit["name"] for unit in module.params["units"] if unit.get("enabled") and "enable" not in unit.get("defer", ())
     ]
     if pending and len(enabled) > 1 and not module.check_mode:
-        # Each call makes systemd reload all unit files. If this one fails, the call for the unit at fault reports why.
-        module.run_command(["systemctl", "enable", *enabled])
+        # Each `enable` reloads all unit files, and does so three times for a unit with an init script, even if it is already enabled.
+        # If this call fails, the call for the unit at fault reports why.
+        disabled = [name for name in enabled if module.run_command(["systemctl", "is-enabled", name])[0]]
+        if disabled:
+            module.run_command(["systemctl", "enable", *disabled])
     for unit in module.params["units"]:
         options = {name: value for name, value in unit.items() if name != "defer"}
         results[unit["name"]] = done = keep_unit(module, {**options, "pending": pending}, unit.get("defer", ()))

@@ -91,6 +91,12 @@ def digest_of(path: str) -> str:
     return hashlib.sha256(ssl.PEM_cert_to_DER_cert(text[begin:end])).hexdigest()
 
 
+def presents_certificate(endpoint: Endpoint, ca_cert: str) -> bool:
+    """Return whether a server presents its certificate on disk, without waiting to see whether it rejects the client."""
+    presented = handshake(endpoint, ca_cert, endpoint.certificate, seconds=0)
+    return not presented.error and presented.shown == digest_of(endpoint.certificate)
+
+
 def inspect(endpoint: Endpoint, ca_cert: str, strangers: Mapping[str, str]) -> str:
     """Return what is wrong with a server, or nothing.
 

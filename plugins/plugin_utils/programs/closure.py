@@ -10,6 +10,7 @@ import ast
 import re
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
+from functools import cache
 
 from ...module_utils.refusal import Refusal
 
@@ -42,6 +43,7 @@ class Import:
     name: str = ""
 
 
+@cache
 def imports_of(path: str, text: str) -> list[Import]:
     """Return what code imports when it runs, wherever the statement stands; not what only a type checker reads.
 

@@ -3,9 +3,9 @@
 - name: configure | Write and apply the configuration
   holdfast.persistence._valkey_config:
     instances: "{{ cluster_plan.valkey.instances }}"
-    config: "{{ lookup('ansible.builtin.template', 'valkey.conf.j2') }}"
+    config: "{{ lookup('holdfast.persistence._template', 'valkey.conf.j2') }}"
     settings: "{{ cluster_plan.valkey.settings }}"
-    acl: "{{ lookup('ansible.builtin.template', 'users.acl.j2') }}"
+    acl: "{{ lookup('holdfast.persistence._template', 'users.acl.j2') }}"
     password: "{{ lookup('holdfast.persistence._reveal', cluster_plan.valkey_admin_password) }}"
     # The servers still know the password from before the rotation, and the module has to log in to change it.
     previous_passwords: "{{ lookup('holdfast.persistence._reveal', cluster_plan.valkey.other_admin_passwords) }}"

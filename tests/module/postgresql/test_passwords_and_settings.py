@@ -7,6 +7,8 @@ import datetime
 
 import psycopg
 import pytest
+from ansible_collections.holdfast.persistence.plugins.module_utils.tls.endpoints import Endpoint
+from ansible_collections.holdfast.persistence.plugins.module_utils.tls.tls_probe import presents_certificate
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls.certificates import (
     Authority,
     DesiredState,
@@ -175,6 +177,7 @@ def test_a_server_that_uses_its_certificate(cluster):
     assert inspect(cluster) == {}
     assert inspect(cluster, trusted=cluster.authority.pem.read_text()) == {}
     assert inspect(cluster, distrusted=stranger()) == {}
+    assert presents_certificate(Endpoint(**endpoint(cluster)), str(cluster.authority.ca))
 
 
 def test_what_it_trusts_is_seen(cluster):
@@ -192,6 +195,7 @@ def test_another_certificate_than_its_file_has_is_seen(cluster, tmp_path):
     other.write_bytes(leaf_pem(issue(DesiredState("else", "x"), authority, now, 1)))
     (found,) = inspect(cluster, endpoints=[endpoint(cluster, certificate=str(other))]).values()
     assert "cannot connect" in found or "it refuses" in found or "another certificate" in found
+    assert not presents_certificate(Endpoint(**endpoint(cluster, certificate=str(other))), str(cluster.authority.ca))
 
 
 def test_a_port_where_nobody_listens_is_a_failure_that_names_it(cluster):

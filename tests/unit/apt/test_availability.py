@@ -5,11 +5,9 @@ from __future__ import annotations
 
 from ansible_collections.holdfast.persistence.plugins.module_utils.apt.availability import (
     Unavailable,
-    as_results,
     complaint,
     conflicts,
     evaluate,
-    missing,
     without_candidate,
 )
 from hypothesis import given
@@ -36,11 +34,6 @@ The following packages have unmet dependencies:
            Recommends: iproute2 but it is not installable
 E: Unable to correct problems, you have held broken packages.
 """
-
-
-def test_missing_is_what_is_not_installed() -> None:
-    status = "zstd installed\nrclone config-files\nlibpq5 not-installed\n"
-    assert missing(["zstd", "rclone", "libpq5", "chrony", "rclone"], status) == ["rclone", "libpq5", "chrony"]
 
 
 def test_a_package_without_a_version_and_one_that_nobody_knows_have_no_candidate() -> None:
@@ -70,4 +63,4 @@ def test_a_complaint_is_an_error_before_a_warning() -> None:
 def test_nothing_is_said_of_lists_that_did_not_come_where_all_packages_are_known() -> None:
     assert evaluate([], "Could not connect", "") == []
     assert evaluate(["rclone"], "Could not connect", "") == [Unavailable("rclone", "Could not connect")]
-    assert as_results(evaluate([], "", "a : Depends: b")) == [{"package": "", "reason": "a : Depends: b"}]
+    assert evaluate([], "", "a : Depends: b") == [Unavailable("", "a : Depends: b")]

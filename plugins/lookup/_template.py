@@ -1,0 +1,55 @@
+# Copyright: the holdfast.persistence authors
+# Apache License 2.0 (see LICENSE) or, at your option,
+# GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
+# SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
+"""Lookup that renders a role's template."""
+
+from __future__ import annotations
+
+DOCUMENTATION = r"""
+name: _template
+short_description: Render a role's template
+version_added: 0.3.0
+author: The holdfast.persistence authors (@holdfast)
+description:
+  - This lookup is private to the collection. It can change or be removed in any release.
+  - P(ansible.builtin.template#lookup) first makes a deep copy of all variables, which takes longer than rendering. This lookup does not.
+options:
+  _terms:
+    description: Names of files in the role's C(templates) directory.
+    required: true
+"""
+
+EXAMPLES = r"""
+- name: Show Valkey's configuration
+  ansible.builtin.debug:
+    msg: "{{ lookup('holdfast.persistence._template', 'valkey.conf.j2') }}"
+"""
+
+RETURN = r"""
+_raw:
+  description: The rendered files.
+  type: list
+  elements: str
+"""
+
+from pathlib import Path
+
+from ansible.plugins.lookup import LookupBase
+from ansible.template import trust_as_template
+
+
+def render(templar, path, variables):
+    """Return a template file rendered with the task's variables and additional ones."""
+    scope = {**templar.available_variables, **variables}
+    own = templar.copy_with_new_env(available_variables=scope, searchpath=[str(Path(path).parent)])
+    return own.template(trust_as_template(Path(path).read_text(encoding="utf-8")), escape_backslashes=False)
+
+
+class LookupModule(LookupBase):
+    """The lookup plugin."""
+
+    def run(self, terms, variables=None, **kwargs):
+        return [
+            render(self._templar, self.find_file_in_search_path(variables, "templates", name), {}) for name in terms
+        ]
