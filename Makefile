@@ -23,7 +23,7 @@ PARALLEL = --numprocesses=$(WORKERS) --dist=loadfile -o faulthandler_timeout=900
 TEST_PACKAGES = . tools/lib.sh && install_packages zstd=zstd age=age rclone=rclone shellcheck=shellcheck
 BENCHMARKS = $(basename $(notdir $(shell grep --files-with-matches '^if __name__' tests/bench/*.py)))
 
-.PHONY: help bootstrap lock lab lab-hosts site status lab-down lint unit test e2e e2e-full faults bench clean
+.PHONY: help bootstrap lock lab lab-hosts site status lab-down lint .lint-code .lint-ansible unit test e2e e2e-full faults bench clean
 
 help: ## List the commands
 	@grep --extended-regexp '^[a-z0-9-]+:.*##' Makefile | sed --regexp-extended 's/:.*## /\t/' | expand --tabs=12
@@ -54,14 +54,19 @@ lab-down: bootstrap ## Remove the lab
 
 lint: bootstrap ## Check Python, shell, YAML, plugin documentation and the changelog
 	@$(TEST_PACKAGES)
+	@$(MAKE) --jobs=2 --output-sync .lint-code .lint-ansible
+
+.lint-code:
 	ruff check
 	ruff format --check
 	shellcheck --severity=warning --external-sources --source-path=SCRIPTDIR $(SHELL_FILES)
 	mypy
 	MYPYPATH=tests:tests/module mypy --cache-dir=.mypy_cache/tests molecule/default tests/e2e tests/faults tests/harness
-	ansible-lint --profile production --offline
 	antsibull-docs lint-collection-docs --plugin-docs --validate-collection-refs=self .
 	antsibull-changelog lint
+
+.lint-ansible:
+	ansible-lint --profile production --offline
 
 unit: bootstrap ## Run the unit tests
 	$(PYTEST) $(PARALLEL) tests/unit
