@@ -2,7 +2,8 @@
 major_changes:
   - >-
     site - the inventory is resolved once, in Python, and each role makes a few module calls. Every run converges all roles. The
-    cache that skipped them is removed, also from the hosts.
+    cache that skipped them is removed, also from the hosts. On the four-host lab, a run that changes one setting takes about a
+    quarter of the time, and an installation about two thirds.
 minor_changes:
   - With pipelining, modules keep their bytecode in ``/run/holdfast-bytecode`` on the hosts, and start in about 60% of the time.
   - patroni_cluster_info - new option ``wake``, with which a new cluster forms faster.
