@@ -18,11 +18,8 @@
         __options: "{{ __contract.options }}"
 
     # The preflight must see a malformed inventory first, and export_inventory.yml has none yet.
-    - name: Leave the inventory unresolved
-      ansible.builtin.meta: end_play
-      when: __playbook in ['site', 'preflight', 'export_inventory']
-
     - name: Resolve the inventory
       ansible.builtin.import_role:
         name: holdfast.persistence.cluster
         tasks_from: resolve.yml
+      when: __playbook not in ['site', 'preflight', 'export_inventory']
