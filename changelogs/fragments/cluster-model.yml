@@ -39,6 +39,9 @@ deprecated_features:
   - >-
     site - ``site_all_tiers`` and ``site_all_tiers_after`` have no effect, and print a warning.
 bugfixes:
+  - >-
+    upgrade_postgresql - the rollback of a finished upgrade left the pgBackRest stanza at the new version, so the playbook failed and
+    WAL was not archived.
   - adopt - the playbook failed for a new cluster, because its secrets and CAs did not exist yet.
   - upgrade_postgresql - the rollback of a finished upgrade could fail with "Directory not empty" and leave PostgreSQL stopped.
   - >-

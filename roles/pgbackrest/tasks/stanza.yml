@@ -6,8 +6,10 @@
     stanza: "{{ cluster_plan.name }}"
     repositories: "{{ cluster_plan.pgbackrest.own_repositories }}"
     postgresql_version: "{{ cluster_plan.platform.postgresql.version | string }}"
-    # A restore can bring back a cluster that a newer one had replaced in the stanza.
-    new_cluster: "{{ cluster_plan.name in [__options.confirm_new_cluster | default(''), __options.confirm_restore | default('')] }}"
+    # A restore, or the rollback of a major upgrade, can bring back a cluster that a newer one had replaced in the stanza.
+    new_cluster: >-
+      {{ cluster_plan.name in [__options.confirm_new_cluster | default(''), __options.confirm_restore | default(''),
+         __options.confirm_upgrade | default('')] }}
     port: "{{ cluster_plan.ports.postgresql }}"
     primary_only: "{{ 'postgresql' in group_names }}"
   # pgBackRest locks the stanza on every host that it contacts.
