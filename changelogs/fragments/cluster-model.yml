@@ -40,6 +40,8 @@ deprecated_features:
     site - ``site_all_tiers`` and ``site_all_tiers_after`` have no effect, and print a warning.
 bugfixes:
   - >-
+    patroni_config, patroni_member - a change that conflicts with a simultaneous one (HTTP 409) is repeated. It could stop an upgrade.
+  - >-
     upgrade_postgresql - the rollback of a finished upgrade left the pgBackRest stanza at the new version, so the playbook failed and
     WAL was not archived.
   - adopt - the playbook failed for a new cluster, because its secrets and CAs did not exist yet.

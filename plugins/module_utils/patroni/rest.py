@@ -14,6 +14,7 @@ from collections.abc import Mapping
 from typing import Any
 
 PAUSE_SECONDS = 0.5
+CONFLICT_RETRIES = 5
 
 
 class PatroniError(Exception):
@@ -79,7 +80,18 @@ class Client:
         return self._request("GET", path, None, frozenset({503}))
 
     def patch(self, path: str, body: Any) -> Any:
-        """Return the JSON answer to PATCH with that body. Raises PatroniError as get()."""
+        """Return the JSON answer to PATCH with that body. Raises PatroniError as get().
+
+        Patroni answers 409, and applies nothing, if another write came between its read and its compare-and-set
+        (do_PATCH_config in patroni/api.py), so such a request is repeated.
+        """
+        for _retry in range(CONFLICT_RETRIES):
+            try:
+                return self._request("PATCH", path, body, frozenset())
+            except PatroniError as error:
+                if error.status != 409:
+                    raise
+            time.sleep(PAUSE_SECONDS)
         return self._request("PATCH", path, body, frozenset())
 
     def post(self, path: str, body: Any, timeout: float) -> str:

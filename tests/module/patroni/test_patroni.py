@@ -45,6 +45,7 @@ class Patroni(http.server.ThreadingHTTPServer):
         self.late = 0
         self.unconfigured = 0
         self.refuse = 0
+        self.conflicts = 0
         self.login = ""
 
     def members(self) -> list[dict[str, Any]]:
@@ -96,6 +97,10 @@ class Handler(http.server.BaseHTTPRequestHandler):
         wanted = "Basic " + base64.b64encode(self.server.login.encode()).decode()
         if self.server.login and self.headers["Authorization"] != wanted:
             self.answer(401, "not authenticated")
+            return
+        if self.server.conflicts:
+            self.server.conflicts -= 1
+            self.answer(409, "Conflict")
             return
         if self.server.refuse:
             self.answer(self.server.refuse, "Access is denied")
@@ -191,6 +196,14 @@ def test_config_refuses_before_it_sends(patroni: Patroni, connection: dict[str, 
     for check in (True, False):
         assert said in fail_module("patroni_config", {**connection, "config": config}, check=check)
     assert not patroni.patches
+
+
+def test_config_is_patched_again_after_a_conflict(patroni: Patroni, connection: dict[str, Any]) -> None:
+    patroni.conflicts = 2
+    run_module("patroni_config", {**connection, "config": {"ttl": 30}})
+    assert patroni.patches == [{"ttl": 30}]
+    patroni.conflicts = 100
+    assert "PATCH answered 409" in fail_module("patroni_config", {**connection, "config": {"ttl": 40}})
 
 
 def test_config_tells_that_it_is_refused(patroni: Patroni, connection: dict[str, Any]) -> None:
