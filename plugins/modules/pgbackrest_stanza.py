@@ -119,11 +119,6 @@ def is_replica(module: AnsibleModule) -> bool:
     return out.strip() == "t"
 
 
-def is_older(stanza: Stanza, version: str) -> bool:
-    """Whether the repositories know the cluster only in older major versions."""
-    return bool(stanza.versions) and max(float(item) for item in stanza.versions) < float(version)
-
-
 def create(module: AnsibleModule, stanza: Stanza) -> list[str]:
     """Create or upgrade the stanza; return what was done. Failure ends the module."""
     code, out, err = pgbackrest(module, "--log-level-console=warn", "stanza-create")
@@ -135,7 +130,7 @@ def create(module: AnsibleModule, stanza: Stanza) -> list[str]:
         return []
     if MISMATCH not in text:
         module.fail_json(msg=f"The stanza could not be created: {text}")
-    if not (is_older(stanza, module.params["postgresql_version"]) or module.params["new_cluster"]):
+    if not (stanza.is_older(module.params["postgresql_version"]) or module.params["new_cluster"]):
         module.fail_json(
             msg=f"The repository holds backups of another cluster named {module.params['stanza']}, and was not changed. Restore them "
             "with restore_postgresql.yml, choose another cluster_name or repository path, or keep this cluster with "

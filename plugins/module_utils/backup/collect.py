@@ -78,7 +78,7 @@ def _physical(context: Context) -> Collected:
     own, timeline = physical.own(context), physical.primary_timeline(context)
     found = physical.read(context)
     entries = backup_catalog.from_stanza(
-        Stanza(context.section("pgbackrest")["stanza"], {}, (), found.backups, ()),
+        Stanza(context.section("pgbackrest")["stanza"], {}, found.backups, ()),
         {item["number"]: item["name"] for item in own},
         {item["number"]: item["path"] for item in own},
         {item["number"]: item["retention_days"] for item in own if item.get("retention_days")},

@@ -54,13 +54,16 @@ class Stanza:
 
     name: str
     statuses: dict[int, tuple[int, str]]
-    versions: tuple[str, ...]
     backups: tuple[Backup, ...]
     archives: tuple[Archive, ...]
     # The system identifier whose WAL and backups the stanza accepts now.
     current: int = 0
     # The major version of each system identifier.
     systems: Mapping[int, str] = field(default_factory=dict)
+
+    def is_older(self, version: str) -> bool:
+        """Return whether the cluster that the stanza accepts now has a lower major version."""
+        return self.current in self.systems and float(self.systems[self.current]) < float(version)
 
     @property
     def missing(self) -> list[int]:
@@ -87,7 +90,6 @@ def parse(text: str, name: str) -> Stanza:
             statuses={
                 item["key"]: (item["status"]["code"], item["status"]["message"]) for item in entry.get("repo", [])
             },
-            versions=tuple(item["version"] for item in entry.get("db", [])),
             backups=tuple(_backup(item, identities) for item in entry.get("backup", [])),
             archives=tuple(
                 Archive(

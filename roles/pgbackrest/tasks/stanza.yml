@@ -8,8 +8,8 @@
     postgresql_version: "{{ cluster_plan.platform.postgresql.version | string }}"
     # A restore, or the rollback of a major upgrade, can bring back a cluster that a newer one had replaced in the stanza.
     new_cluster: >-
-      {{ cluster_plan.name in [__options.confirm_new_cluster | default(''), __options.confirm_restore | default(''),
-         __options.confirm_upgrade | default('')] }}
+      {{ cluster_plan.name in [__options.confirm_new_cluster | default(''), __options.confirm_restore | default('')]
+         or __options.upgrade_action | default('') == 'back' }}
     port: "{{ cluster_plan.ports.postgresql }}"
     primary_only: "{{ 'postgresql' in group_names }}"
   # pgBackRest locks the stanza on every host that it contacts.

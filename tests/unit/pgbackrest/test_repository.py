@@ -25,6 +25,14 @@ def test_what_is_no_position_is_refused(text):
         repository.parse_lsn(text)
 
 
+@pytest.mark.parametrize(("history", "older"), [([], False), ([15], True), ([15, 17], False), ([15, 17, 15], True)])
+def test_stanza_can_be_upgraded_again_after_a_rollback(history, older):
+    clusters = [
+        {"repo-key": 1, "id": place, "system-id": one, "version": str(one)} for place, one in enumerate(history)
+    ]
+    assert repository.parse(json.dumps([{"name": "lab", "db": clusters}]), "lab").is_older("17") == older
+
+
 def test_an_answer_is_read():
     stanza = repository.parse(answer([backup("20260101-000000F", stop=100)]), "lab")
     assert [(item.label, item.kind, item.stop, item.stop_timeline) for item in stanza.backups] == [
