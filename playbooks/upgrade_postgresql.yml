@@ -98,6 +98,20 @@
         - name: Wait until each replica follows
           ansible.builtin.include_tasks: _common/tasks/start_member.yml
 
+- name: Report the old version to clients after a rollback
+  hosts: postgresql:balancer
+  gather_facts: false
+  strategy: ansible.builtin.linear
+  become: true
+  any_errors_fatal: true
+  tasks:
+    - name: Discard the server parameters that PgBouncer has cached
+      holdfast.persistence.pgbouncer_pool:
+        socket: "{{ cluster_plan.pgbouncer.socket }}"
+        state: reconnected
+        renew: true
+      when: "'renew_pools' in lookup('holdfast.persistence._decide', 'postgresql_upgrade').steps"
+
 # From here on the hosts know which version the cluster has, and every role writes what that needs.
 - name: Note the new version on every host
   hosts: "all{{ ['standalone', 'application'] | select('in', groups) | map('regex_replace', '^', ':!') | join }}"
@@ -170,6 +184,12 @@
   vars:
     __upgrade: "{{ lookup('holdfast.persistence._decide', 'postgresql_upgrade') }}"
   tasks:
+    - name: Record that the rollback is complete
+      holdfast.persistence._postgresql_upgrade:
+        step: forget
+        accept: "{{ __options.upgrade_accept }}"
+      when: "'finish_rollback' in __upgrade.steps"
+
     - name: End the upgrade
       when: "'finish' in __upgrade.steps"
       block:

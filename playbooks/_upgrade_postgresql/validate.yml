@@ -35,6 +35,12 @@
         step: inspect
       register: __upgrade_before
 
+    - name: Require an interrupted rollback to be completed
+      ansible.builtin.fail:
+        msg: Nothing was changed. A rollback was interrupted. Complete it with -e upgrade_action=back -e upgrade_accept=writes.
+      run_once: true
+      when: "'require_rollback' in __upgrade.steps"
+
     - name: Resolve the inventory for the old and the new version
       holdfast.persistence._resolve:
         variables: {cluster_postgresql_version: "{{ item | string }}"}

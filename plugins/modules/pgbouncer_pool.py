@@ -60,6 +60,7 @@ options:
   renew:
     description:
       - With V(state=resumed), paused pools ask PostgreSQL again what it tells at a login, such as its version.
+      - With V(state=reconnected), all pools of all databases do so. This disconnects the clients of session pools.
       - Otherwise new clients are told what a pool has learned at its first login, for as long as the pool lives.
     type: bool
     default: false
@@ -327,6 +328,8 @@ def reconnect(params: dict[str, Any], act: bool) -> dict[str, Any]:
     with connect(params["socket"], params["user"], params["timeout"]) as console:
         databases = console.rows("SHOW DATABASES")
         names = renew(console.rows, [params["database"]], act=act)
+        if params["renew"] and act:
+            console.rows("RECONNECT")
     return {
         "renewed": names,
         "pending": wait_closed(params, names) if act else [],
@@ -358,7 +361,7 @@ def run(module: AnsibleModule) -> dict[str, Any]:
     after = before
     if desired == "reconnected":
         reported = reconnect(module.params, act)
-        changed = bool(reported["renewed"])
+        changed = bool(reported["renewed"]) or module.params["renew"]
     elif desired == "resumed":
         changed, after = before or is_held, False
         if act:

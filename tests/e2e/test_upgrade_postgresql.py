@@ -140,7 +140,10 @@ def test_logical_upgrade_resumes_switches_over_and_rolls_back(lab: Lab) -> None:
     workload.check(lab, "critical")
 
     workload.refused(lab, "-e upgrade_accept=writes", PLAYBOOK, confirm_upgrade=lab.cluster, upgrade_action="back")
-    upgrade(lab, upgrade_action="back", upgrade_accept="writes")
+    back: dict[str, Any] = {"confirm_upgrade": lab.cluster, "upgrade_action": "back", "upgrade_accept": "writes"}
+    lab.interrupt(0, PLAYBOOK, after="Note the new version on every host", **back)
+    workload.refused(lab, "A rollback was interrupted", PLAYBOOK, confirm_upgrade=lab.cluster, upgrade_action="cleanup")
+    lab.play(PLAYBOOK, **back)
     assert server_version(lab) == old
     workload.check(lab, "critical")
 

@@ -3,6 +3,7 @@
 
 Each member records its progress. The result `before` has that record from the start of the run, and `now` from the start of
 a rollback. A record has `way` if the upgrade uses a logical copy, and `reached`, the last stage that the member completed.
+It has `rolling_back` once a rollback has begun to delete data that clients wrote to.
 """
 
 from __future__ import annotations
@@ -169,6 +170,9 @@ def _validation(upgrade: Upgrade, host: str) -> list[str]:
     # After an interruption clients may be without a server, so nothing is validated again.
     fresh = upgrade.begins and not upgrade.interrupted()
     return steps(
+        # The old data is the only data now, and a cleanup would delete it.
+        require_rollback=upgrade.action != "back"
+        and any("rolling_back" in upgrade.record(one) for one in upgrade.members),
         begin=upgrade.begins,
         nothing=upgrade.action in ("upgrade", "copy") and not upgrade.begins,
         install=fresh or (rehearsing and host in backups),
@@ -235,12 +239,18 @@ def _rollback(upgrade: Upgrade, host: str, leader: str) -> list[str]:
         # A completed upgrade has deleted the old configuration.
         configure_old=restarts and upgrade.record(host, "now").get("reached") == "done",
         remove_copy=copied and ends and host == (leader if restarts else upgrade.primary),
-        forget=ends,
+        forget=ends and not _discards_writes(upgrade),
     )
 
 
 def _has_writes(upgrade: Upgrade, name: str) -> bool:
     return not upgrade.stages(name).isdisjoint({"open", "done"})
+
+
+def _discards_writes(upgrade: Upgrade) -> bool:
+    return (
+        upgrade.action == "back" and upgrade.is_copied() and _has_writes(upgrade, "before") and not upgrade.check_mode
+    )
 
 
 def _needs_restart(upgrade: Upgrade, name: str) -> bool:
@@ -264,6 +274,9 @@ def _completion(upgrade: Upgrade, host: str) -> list[str]:
     return steps(
         cleanup=upgrade.action == "cleanup" and upgrade.record(host),
         finish=upgraded,
+        renew_pools=_discards_writes(upgrade) and host in upgrade.balancers,
+        # The record is kept until the hosts and the stanza have the old version again, so that a rerun can complete that.
+        finish_rollback=_discards_writes(upgrade),
         analyze=upgraded and host == upgrade.primary and upgrade.method == "in_place",
         # Removing a copy changes only Patroni's configuration. A change of version also changes that of the backups.
         reconfigure=upgraded or copy_removed,

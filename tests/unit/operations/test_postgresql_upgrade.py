@@ -14,7 +14,17 @@ from hypothesis import strategies as st
 GROUPS = {"postgresql": ["db1", "db2", "db3"], "balancer": ["db1"], "backup": ["backup1"]}
 OPTIONS = {"upgrade_action": "upgrade", "upgrade_way": "auto", "upgrade_accept": [], "upgrade_alone": False}
 UNDER_WAY = ["stopping", "stopped", "ready", "started", "running", "open"]
-CHANGING = {"copy", "switch", "in_place", "roll_back", "finish", "reconfigure", "rehearse"}
+CHANGING = {
+    "copy",
+    "switch",
+    "in_place",
+    "roll_back",
+    "finish",
+    "reconfigure",
+    "rehearse",
+    "renew_pools",
+    "finish_rollback",
+}
 
 
 def decision(
@@ -111,10 +121,34 @@ def test_rollback_discards_writes_only_on_request(now: dict[str, Any], accept: l
     assert problem in found["rollback_problem"] and bool(problem) == bool(found["rollback_problem"])
 
 
+@pytest.mark.parametrize(
+    ("stage", "expected"),
+    [("prepared", {"forget"}), *((stage, {"renew_pools", "finish_rollback"}) for stage in ("open", "done"))],
+)
+def test_rollback_after_writes_keeps_its_record_to_the_end(stage: str, expected: set[str]) -> None:
+    state = record(stage, way="logical")
+    found = decision(everywhere={"before": state, "now": state}, options={"upgrade_action": "back"})
+    assert {"forget", "renew_pools", "finish_rollback"} & set(found["steps"]) == expected
+
+
+@pytest.mark.parametrize("action", ["upgrade", "copy", "cleanup", "back"])
+def test_interrupted_rollback_allows_no_other_action(action: str) -> None:
+    found = decision(
+        options={"upgrade_action": action}, db2={"before": record("done", way="logical", rolling_back=True)}
+    )
+    assert ("require_rollback" in found["steps"]) == (action != "back")
+
+
 @given(
     st.sampled_from(["upgrade", "copy", "rehearse", "back", "cleanup"]),
     st.sampled_from(["auto", "in_place", "logical"]),
-    st.sampled_from([{}, *map(record, ["prepared", *UNDER_WAY, "done"]), record("prepared", way="logical")]),
+    st.sampled_from(
+        [
+            {},
+            *map(record, ["prepared", *UNDER_WAY, "done"]),
+            *(record(stage, way="logical") for stage in ("prepared", "done")),
+        ]
+    ),
     st.sampled_from(["db1", "db2", "backup1"]),
 )
 def test_check_mode_changes_nothing_and_methods_exclude_each_other(

@@ -125,6 +125,8 @@ def back(host: Host, config_file: str, *, lead: bool) -> None:
     whole = steps.is_whole(host.state)
     if lead and not steps.can_lead_back(host.state):
         raise Refusal(f"{host.old.data_dir} is not all that clients have written, or the new version wrote to it")
+    if steps.reached(host.state, steps.OPEN):
+        host.save(rolling_back=True)
     host.remove_new()
     if whole:
         host.restore_control()
