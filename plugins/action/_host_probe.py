@@ -82,10 +82,9 @@ def wanted_packages(name, own):
         return {}
     try:
         host = variables.host(name, own)
-        packages, source = machine.packages(host), machine.valkey_source(host)
+        missing, source = machine.missing_packages(host), machine.valkey_source(host)
     except (Refusal, AttributeError, TypeError, ValueError):
         return {}
-    missing = [package for package in packages if package not in own.facts.packages]
     if not missing:
         return {}
     return {

@@ -234,7 +234,7 @@ def keep_units(module: AnsibleModule, pending: list[str]) -> tuple[dict[str, Any
         unit["name"] for unit in module.params["units"] if unit.get("enabled") and "enable" not in unit.get("defer", ())
     ]
     if pending and len(enabled) > 1 and not module.check_mode:
-        # Each `enable` reloads all unit files, and does so three times for a unit with an init script, even if it is already enabled.
+        # Each `enable` reloads all unit files, even if the unit is already enabled.
         # If this call fails, the call for the unit at fault reports why.
         disabled = [name for name in enabled if module.run_command(["systemctl", "is-enabled", name])[0]]
         if disabled:

@@ -24,7 +24,7 @@ def plan(cluster: Cluster, host: Host) -> Plan:
     users = [*only(host.runs("balancer"), "pgbouncer"), *only(host.runs("backup"), "holdfast-backup")]
     sets = host["cluster_platform"]["packages"]
     return {
-        "missing_packages": [name for name in packages(host) if name not in host.facts.packages],
+        "missing_packages": missing_packages(host),
         "removable_packages": unique(
             name for one in _package_sets(host) if one not in ("common", "time", "firewall") for name in sets[one]
         ),
@@ -58,6 +58,11 @@ def packages(host: Host) -> list[str]:
     """Return the packages that a probed host needs."""
     sets = host["cluster_platform"]["packages"]
     return unique([*(name for one in _package_sets(host) for name in sets[one]), *host["host_packages_extra"]])
+
+
+def missing_packages(host: Host) -> list[str]:
+    """Return the packages that a host needs and its probe has not found."""
+    return [name for name in packages(host) if host.facts and name not in host.facts.packages]
 
 
 def valkey_source(host: Host) -> Plan:
