@@ -71,17 +71,19 @@ lint: bootstrap ## Check Python, shell, YAML, plugin documentation and the chang
 unit: bootstrap ## Run the unit tests
 	$(PYTEST) $(PARALLEL) tests/unit
 
-test: lint ## Run lint, the unit, packaging and core module tests, and Molecule
+test: bootstrap ## Run lint, the unit, packaging and core module tests, and Molecule
+	@$(TEST_PACKAGES)
 	$(PYTEST) $(PARALLEL) --tier=test tests/packaging tests/module tests/unit
-	@tools/molecule
+	@tools/alongside 'make lint' tools/molecule
 
 e2e: bootstrap ## Run sanity, the other module tests, and the end-to-end tests of CI (SELECT=MARKERS, SEED=N)
 	@$(TEST_PACKAGES)
 ifdef SELECT
 	$(PYTEST) --verbose --tier=e2e -m '$(SELECT)' tests/e2e tests/module
 else
-	$(PYTEST) $(PARALLEL) --tier=e2e -m 'not lab' tests/e2e tests/module
-	$(PYTEST) --verbose --tier=e2e -m lab --all-playbooks --durations=0 --durations-min=5 tests/e2e
+	$(PYTEST) $(PARALLEL) --tier=e2e -m 'not lab and not sanity' tests/e2e tests/module
+	tools/alongside '$(PYTEST) tests/e2e/test_sanity.py' \
+		$(PYTEST) --verbose --tier=e2e -m lab --all-playbooks --durations=0 --durations-min=5 tests/e2e
 endif
 
 e2e-full: bootstrap ## Run all other tests, resuming from tests/RESULTS.md; takes hours (SELECT=MARKERS, SINCE=COMMIT)
