@@ -8,7 +8,7 @@ import os
 import re
 import shlex
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import Any
 
 import pytest
@@ -31,9 +31,12 @@ wait $job
 """
 
 
-def stop_schedule(lab: Lab) -> None:
+@pytest.fixture
+def stopped_schedule(lab: Lab) -> Iterator[None]:
     """Keep scheduled jobs from competing with a test that calls pgBackRest directly; a stanza allows one backup at a time."""
     lab.backup.check_output("systemctl stop 'holdfast-backup-*.timer' 'holdfast-backup-*.service'")
+    yield
+    lab.backup.check_output("cd /etc/systemd/system && systemctl start holdfast-backup-*.timer")
 
 
 def physical_backups(lab: Lab) -> list[dict[str, Any]]:
@@ -130,8 +133,9 @@ def assert_no_gap(lab: Lab) -> None:
 
 
 @pytest.mark.ci
+@pytest.mark.nondestructive
+@pytest.mark.usefixtures("stopped_schedule")
 def test_backups_come_from_a_standby_and_continue_after_a_switchover(lab: Lab) -> None:
-    stop_schedule(lab)
     for kind in ("full", "diff", "incr"):
         if kind == "incr":
             lab.sql("SELECT pg_switch_wal()")
@@ -144,11 +148,12 @@ def test_backups_come_from_a_standby_and_continue_after_a_switchover(lab: Lab) -
 
 
 @pytest.mark.ci
+@pytest.mark.nondestructive
+@pytest.mark.usefixtures("stopped_schedule")
 def test_switchover_during_a_backup_leaves_no_partial_backup(lab: Lab) -> None:
     def state() -> str:
         return str(lab.backup.run(f"systemctl is-active {UNIT}").stdout).strip()
 
-    stop_schedule(lab)
     before, primary = physical_backups(lab), lab.leader()
     lab.backup.check_output(
         f"systemd-run --quiet --unit={UNIT} --uid=postgres "
@@ -162,6 +167,7 @@ def test_switchover_during_a_backup_leaves_no_partial_backup(lab: Lab) -> None:
     switch_over(lab)
     lab.backup.check_output(f"systemctl kill --signal=CONT {UNIT}")
     assert eventually(state, lambda found: found != "active", 120) == "failed"
+    lab.backup.check_output(f"systemctl reset-failed {UNIT}")
     assert physical_backups(lab) == before
     pgbackrest(lab, "--type=incr backup")
     assert_no_gap(lab)

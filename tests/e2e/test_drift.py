@@ -4,6 +4,8 @@
 from __future__ import annotations
 
 import json
+import re
+from collections import Counter
 from dataclasses import dataclass
 from functools import partial
 from typing import Any
@@ -109,7 +111,7 @@ def expand(lab: Lab, command: str, host: str) -> str:
 
 
 @pytest.mark.ci
-def test_all_drift_is_repaired_by_one_run(lab: Lab) -> None:
+def test_one_run_repairs_all_drift_and_the_next_needs_few_modules(lab: Lab) -> None:
     hosts = {name: lab.all_hosts[lab.leader() if one.host == "leader" else one.host] for name, one in DRIFTS.items()}
     probes = {name: expand(lab, drift.probe, drift.host) for name, drift in DRIFTS.items()}
 
@@ -123,7 +125,13 @@ def test_all_drift_is_repaired_by_one_run(lab: Lab) -> None:
         assert eventually(partial(state, name), before[name].__ne__) != before[name], name
     assert set(lab.play("site").changes) >= {"node2", "backup1"}
     assert {name: state(name) for name in DRIFTS} == before
-    assert lab.play("site").changes == {}
+
+    converged = lab.play("site", "-vvv")
+    assert converged.changes == {}
+    # Each module execution costs a round trip and a Python process, so their number decides how long a run takes.
+    executions = Counter(re.findall(r"^<([\w.-]+)> EXEC .*/usr/bin/python3", converged.stdout, re.MULTILINE))
+    assert len(executions) == len(lab.all_hosts)
+    assert max(executions.values()) <= 35, executions
 
 
 def test_switchover_is_not_drift(lab: Lab) -> None:

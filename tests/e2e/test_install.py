@@ -3,9 +3,6 @@
 
 from __future__ import annotations
 
-import re
-from collections import Counter
-
 import pytest
 from harness import workload
 from harness.lab import Lab
@@ -32,13 +29,3 @@ def test_check_mode_on_an_installed_cluster_reports_no_change(lab: Lab) -> None:
 
 def test_cluster_from_the_snapshot_passes_the_check(lab: Lab) -> None:
     assert lab.play("check").changes == {}
-
-
-def test_converged_host_needs_few_module_executions(lab: Lab) -> None:
-    """Each execution costs a round trip and a Python process, so their number decides how long a run takes."""
-    done = lab.play("site", "-vvv")
-    executions = Counter(re.findall(r"^<([\w.-]+)> EXEC .*/usr/bin/python3", done.stdout, re.MULTILINE))
-    print(dict(executions))
-    assert done.changes == {}
-    assert len(executions) == len(lab.all_hosts)
-    assert max(executions.values()) <= 35

@@ -50,6 +50,7 @@ def original(lab: Lab) -> str:
 
 
 @pytest.mark.ci
+@pytest.mark.nondestructive
 def test_database_is_replaced_only_on_request(lab: Lab, original: str) -> None:
     backups.run(lab, *job("logical", databases=["shop"]))
     lab.sql("DELETE FROM sales.lines", "shop")
@@ -60,6 +61,7 @@ def test_database_is_replaced_only_on_request(lab: Lab, original: str) -> None:
     assert lab.sql(DESCRIBE, "shop") == original
     assert "public.scratch" in done.summary["warnings"][0]
     assert lab.sql(TEMPORARY_SUPERUSERS) == "0"
+    lab.sql("DROP DATABASE shop WITH (FORCE)")
 
 
 def test_database_is_restored_under_another_name_without_leaking_the_password(lab: Lab, original: str) -> None:

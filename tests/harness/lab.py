@@ -40,6 +40,17 @@ INVENTORY_VALUES = {
 }
 # Debian's /usr/bin/psql is a Perl wrapper that takes longer than most queries, and picks the newest client as this does.
 PSQL = 'for psql in /usr/lib/postgresql/*/bin/psql; do :; done; exec "$psql" -XAtq -v ON_ERROR_STOP=1 -U postgres "$@"'
+# patronictl takes several times as long to start, and most SQL statements of a test look up the leader first.
+CLUSTER = f"""
+import http.client, ssl, sys
+context = ssl.create_default_context(cafile="{TLS}/ca.crt")
+context.load_cert_chain("{TLS}/postgresql.pem")
+connection = http.client.HTTPSConnection("127.0.0.1", 8008, timeout=2, context=context)
+connection.request("GET", "/cluster")
+answer = connection.getresponse()
+print(answer.read().decode())
+sys.exit(answer.status != 200)
+"""
 
 
 @dataclass(frozen=True)
@@ -158,7 +169,12 @@ class Lab:
 
     def leader(self) -> str:
         """Return the host of Patroni's leader."""
-        leaders = [member["Member"] for member in self.members() if member["Role"] == "Leader"]
+        answer = next(iter(self.hosts.values())).run("python3 -IS -c %s", CLUSTER)
+        if answer.rc == 0:
+            leaders = [member["name"] for member in json.loads(answer.stdout)["members"] if member["role"] == "leader"]
+        else:
+            # Patroni may be stopped on that host, and patronictl reads etcd directly.
+            leaders = [member["Member"] for member in self.members() if member["Role"] == "Leader"]
         assert len(leaders) == 1, leaders
         return str(leaders[0])
 

@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from harness.lab import Lab
@@ -33,17 +34,25 @@ def handshake(lab: Lab, node: str, port: int, source: str) -> str:
     return "" if done.rc == 0 else str(done.stderr).strip().splitlines()[-1]
 
 
-@pytest.mark.parametrize("port", INTERNAL)
-def test_an_internal_port_answers_members_alone(lab: Lab, stranger: str, node: str, port: int) -> None:
-    assert handshake(lab, node, port, "") == ""
-    assert "timed out" in handshake(lab, node, port, stranger)
+def reachable(lab: Lab, ports: list[int], source: str) -> dict[tuple[str, int], str]:
+    """Return the outcome for each host and port whose connection did not time out. The timeouts run concurrently."""
+    targets = [(node, port) for node in lab.hosts for port in ports]
+    with ThreadPoolExecutor(len(lab.hosts) * 2) as pool:
+        errors = pool.map(lambda target: handshake(lab, target[0], target[1], source), targets)
+        return {target: error for target, error in zip(targets, errors, strict=True) if "timed out" not in error}
 
 
-@pytest.mark.parametrize("port", BUS)
-def test_the_bus_answers_hosts_with_valkey_alone(lab: Lab, node: str, port: int) -> None:
-    other = next(host for name, host in lab.hosts.items() if name != node)
-    other.check_output("python3 -c %s", KNOCK % (lab.addresses[node], port, ""))
-    assert "timed out" in handshake(lab, node, port, "")
+def test_internal_ports_answer_only_members(lab: Lab, stranger: str) -> None:
+    assert reachable(lab, INTERNAL, "") == {(node, port): "" for node in lab.hosts for port in INTERNAL}
+    assert reachable(lab, INTERNAL, stranger) == {}
+
+
+def test_cluster_bus_answers_only_valkey_hosts(lab: Lab) -> None:
+    for node in lab.hosts:
+        other = next(host for name, host in lab.hosts.items() if name != node)
+        for port in BUS:
+            other.check_output("python3 -c %s", KNOCK % (lab.addresses[node], port, ""))
+    assert reachable(lab, BUS, "") == {}
 
 
 def test_other_ports_stay_as_they_are(lab: Lab, stranger: str, node: str) -> None:
