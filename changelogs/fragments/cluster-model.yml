@@ -43,7 +43,8 @@ bugfixes:
     upgrade_postgresql - after the rollback of a finished upgrade, PgBouncer reported the newer version at login. If that rollback was
     interrupted, it could not always be resumed, and ``upgrade_action=cleanup`` would have deleted the only remaining data.
   - >-
-    patroni_config, patroni_member - a change that conflicts with a simultaneous one (HTTP 409) is repeated. It could stop an upgrade.
+    patroni_config, patroni_member - a change that conflicts with a simultaneous one (HTTP 409) is repeated, as is a
+    request whose connection Patroni resets while it reloads its TLS options. Either could stop an upgrade.
   - >-
     upgrade_postgresql - the rollback of a finished upgrade left the pgBackRest stanza at the new version, so the playbook failed and
     WAL was not archived.

@@ -14,7 +14,6 @@ from collections.abc import Mapping
 from typing import Any
 
 PAUSE_SECONDS = 0.5
-CONFLICT_RETRIES = 5
 
 
 class PatroniError(Exception):
@@ -46,7 +45,7 @@ class Client:
 
     Parameters: url, for example https://192.0.2.11:8008; ca_cert and client_cert, paths of PEM files (client_cert holds the key
     and the certificate); timeout of each request in seconds; login, of login_of, for requests that change something; patience, seconds
-    for which a member may still know another password, as it reads its configuration once in a loop.
+    for which a request is repeated after a conflict, or while the member reloads its password or certificate.
     Raises PatroniError where the files cannot be read.
     """
 
@@ -80,18 +79,7 @@ class Client:
         return self._request("GET", path, None, frozenset({503}))
 
     def patch(self, path: str, body: Any) -> Any:
-        """Return the JSON answer to PATCH with that body. Raises PatroniError as get().
-
-        Patroni answers 409, and applies nothing, if another write came between its read and its compare-and-set
-        (do_PATCH_config in patroni/api.py), so such a request is repeated.
-        """
-        for _retry in range(CONFLICT_RETRIES):
-            try:
-                return self._request("PATCH", path, body, frozenset())
-            except PatroniError as error:
-                if error.status != 409:
-                    raise
-            time.sleep(PAUSE_SECONDS)
+        """Return the JSON answer to PATCH with that body. Raises PatroniError as get()."""
         return self._request("PATCH", path, body, frozenset())
 
     def post(self, path: str, body: Any, timeout: float) -> str:
@@ -113,7 +101,11 @@ class Client:
             try:
                 return self._attempt(method, path, body, also, timeout)
             except PatroniError as error:
-                if error.status != 401 or time.monotonic() >= deadline:
+                # In patroni/api.py, a PATCH gets 409 if it loses the compare-and-set, and a reload that changes a TLS option
+                # closes the listening socket, which resets the connections in its queue. Only a POST is not idempotent.
+                reset = isinstance(getattr(error.__cause__, "reason", error.__cause__), ConnectionResetError)
+                transient = error.status == 401 or (method != "POST" and (error.status == 409 or reset))
+                if not transient or time.monotonic() >= deadline:
                     raise
             time.sleep(PAUSE_SECONDS)
 

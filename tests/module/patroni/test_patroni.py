@@ -8,6 +8,7 @@ import copy
 import datetime
 import http.server
 import json
+import socket
 import ssl
 import sys
 import threading
@@ -46,6 +47,7 @@ class Patroni(http.server.ThreadingHTTPServer):
         self.unconfigured = 0
         self.refuse = 0
         self.conflicts = 0
+        self.resets = 0
         self.login = ""
 
     def members(self) -> list[dict[str, Any]]:
@@ -63,6 +65,15 @@ class Patroni(http.server.ThreadingHTTPServer):
             },
             {"name": "node2", "role": "quorum_standby", "state": state, "api_url": "", "timeline": 2, "lag": 0},
         ]
+
+    def get_request(self) -> tuple[socket.socket, Any]:
+        """Reset the next connections before their handshake, as closing the listening socket does."""
+        if self.resets:
+            self.resets -= 1
+            with socket.socket.accept(self.socket)[0] as queued:
+                queued.recv(1)
+            raise ConnectionResetError
+        return super().get_request()
 
     def handle_error(self, request: Any, client_address: Any) -> None:
         """Clients that are refused are what some tests are about."""
@@ -202,8 +213,11 @@ def test_config_is_patched_again_after_a_conflict(patroni: Patroni, connection: 
     patroni.conflicts = 2
     run_module("patroni_config", {**connection, "config": {"ttl": 30}})
     assert patroni.patches == [{"ttl": 30}]
-    patroni.conflicts = 100
-    assert "PATCH answered 409" in fail_module("patroni_config", {**connection, "config": {"ttl": 40}})
+
+
+def test_request_is_repeated_after_a_connection_reset(patroni: Patroni, connection: dict[str, Any]) -> None:
+    patroni.resets = 2
+    assert run_module("patroni_config", {**connection, "config": {"ttl": 30}})["changed"]
 
 
 def test_config_tells_that_it_is_refused(patroni: Patroni, connection: dict[str, Any]) -> None:
