@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import functools
 import re
 from collections.abc import Iterator
 from pathlib import Path
@@ -204,8 +205,13 @@ def test_its_own_variables_pass(playbook: str) -> None:
     assert refused(playbook, *known) == []
 
 
+# The search is slow, and most playbooks repeat it with the same arguments.
+NEAREST = functools.cache(names.nearest)
+
+
 @pytest.mark.parametrize("playbook", NAMES)
-def test_no_misspelling_of_any_variable_passes(playbook: str) -> None:
+def test_no_misspelling_of_any_variable_passes(playbook: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(names, "nearest", lambda name, known, cutoff: NEAREST(name, frozenset(known), cutoff))
     every = {name for contract in CONTRACTS.values() for name in contract.options}
     roles = {name for declared in ROLES.values() for name in declared}
     own = {wrong for name in CONTRACTS[playbook].options for wrong in misspellings(name)}
