@@ -1,7 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
 # Restores the whole PostgreSQL cluster from its backups; see docs/restore_postgresql.md.
-# The state machine in pgbackrest/steps.py decides which host runs which step. The tasks below follow its order.
 - name: Validate playbook variables
   ansible.builtin.import_playbook: _common/contract.yml
   vars:
@@ -29,171 +28,9 @@
     __left_out: *down
 
 - name: Restore PostgreSQL
-  hosts: "postgresql{{ __left_out }}"
-  gather_facts: false
-  strategy: ansible.builtin.linear
-  become: true
-  any_errors_fatal: true
-  module_defaults:
-    holdfast.persistence._pgbackrest_restore: &restore >-
-      {{ cluster_plan.patroni.restore_options | combine({'timeout': __options.restore_timeout, 'restore': __restore_state | default({})}) }}
-    group/holdfast.persistence.valkey: "{{ lookup('holdfast.persistence._reveal', cluster_plan.valkey.connection) }}"
+  ansible.builtin.import_playbook: _restore_postgresql/restore.yml
   vars:
     __left_out: *down
-    __restore_absent: "{{ groups['postgresql'] | difference(ansible_play_hosts_all) }}"
-  tasks:
-    - name: Gather facts
-      ansible.builtin.import_role:
-        name: holdfast.persistence.cluster
-        rolespec_validate: false
-
-    - name: Validate the request
-      ansible.builtin.assert:
-        that: __restore_checks | rejectattr('valid') | length == 0
-        fail_msg: "{{ __restore_checks | rejectattr('valid') | map(attribute='message') | join(' ') }} Nothing was changed."
-        quiet: true
-      run_once: true
-      vars:
-        __restore_checks:
-          - valid: "{{ cluster_plan.archiving }}"
-            message: The cluster has no backup repository. Set pgbackrest_repositories, or add a host to the group backup.
-          - valid: "{{ __options.confirm_restore == cluster_plan.name or ansible_check_mode }}"
-            message: "This playbook replaces all PostgreSQL data of the cluster. To continue, add -e confirm_restore={{ cluster_plan.name }}."
-          - valid: "{{ not __options.restore_delta or __options.confirm_no_rollback == cluster_plan.name or ansible_check_mode }}"
-            message: "A delta restore overwrites the data, so there is no rollback. To continue, add -e confirm_no_rollback={{ cluster_plan.name }}."
-          - valid: "{{ cluster_plan.hosts_down | difference(groups['all']) | length == 0 }}"
-            message: "Unknown host in cluster_hosts_down: {{ cluster_plan.hosts_down | difference(groups['all']) | join(', ') }}."
-          - valid: "{{ __restore_absent | difference(cluster_plan.hosts_down) | length == 0 }}"
-            message: "A restore needs {{ __restore_absent | join(', ') }}. Remove --limit, or list hosts that are powered off in cluster_hosts_down."
-          - valid: "{{ not __options.restore_flush_valkey or cluster_plan.valkey.nodes | length > 0 }}"
-            message: restore_flush_valkey is true, but the group valkey has no host. Remove the option.
-
-    - name: Check that the cache can be flushed
-      when: __options.restore_flush_valkey and __options.restore_action == 'restore'
-      block:
-        - name: Find a reachable Valkey host
-          ansible.builtin.include_tasks: _common/tasks/find_host.yml
-          vars:
-            __find_among: "{{ groups['valkey'] }}"
-
-        # Ansible also evaluates delegate_to for a skipped task.
-        - name: Check that every Valkey primary answers
-          holdfast.persistence._valkey_flush:
-            nodes: "{{ cluster_plan.valkey.endpoints }}"
-          delegate_to: "{{ __found_host | default(inventory_hostname) }}"
-          run_once: true
-          check_mode: true
-          changed_when: false
-
-    - name: Inspect the data directories
-      holdfast.persistence._pgbackrest_restore:
-        step: inspect
-        promotable: "{{ not cluster_plan.patroni.tags.nofailover | default(false) }}"
-      register: __restore_inspected
-
-    - name: Plan the remaining steps
-      holdfast.persistence._pgbackrest_restore:
-        step: plan
-        action: "{{ __options.restore_action }}"
-        hosts: "{{ ansible_play_hosts_all | map('extract', hostvars, ['__restore_inspected', 'host']) }}"
-        absent: "{{ __restore_absent }}"
-        delta: "{{ __options.restore_delta }}"
-        request:
-          type: "{{ __options.restore_type }}"
-          target: "{{ __options.restore_target }}"
-          exclusive: "{{ __options.restore_exclusive }}"
-          label: "{{ __options.restore_label }}"
-          timeline: "{{ __options.restore_timeline }}"
-          system_identifier: "{{ __options.restore_system_identifier }}"
-      register: __restore_plan
-
-    - name: Take the plan from the restore host
-      ansible.builtin.set_fact:
-        __restore_state: "{{ (hostvars[__restore_plan.restore.host].__restore_plan | default(__restore_plan)).restore }}"
-        __restore_steps: "{{ __restore_plan.steps }}"
-
-    - name: Show the plan
-      ansible.builtin.debug:
-        msg: "{{ __restore_plan.summary }}"
-      when: __restore_plan.summary | length > 0
-
-    - name: Check directories and disk space
-      holdfast.persistence._pgbackrest_restore:
-        step: validate
-      when: "'validate' in __restore_steps"
-
-    - name: Record the plan
-      holdfast.persistence._pgbackrest_restore:
-        step: begin
-      when: "'begin' in __restore_steps"
-
-    - name: Stop Patroni on the replicas
-      holdfast.persistence._service: &stop
-        # A host that reboots during the restore must not start the old cluster.
-        units: [{name: patroni.service, state: stopped, enabled: false}]
-      when: "'stop_replica' in __restore_steps"
-
-    - name: Stop Patroni on the primary
-      holdfast.persistence._service: *stop
-      when: "'stop_primary' in __restore_steps"
-
-    - name: Replace the data
-      when: not ansible_check_mode
-      block:
-        - name: Configure Patroni on new hosts
-          ansible.builtin.include_role:
-            name: holdfast.persistence.patroni
-            tasks_from: configure.yml
-          vars:
-            __patroni_start: false
-          when: "'configure' in __restore_steps"
-
-        - name: Restore the backup
-          holdfast.persistence._pgbackrest_restore:
-            step: restore
-          when: "'restore' in __restore_steps"
-
-        - name: Recover to the target and run the probes
-          holdfast.persistence._pgbackrest_restore:
-            step: verify
-            probes: "{{ __options.restore_probes }}"
-            users: "{{ lookup('holdfast.persistence._reveal', cluster_plan.patroni.user_passwords) }}"
-          when: "'verify' in __restore_steps"
-
-        - name: Remove the old cluster from etcd
-          holdfast.persistence._pgbackrest_restore:
-            step: reset_dcs
-          when: "'reset_dcs' in __restore_steps"
-
-        - name: Put the original data back
-          holdfast.persistence._pgbackrest_restore:
-            step: roll_back
-          when: "'roll_back' in __restore_steps"
-
-        # Nobody can read the database now, so nothing newer than it can enter the cache again.
-        - name: Flush the cache
-          when: "'flush_cache' in __restore_steps and __options.restore_flush_valkey"
-          holdfast.persistence._valkey_flush:
-            nodes: "{{ cluster_plan.valkey.endpoints }}"
-          delegate_to: "{{ __found_host | default(inventory_hostname) }}"
-
-        - name: Start the primary
-          ansible.builtin.include_tasks: _common/tasks/start_member.yml
-          when: "'start_primary' in __restore_steps"
-
-        - name: Set the data of the replicas aside
-          holdfast.persistence._pgbackrest_restore:
-            step: set_aside
-          when: "'set_aside' in __restore_steps"
-
-        - name: Start the other members
-          ansible.builtin.include_tasks: _common/tasks/start_member.yml
-          when: "'start_replica' in __restore_steps"
-
-        - name: Record that all members run
-          holdfast.persistence._pgbackrest_restore:
-            step: serve
-          when: "'serve' in __restore_steps"
 
 - name: Apply the inventory to the restored cluster
   ansible.builtin.import_playbook: _site/patroni.yml
@@ -208,19 +45,9 @@
   when: __options.restore_action == 'restore' and not ansible_check_mode
 
 - name: Back up the restored cluster
-  hosts: "backup:postgresql{{ __left_out }}"
-  gather_facts: false
-  strategy: ansible.builtin.linear
-  become: true
-  any_errors_fatal: true
+  ansible.builtin.import_playbook: _restore_postgresql/back_up.yml
   vars:
     __left_out: *down
-  tasks:
-    - name: Take a full backup
-      ansible.builtin.import_role:
-        name: holdfast.persistence.pgbackrest
-        tasks_from: full_backup.yml
-      when: __options.restore_action == 'restore' and not ansible_check_mode
 
 - name: Finish the restore
   hosts: "postgresql{{ __left_out }}"
@@ -228,7 +55,8 @@
   strategy: ansible.builtin.linear
   become: true
   module_defaults:
-    holdfast.persistence._pgbackrest_restore: *restore
+    holdfast.persistence._pgbackrest_restore: >-
+      {{ cluster_plan.patroni.restore_options | combine({'timeout': __options.restore_timeout, 'restore': __restore_state | default({})}) }}
   vars:
     __left_out: *down
   tasks:

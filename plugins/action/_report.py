@@ -24,6 +24,7 @@ from ..module_utils.status import model, verdict
 from ..module_utils.tls.ca import digests
 from ..modules._report import DOCUMENTATION
 from ..plugin_utils.arguments import documented
+from ..plugin_utils.model import recovery_kit
 from ..plugin_utils.programs import collection
 from ..plugin_utils.report import page, terminal
 from ..plugin_utils.templates import plain
@@ -61,7 +62,8 @@ class ActionModule(ActionBase):
         if options["view"] == "status":
             show(options["format"], seen, terminal.render(seen))
             return {**result, "changed": False}
-        findings = evaluate(seen, answers, plan, options)
+        kit = recovery_kit.check(*recovery_kit.current(self._loader, task_vars))
+        findings = by_severity([*evaluate(seen, answers, plan, options), *kit])
         if options["view"] == "report":
             return {**result, **self._write(options["file"], seen, findings)}
         summary = {"findings": [to_dict(finding) for finding in findings], "worst": worst(findings) or ""}
@@ -117,7 +119,7 @@ def evaluate(seen, answers, plan, options):
         for balancer, answer in zip(plan["addresses"], answers["pgbouncer"], strict=True)
         if answer
     }
-    return by_severity([*verdict.evaluate(seen, checks, days), *check_pools(sessions, pools)])
+    return [*verdict.evaluate(seen, checks, days), *check_pools(sessions, pools)]
 
 
 def show(form, data, lines):

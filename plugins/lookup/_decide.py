@@ -41,6 +41,7 @@ from ansible.plugins.lookup import LookupBase
 
 from ..plugin_utils.operations import (
     balancer_update,
+    disaster_recovery,
     postgresql_upgrade,
     primary_restart,
     release_upgrade,
@@ -51,10 +52,18 @@ from ..plugin_utils.operations.run import Run
 
 OPERATIONS = {
     operation.__name__.rpartition(".")[2]: operation
-    for operation in (balancer_update, postgresql_upgrade, primary_restart, release_upgrade, renumber, switchover)
+    for operation in (
+        balancer_update,
+        disaster_recovery,
+        postgresql_upgrade,
+        primary_restart,
+        release_upgrade,
+        renumber,
+        switchover,
+    )
 }
 # An operation gets the variables that start with its prefix, and these.
-SHARED = ("cluster_plan", "cluster_probe", "__asked_patroni", "__patroni_now")
+SHARED = ("cluster_plan", "cluster_probe", "__asked_patroni", "__patroni_now", "__restore_served")
 
 
 class LookupModule(LookupBase):

@@ -233,6 +233,11 @@ unreached:
   elements: dict
   returned: always
   sample: [{host: node2, address: 192.0.2.12, port: 9100, reason: timed out}]
+recovery:
+  description: The record of an unfinished disaster recovery, or an empty dictionary.
+  type: dict
+  returned: always
+  sample: {request: {type: latest}}
 secrets:
   description: Names of the secrets with which C(site.yml) has set the cluster up, without their values.
   type: list
@@ -273,6 +278,7 @@ managed:
 
 import ctypes
 import glob
+import json
 import locale
 import os
 import platform
@@ -592,6 +598,7 @@ def probe(parameters):
         "missing_locales": missing_locales(host_facts.locales(parameters["initdb"])),
         "authorities": digests(read_text(os.path.join(parameters["tls_dir"], "ca.crt"))),
         "secrets": read_text(os.path.join(parameters["etc"], "holdfast/secrets")).split(),
+        "recovery": json.loads(read_text(os.path.join(parameters["etc"], "holdfast/recovery.json")) or "{}"),
         "address": host_facts.known_address(
             read_text(os.path.join(parameters["etc"], "holdfast/address")),
             read_text(os.path.join(parameters["etc"], "default/etcd-bootstrap")),

@@ -200,6 +200,11 @@ EXAMPLES = r"""
 """
 
 RETURN = r"""
+recovery_point:
+  description: Where recovery ended.
+  type: str
+  returned: for V(serve), on the restore host
+  sample: LSN 0/9000000, last commit at 2026-01-31 12:00:00+00
 host:
   description: The host's data directory and its record of the last restore.
   type: dict
@@ -236,9 +241,10 @@ from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
 
+from ..module_utils.files.content import read_text
 from ..module_utils.files.lock import locked
 from ..module_utils.pgbackrest import archiver, catalog, locations, recovery, steps
-from ..module_utils.pgbackrest.host import LocalHost, Settings
+from ..module_utils.pgbackrest.host import RECOVERY_POINT, LocalHost, Settings
 from ..module_utils.pgbackrest.repository import Backup
 from ..module_utils.pgbackrest.steps import Host, State
 from ..module_utils.refusal import Refusal
@@ -336,7 +342,8 @@ def guard(module: AnsibleModule, local: LocalHost) -> dict[str, Any]:
         raise Refusal(
             f"The PostgreSQL hosts have no data, but repository {newest.repository} holds backups of the cluster {params['stanza']} "
             f"(the newest is {newest.label}). No new cluster was created",
-            f"To restore them, run restore_postgresql.yml -e confirm_restore={params['stanza']}, then site.yml again. "
+            f"To rebuild the whole cluster from them, run disaster_recovery.yml -e confirm_restore={params['stanza']}. "
+            "If Valkey still has its data, run restore_postgresql.yml, then site.yml again. "
             f"To start with an empty cluster instead, run site.yml -e confirm_new_cluster={params['stanza']}",
         )
     # Patroni does not initialize a cluster while etcd remembers the previous one.
@@ -368,7 +375,10 @@ def run(module: AnsibleModule, local: LocalHost) -> dict[str, Any]:
         for path in [] if module.check_mode else kept:
             locations.Directories(settings.data_dir, {}, "").remove(path)
         return {"changed": bool(kept), "removed": kept}
-    return {"changed": module.check_mode or steps.perform(step, local, state)}
+    result: dict[str, Any] = {"changed": module.check_mode or steps.perform(step, local, state)}
+    if step == "serve" and state.host == params["name"]:
+        result |= {"recovery_point": read_text(f"{settings.state_dir}/{RECOVERY_POINT}"), "restore": asdict(state)}
+    return result
 
 
 def main() -> None:

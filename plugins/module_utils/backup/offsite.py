@@ -301,6 +301,28 @@ def targets(context: Context, wanted: Iterable[str] = ()) -> list[Target]:
     return [Target(context, declared[name]) for name in names]
 
 
+def fetch_newest(context: Context, engine: str) -> tuple[store.Found | None, bool, list[str]]:
+    """Return an engine's newest intact backup on this host, whether it had to be fetched, and what could not be used."""
+    copies: list[tuple[str, Target | None]] = [(label, None) for label in store.labels(context.backup_dir, engine)]
+    problems = []
+    for target in targets(context):
+        try:
+            copies += [(found.label, target) for found in target.read(engine)]
+        except Refusal as error:
+            problems.append(str(error))
+    for label, source in sorted(copies, key=lambda copy: copy[0], reverse=True):
+        try:
+            if source:
+                source.get(engine, label, context.backup_dir)
+            found = store.inspect(context.backup_dir, engine, label, deep=not source)
+            if not found.problems:
+                return found, bool(source), problems
+            problems.append(f"{found.path}: {'; '.join(found.problems)}")
+        except Refusal as error:
+            problems.append(str(error))
+    return None, False, problems
+
+
 def rule_of(context: Context, target: str, engine: str) -> retention.Rule | None:
     """Return the rule by which copies of an engine are kept, None where all are."""
     declared = next(item for item in context.config.get("offsite") or [] if item["name"] == target)

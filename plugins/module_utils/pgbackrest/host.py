@@ -32,6 +32,10 @@ PATRONI_CONFIG = "/etc/patroni/config.yml"
 # Longer than the leader lock of any timing profile.
 LEADER_SECONDS = 90
 UNKNOWN_POSITION = 2**63
+RECOVERY_POINT = "recovery-point"
+_REPLAYED = (
+    "SELECT 'LSN ' || pg_last_wal_replay_lsn() || coalesce(', last commit at ' || pg_last_xact_replay_timestamp(), '')"
+)
 _AS_USER = ("setpriv", f"--reuid={USER}", f"--regid={USER}", "--init-groups", "--pdeathsig=KILL", "--")
 _ARCHIVING = re.compile(r"^\s*(archive_(?:mode|command|library))\b.*\n?", re.MULTILINE | re.IGNORECASE)
 _RECOVERY = re.compile(r"^(?:restore_command|recovery_target\w*) =.*\n?", re.MULTILINE)
@@ -119,12 +123,14 @@ class Trial:
         self._settings, self._data = settings, settings.data_dir
         self._directory = f"{settings.state_dir}/trial"
         self._log = f"{self._directory}/postgresql.log"
+        self._point = f"{settings.state_dir}/{RECOVERY_POINT}"
         self._server = Server(settings, self._directory)
 
     def reset(self) -> None:
         """Create the directory of the socket and the log, and empty the log."""
         account = pwd.getpwnam(USER)
         make_folders(self._directory, 0o700)
+        replace_file(self._point, "", mode=0o600)
         os.chown(self._directory, account.pw_uid, account.pw_gid, follow_symlinks=False)
         with rights_of_user(USER):
             replace_file(self._log, "", mode=0o600)
@@ -140,6 +146,9 @@ class Trial:
             if not self._server.is_running():
                 self._start(placeholders)
             self._wait(state)
+            # Only the server that performed the recovery knows where it ended.
+            point = read_text(self._point) or self._server.query(_REPLAYED) or f"see {self._log}"
+            replace_file(self._point, point, mode=0o600)
             self._probe()
             self._set_passwords()
         finally:

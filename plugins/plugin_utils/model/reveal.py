@@ -42,14 +42,19 @@ def read_or_create(
             )
         if check_mode:
             return (PLACEHOLDER * length)[:length]
-        os.makedirs(directory, mode=0o700, exist_ok=True)
-        if not os.path.exists(os.path.join(directory, ".gitignore")):
-            _write_once(os.path.join(directory, ".gitignore"), "*")
+        create_directory(directory)
         _write_once(path, "".join(secrets.choice(ALPHABET) for _position in range(length)))
     value = Path(path).read_text(encoding="utf-8").strip()
     if not value:
         raise ValueError(f"the file {path} is empty: write the secret into it, or delete it to have a new one made")
     return value
+
+
+def create_directory(directory: str) -> None:
+    """Create a private secrets directory that Git ignores."""
+    os.makedirs(directory, mode=0o700, exist_ok=True)
+    if not os.path.exists(os.path.join(directory, ".gitignore")):
+        _write_once(os.path.join(directory, ".gitignore"), "*")
 
 
 def permissions(task_vars: Mapping[str, Any]) -> dict[str, bool]:

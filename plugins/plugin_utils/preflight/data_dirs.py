@@ -33,6 +33,20 @@ def directories(inventory: Inventory) -> Iterator[Problem]:
                 yield _other_version(host, probe, item, wanted, version)
 
 
+@rule("recovery_unfinished")
+def recovery_unfinished(inventory: Inventory) -> Iterator[Problem]:
+    """Reject hosts on which site.yml would deploy, and then back up, engines that are still empty."""
+    if hosts := tuple(host.name for host, probe in inventory.probed() if probe.recovering):
+        yield Problem(
+            rule="recovery_unfinished",
+            hosts=hosts,
+            subject="/etc/holdfast/recovery.json",
+            found="a disaster recovery that is not complete",
+            allowed="no other operation until it is",
+            remedy="run disaster_recovery.yml again, or delete the file on these hosts to abandon the recovery",
+        )
+
+
 def _other_version(host: Host, probe: Probe, item: PostgresqlDir, wanted: str, version: str) -> Problem:
     """Data of another version is an upgrade's, where the cluster runs in its own directory: kept, or in the making."""
     found, remedy = (

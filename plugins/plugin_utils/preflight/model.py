@@ -161,6 +161,7 @@ class Probe:
     postgresql_version: str = ""
     postgresql_programs: frozenset[str] = frozenset()
     unreached: tuple[Unreached, ...] = ()
+    recovering: bool = False
 
     @classmethod
     def from_result(cls, result: Mapping[str, Any]) -> Probe:
@@ -189,6 +190,7 @@ class Probe:
             secrets=frozenset(result["secrets"]),
             missing_locales=tuple(result["missing_locales"]),
             address=result["address"],
+            recovering=bool(result.get("recovery")),
             postgresql_version=result["postgresql_version"],
             postgresql_programs=frozenset(result["postgresql_programs"]),
             unreached=tuple(Unreached(**item) for item in result["unreached"]),

@@ -128,6 +128,18 @@ def fetch(host: Context, options: argparse.Namespace) -> object:
         return {"path": target.get(options.engine, options.label, host.backup_dir, trust=options.trust)}
 
 
+def fetch_valkey(host: Context, _options: argparse.Namespace) -> object:
+    """Find the newest intact Valkey backup, and fetch it if it is off site."""
+    with context.lock("valkey", 600, "fetch"), Note("Fetching the Valkey backup"):
+        found, fetched, problems = offsite.fetch_newest(host, "valkey")
+    if not (found and found.manifest):
+        raise Refusal(
+            "; ".join([f"no usable Valkey backup in {host.backup_dir} or backup_offsite", *problems]),
+            "Check backup_offsite and its passphrase, or start with an empty Valkey: -e recovery_valkey=false",
+        )
+    return {"changed": fetched, "label": found.label, "moment": found.manifest.position["moment"], "warnings": problems}
+
+
 def restore_logical(host: Context, options: argparse.Namespace) -> object:
     """Restore a dump, or one database or table of a physical backup."""
     runner.end_on_signals()
@@ -207,6 +219,7 @@ def parser() -> argparse.ArgumentParser:
     add("prune", prune).add_argument("--dry-run", action="store_true", help="tell what would be deleted")
     add("verify", verify)
     add("deletions", deletions)
+    add("fetch-valkey", fetch_valkey)
     copy = add("fetch", fetch)
     for name in ("target", "engine", "label"):
         copy.add_argument(name)

@@ -15,7 +15,7 @@
     # This comes second, because a timer may fire at once.
     - name: Schedule the jobs
       holdfast.persistence.backup_schedule:
-        jobs: "{{ cluster_plan.backup.jobs }}"
+        jobs: "{{ [] if __backup_paused | default(false) else cluster_plan.backup.jobs }}"
         writable: "{{ cluster_plan.backup.dir if cluster_plan.backup.stores_files else '' }}"
         first_backup: true
 

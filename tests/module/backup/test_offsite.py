@@ -28,11 +28,11 @@ def place(folder: Path, key: str) -> offsite.Target:
     return offsite.Target(Context({"cluster": "lab"}), declared)
 
 
-def upload(folder: Path, key: str, content: str) -> None:
-    partial = store.begin(str(folder / content), "logical", LABEL)
+def upload(folder: Path, key: str, content: str, label: str = LABEL) -> None:
+    partial = store.begin(str(folder / content), "logical", label)
     Path(partial, "globals.sql").write_text(content)
-    manifest = Manifest("logical", "globals", "lab", LABEL, MOMENT, MOMENT, files=store.describe(partial))
-    place(folder, key).put("logical", LABEL, store.finish(partial, manifest))
+    manifest = Manifest("logical", "globals", "lab", label, MOMENT, MOMENT, files=store.describe(partial))
+    place(folder, key).put("logical", label, store.finish(partial, manifest))
 
 
 def test_a_copy_with_its_keyed_digest_is_good_and_comes_back_as_it_was(tmp_path):
@@ -59,3 +59,17 @@ def test_the_keyed_digest_of_one_content_fits_no_other(tmp_path):
     upload(tmp_path, "", "other")
     with pytest.raises(Refusal, match="has a wrong"):
         place(tmp_path, "ours").get("logical", LABEL, str(tmp_path / "back"))
+
+
+def test_newest_intact_copy_is_fetched_once(tmp_path):
+    newer = LABEL.replace("1201", "1202")
+    upload(tmp_path, "ours", "true")
+    upload(tmp_path, "ours", "newer", newer)
+    (tmp_path / "bucket/lab/logical" / newer / "globals.sql").write_text("other")
+    declared = {"name": "far", "type": "s3", "bucket": str(tmp_path / "bucket"), "digest_key": "ours"}
+    context = Context({"cluster": "lab", "backup_dir": str(tmp_path / "back"), "offsite": [declared]})
+    for first in (True, False):
+        found, fetched, (problem,) = offsite.fetch_newest(context, "logical")
+        assert (found.label, fetched) == (LABEL, first)
+        assert newer in problem
+    assert offsite.fetch_newest(context, "valkey") == (None, False, [])

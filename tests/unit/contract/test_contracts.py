@@ -21,6 +21,7 @@ ROOT = Path(__file__).resolve().parents[3]
 PLAYBOOKS = sorted((ROOT / "playbooks").glob("*.yml"))
 # Where a playbook's document has another name.
 DOCUMENTS = {
+    "recovery_kit": "disaster_recovery",
     "backup": "schedule",
     "promote_cluster": "standby_cluster",
     "demote_cluster": "standby_cluster",
@@ -93,6 +94,9 @@ def test_a_playbook_begins_with_its_contract(path: Path) -> None:
 @pytest.mark.parametrize("path", PLAYBOOKS, ids=lambda path: path.stem)
 def test_a_contract_includes_those_of_the_playbooks_that_are_run(path: Path) -> None:
     run = {inner.stem for inner in imported(path) if inner.parent == ROOT / "playbooks"}
+    if path.stem == "disaster_recovery":
+        # It interleaves their steps instead of importing them whole.
+        run |= {"recovery_kit", "restore_postgresql", "site"}
     assert set(CONTRACTS[path.stem].includes) == run
 
 

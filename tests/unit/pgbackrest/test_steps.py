@@ -34,7 +34,10 @@ def test_random_operations_match_the_model():
 
 
 def test_playbook_runs_the_steps_in_order():
-    text = (Path(__file__).parents[3] / "playbooks/restore_postgresql.yml").read_text(encoding="utf-8")
+    playbooks = Path(__file__).parents[3] / "playbooks"
+    text = "".join(
+        (playbooks / name).read_text() for name in ("_restore_postgresql/restore.yml", "restore_postgresql.yml")
+    )
     assert tuple(re.findall(r"'(\w+)' in __restore_steps", text)) == steps.STEPS
 
 

@@ -1,0 +1,174 @@
+---
+# SPDX-License-Identifier: Apache-2.0
+# Rebuilds the whole cluster on empty hosts from its backups; see docs/disaster_recovery.md.
+- name: Validate playbook variables
+  ansible.builtin.import_playbook: _common/contract.yml
+  vars:
+    __playbook: disaster_recovery
+
+- name: Validate the hosts and the recovery kit
+  hosts: &managed "all{{ ['standalone', 'application'] | select('in', groups) | map('regex_replace', '^', ':!') | join }}"
+  gather_facts: false
+  strategy: ansible.builtin.linear
+  become: true
+  any_errors_fatal: true
+  vars: &decision
+    __recovery: "{{ lookup('holdfast.persistence._decide', 'disaster_recovery') }}"
+  tasks:
+    - name: Inspect the data directories
+      holdfast.persistence._host_probe:
+      register: __recovery_probe
+
+    - name: Require empty hosts or an interrupted recovery
+      ansible.builtin.fail:
+        msg: "{{ __recovery.problems | join(' ') }} Nothing was changed."
+      run_once: true
+      when: __recovery.problems | length > 0
+
+    - name: Restore the passphrases of the backups
+      holdfast.persistence._recovery_kit:
+        action: restore
+        path: "{{ __options.recovery_kit }}"
+      run_once: true
+
+- name: Validate the inventory
+  ansible.builtin.import_playbook: _common/preflight.yml
+  vars:
+    __mended_rules: "{{ lookup('holdfast.persistence._decide', 'disaster_recovery').skip_rules }}"
+
+- name: Take the cluster lock
+  ansible.builtin.import_playbook: _common/lock.yml
+
+- name: Resolve the inventory
+  ansible.builtin.import_playbook: _common/resolve.yml
+
+- name: Install packages and certificates
+  ansible.builtin.import_playbook: _site/host.yml
+
+- name: Deploy etcd
+  ansible.builtin.import_playbook: _site/etcd.yml
+
+- name: Check that etcd accepts writes
+  ansible.builtin.import_playbook: _common/check_etcd_alarms.yml
+  when: not ansible_check_mode
+
+- name: Configure pgBackRest
+  ansible.builtin.import_playbook: _site/backup_host.yml
+
+- name: Prepare the backup host
+  hosts: backup
+  gather_facts: false
+  strategy: ansible.builtin.linear
+  become: true
+  any_errors_fatal: true
+  vars: *decision
+  tasks:
+    # A job could back up the empty Valkey cluster, or expire a backup that is needed.
+    - name: Install the backup program and stop the schedule
+      ansible.builtin.import_role:
+        name: holdfast.persistence.backup
+        rolespec_validate: false
+      vars:
+        __backup_paused: true
+      when: __recovery.steps | length > 0
+
+    - name: Fetch the last Valkey backup
+      holdfast.persistence._backup_command:
+        arguments: [fetch-valkey]
+      register: __recovery_fetched
+      when: "'fetch' in __recovery.steps and cluster_plan.backup.stores_files"
+
+- name: Record that the recovery has begun
+  ansible.builtin.import_playbook: _disaster_recovery/record.yml
+
+- name: Restore PostgreSQL
+  ansible.builtin.import_playbook: _restore_postgresql/restore.yml
+  when: "'postgresql' in lookup('holdfast.persistence._decide', 'disaster_recovery').steps"
+
+- name: Record that PostgreSQL is restored
+  ansible.builtin.import_playbook: _disaster_recovery/record.yml
+
+- name: Apply the inventory to the restored cluster
+  ansible.builtin.import_playbook: _site/patroni.yml
+
+- name: Verify that the new timeline is archived
+  ansible.builtin.import_playbook: _site/archiving.yml
+
+- name: Open PostgreSQL to clients
+  ansible.builtin.import_playbook: _site/balancer.yml
+
+- name: Deploy Valkey
+  ansible.builtin.import_playbook: _site/valkey.yml
+
+- name: Restore Valkey
+  hosts: backup
+  gather_facts: false
+  strategy: ansible.builtin.linear
+  become: true
+  any_errors_fatal: true
+  vars: *decision
+  tasks:
+    - name: Load the Valkey backup
+      holdfast.persistence.valkey_restore:
+        nodes: "{{ cluster_plan.valkey.endpoints }}"
+        cluster: "{{ cluster_plan.name }}"
+        backup_dir: "{{ cluster_plan.backup.dir }}"
+        client_cert: "{{ cluster_plan.tls_dir }}/backup.pem"
+        label: "{{ __recovery.record.valkey_backup.label }}"
+        # Applications that still have valid credentials may have written keys already.
+        existing: replace
+      module_defaults:
+        group/holdfast.persistence.valkey: "{{ lookup('holdfast.persistence._reveal', cluster_plan.valkey.connection) }}"
+      register: __recovery_valkey
+      when: "'valkey' in __recovery.steps and cluster_plan.backup.stores_files"
+
+- name: Record that Valkey is restored
+  ansible.builtin.import_playbook: _disaster_recovery/record.yml
+
+- name: Back up the restored cluster
+  ansible.builtin.import_playbook: _restore_postgresql/back_up.yml
+
+- name: Schedule the backup jobs
+  ansible.builtin.import_playbook: _site/schedule.yml
+
+- name: Deploy monitoring
+  ansible.builtin.import_playbook: _site/monitoring.yml
+
+- name: Record the secrets and addresses in use
+  ansible.builtin.import_playbook: _site/record_state.yml
+
+- name: Finish the recovery
+  hosts: *managed
+  gather_facts: false
+  strategy: ansible.builtin.linear
+  become: true
+  any_errors_fatal: true
+  vars: *decision
+  tasks:
+    - name: Require every host to have succeeded
+      ansible.builtin.fail:
+        msg: "The recovery failed on {{ __recovery.hosts | difference(ansible_play_hosts) | join(', ') }}. Correct the error above, and run it again."
+      run_once: true
+      when: __recovery.hosts | difference(ansible_play_hosts) | length > 0
+
+    - name: Record that the PostgreSQL restore is finished
+      holdfast.persistence._pgbackrest_restore:
+        step: finish
+        restore: "{{ __recovery.record.postgresql.restore }}"
+      module_defaults:
+        holdfast.persistence._pgbackrest_restore: "{{ cluster_plan.patroni.restore_options | default({}) }}"
+      when: "'postgresql' in group_names and not ansible_check_mode"
+
+    - name: Report the recovery points
+      ansible.builtin.debug:
+        msg:
+          postgresql: "{{ __recovery.record.postgresql.point }}"
+          valkey: "{{ __recovery.record.valkey | default('not restored') }}"
+          warnings: "{{ __recovery.record.valkey_backup.warnings | default([]) }}"
+          applications: "Passwords and the CA are in {{ cluster_plan.secrets_dir }}. If that directory was lost, they are new."
+      run_once: true
+      when: not ansible_check_mode
+
+    - name: Delete the record of the recovery
+      holdfast.persistence._service:
+        absent_paths: [/etc/holdfast/recovery.json]

@@ -1,0 +1,19 @@
+---
+# SPDX-License-Identifier: Apache-2.0
+# Writes the encrypted file with which disaster_recovery.yml can read the backups; see docs/disaster_recovery.md.
+- name: Validate playbook variables
+  ansible.builtin.import_playbook: _common/contract.yml
+  vars:
+    __playbook: recovery_kit
+
+- name: Write the recovery kit
+  hosts: postgresql
+  gather_facts: false
+  strategy: ansible.builtin.linear
+  become: true
+  tasks:
+    - name: Write the recovery kit, which must be stored outside this site
+      holdfast.persistence._recovery_kit:
+        action: write
+        path: "{{ __options.recovery_kit }}"
+      run_once: true

@@ -1,0 +1,10 @@
+---
+# SPDX-License-Identifier: Apache-2.0
+argument_specs:
+  main:
+    short_description: Write an encrypted recovery kit with the repository settings and passphrases
+    description:
+      - The kit's own passphrase is read from the environment variable HOLDFAST_KIT_PASSPHRASE. No host is contacted.
+    options:
+      recovery_kit: {description: The kit's file on the controller., type: str, default: ""}
+needs: [[postgresql]]

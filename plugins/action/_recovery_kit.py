@@ -1,0 +1,97 @@
+# Copyright: the holdfast.persistence authors
+# Apache License 2.0 (see LICENSE) or, at your option,
+# GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
+# SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
+"""Action plugin `_recovery_kit`: writes a recovery kit, or restores the passphrases in it."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import os
+from pathlib import Path
+
+from ansible.errors import AnsibleActionFail, AnsibleError
+from ansible.parsing.vault import VaultLib, VaultSecret
+from ansible.plugins.action import ActionBase
+
+from ..module_utils.files.content import read_text, replace_file
+from ..module_utils.refusal import Refusal
+from ..modules._recovery_kit import DOCUMENTATION
+from ..plugin_utils.arguments import documented
+from ..plugin_utils.model import recovery_kit, reveal
+
+PASSPHRASE = "HOLDFAST_KIT_PASSPHRASE"
+SHORTEST = 20
+
+
+class ActionModule(ActionBase):
+    """Runs on the controller, without a connection."""
+
+    _requires_connection = False
+
+    def run(self, tmp=None, task_vars=None):
+        result = super().run(tmp, task_vars)
+        _spec, options = self.validate_argument_spec(documented(DOCUMENTATION))
+        try:
+            directory, inventory = recovery_kit.current(self._loader, task_vars)
+            files = {"write": write, "restore": restore}[options["action"]](options["path"], directory, inventory)
+            changes = {path: text for path, text in files.items() if read_text(str(path)) != text}
+            if changes and not self._task.check_mode:
+                reveal.create_directory(str(directory))
+                for path, text in changes.items():
+                    replace_file(str(path), text, mode=0o600)
+        except (Refusal, OSError) as error:
+            raise AnsibleActionFail(f"{error}. No host was changed.") from None
+        return {**result, "changed": bool(changes)}
+
+
+def vault():
+    """Return the cipher for the kit's passphrase. Raises Refusal."""
+    passphrase = os.environ.get(PASSPHRASE, "").strip()
+    if len(passphrase) < SHORTEST:
+        raise Refusal(
+            f"Expected a passphrase of at least {SHORTEST} characters in the environment variable {PASSPHRASE}"
+        )
+    return VaultLib([("default", VaultSecret(passphrase.encode()))])
+
+
+def read(path):
+    """Return the contents of a kit. Raises Refusal, OSError."""
+    with contextlib.suppress(AnsibleError, ValueError, LookupError, TypeError):
+        kit = json.loads(vault().decrypt(Path(path).read_bytes()))
+        return {key: kit[key] for key in ("cluster_name", "secrets", *recovery_kit.STORES)}
+    raise Refusal(f"{path} is not a recovery kit, or {PASSPHRASE} is not its passphrase", "Correct one of them")
+
+
+def write(path, directory, inventory):
+    """Return the files to write for a current kit. Raises Refusal, OSError."""
+    if not path:
+        raise Refusal("recovery_kit is not set", "Name the file to write with -e recovery_kit=PATH")
+    if not inventory["pgbackrest_repositories"]:
+        raise Refusal("The cluster has no backup repository", "Set pgbackrest_repositories, and run site.yml")
+    if missing := [name for name, value in inventory["secrets"].items() if not value]:
+        raise Refusal(f"{directory} has no {', '.join(missing)}", "Run site.yml first")
+    old = read(path) if os.path.exists(path) else None
+    # The old kit may be all that opens some backups.
+    if old and (list(recovery_kit.conflicts(old, inventory)) or old["secrets"].keys() - inventory["secrets"].keys()):
+        raise Refusal(f"{path} is the kit of other backups, and was not replaced", "Name another file in recovery_kit")
+    text = read_text(path) if old == inventory else vault().encrypt(json.dumps(inventory, indent=2)).decode()
+    return {Path(path).absolute(): text, directory / recovery_kit.RECORD: recovery_kit.digest(inventory)}
+
+
+def restore(path, directory, inventory):
+    """Return the files that give the secrets directory every passphrase of the backups. Raises Refusal, OSError."""
+    kit = read(path) if path else inventory
+    if found := list(recovery_kit.conflicts(kit, inventory)):
+        raise Refusal(
+            f"{path} does not match the inventory. {'. '.join(found)}", f"Compare with: ansible-vault view {path}"
+        )
+    needed = [name for name, value in inventory["secrets"].items() if not value]
+    if missing := [name for name in needed if not kit["secrets"].get(name)]:
+        raise Refusal(
+            f"The backups cannot be read without {', '.join(missing)}",
+            f"Restore the directory {directory}, or name a current kit with -e recovery_kit=PATH",
+        )
+    files = {directory / name: f"{kit['secrets'][name]}\n" for name in needed}
+    return {**files, directory / recovery_kit.RECORD: recovery_kit.digest(kit)} if path else {}

@@ -1,0 +1,66 @@
+# SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
+"""The contents of a recovery kit: where the backups are, and what opens them. See docs/disaster_recovery.md.
+
+A kit has `cluster_name`, the two variables of STORES as the inventory sets them, and the generated passphrases under `secrets`.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import json
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+from ...module_utils.files.content import read_text
+from ...module_utils.findings import Finding
+from . import variables
+from .cluster import Plan, Values
+
+STORES = ("pgbackrest_repositories", "backup_offsite")
+# These select and decrypt the backups. Credentials and endpoints may have changed since the kit was written.
+IDENTITY = ("type", "bucket", "account", "container", "path", "prefix", "encrypt", "passphrase", "crypt_password")
+# In the secrets directory: the digest of the kit that was last written or used.
+RECORD = ".recovery-kit"
+
+
+def current(loader: Any, task_vars: Values) -> tuple[Path, Plan]:
+    """Return the secrets directory, and the kit for the inventory, in which a missing secret is empty. Raises Refusal."""
+    host = next(name for group in ("backup", "postgresql", "all") for name in task_vars["groups"].get(group, ()))
+    own = variables.of_inventory_host(loader, task_vars["hostvars"], host)
+    directory, (repositories, offsite) = Path(own["cluster_secrets_dir"]).expanduser(), (own[name] for name in STORES)
+    names = [
+        f"pgbackrest_{one['name']}" for one in repositories if one.get("encrypt", True) and not one.get("passphrase")
+    ]
+    names += [f"offsite_{one['name']}" for one in offsite if not one.get("crypt_password")]
+    secrets = {name: read_text(str(directory / name)).strip() for name in names}
+    return directory, {**{name: own[name] for name in ("cluster_name", *STORES)}, "secrets": secrets}
+
+
+def digest(kit: Plan) -> str:
+    """Return the SHA-256 of a kit's contents."""
+    return hashlib.sha256(json.dumps(kit, sort_keys=True).encode()).hexdigest()
+
+
+def conflicts(kit: Plan, inventory: Plan) -> Iterator[str]:
+    """Yield a sentence, without secrets, for each reason why a kit does not open the backups of the inventory."""
+    if kit["cluster_name"] != inventory["cluster_name"]:
+        yield f"It belongs to the cluster {kit['cluster_name']}, but cluster_name is {inventory['cluster_name']}"
+        return
+    for variable in STORES:
+        saved = {entry["name"]: entry for entry in kit[variable]}
+        for entry in inventory[variable]:
+            if keys := [key for key in IDENTITY if saved.get(entry["name"], entry).get(key) != entry.get(key)]:
+                yield f"It has another {' and '.join(keys)} for {entry['name']} in {variable}"
+    for name, value in inventory["secrets"].items():
+        if value and kit["secrets"].get(name, value) != value:
+            yield f"It has another {name} than the secrets directory; if that file was generated after the loss, move it away"
+
+
+def check(directory: Path, kit: Plan) -> list[Finding]:
+    """Return a finding if a kit has been written and no longer has these contents."""
+    if read_text(str(directory / RECORD)) in ("", digest(kit)):
+        return []
+    found = "the repository settings or passphrases have changed since the recovery kit was written"
+    remedy = "Run recovery_kit.yml, and replace the stored copies of the kit."
+    return [Finding("recovery_kit_current", "warning", "controller", found, "a current kit", remedy)]

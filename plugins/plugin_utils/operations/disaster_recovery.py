@@ -1,0 +1,78 @@
+# SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
+"""The decisions of disaster_recovery.yml: what prevents it, and which engines remain to be restored. No I/O.
+
+Until the recovery is complete, the PostgreSQL and Valkey hosts keep a record of it. The record has the `request`, the
+`valkey_backup` that was chosen, and the recovery point under the name of each engine that has been restored.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Any
+
+from .run import Result, Run, steps
+
+PREFIX = "__recovery_"
+REQUEST = ("type", "target", "exclusive", "label", "timeline", "system_identifier")
+# The options of the included playbooks that make no sense on empty hosts, with their defaults.
+FIXED = {"restore_action": "restore", "restore_delta": False, "restore_flush_valkey": False, "confirm_new_cluster": ""}
+
+
+def decide(run: Run, host: str) -> dict[str, Any]:
+    """Return the problems, the steps that remain, the preflight rules that do not apply, and the record to store."""
+    request = {name: run.options[f"restore_{name}"] for name in REQUEST}
+    earlier = {key: value for one in run.managed for key, value in run.of(one, "probe").get("recovery", {}).items()}
+    # An engine whose hosts were lost again starts over.
+    record = {key: value for key, value in earlier.items() if _with_data(run, key.removesuffix("_backup"))}
+    backs_up_valkey = bool(run.groups.get("valkey") and run.groups.get("backup"))
+    valkey = backs_up_valkey and run.options["recovery_valkey"] and "valkey" not in record
+    remaining = steps(
+        postgresql="postgresql" not in record, fetch=valkey and "valkey_backup" not in record, valkey=valkey
+    )
+    problems = list(_problems(run, run.of(host, "cluster_plan"), bool(earlier)))
+    if "postgresql" in record and earlier["request"] != request:
+        options = " ".join(f"restore_{name}={value}" for name, value in earlier["request"].items() if value)
+        problems.append(f"PostgreSQL has been recovered with {options}. Complete the recovery with the same options.")
+
+    if fetched := run.first("fetched", "output"):
+        record["valkey_backup"] = fetched["output"]
+    if restored := run.first("__restore_served", "recovery_point"):
+        record["postgresql"] = {"point": restored["recovery_point"], "restore": {"id": restored["restore"]["id"]}}
+    if restored := run.first("valkey", "key_count"):
+        record["valkey"] = (
+            f"{restored['key_count']} keys as of {record['valkey_backup']['moment']} (backup {restored['label']})"
+        )
+    return {
+        "problems": problems,
+        "steps": [] if run.check_mode else remaining,
+        # A backup host that has survived remembers the lost secrets. Once etcd runs, its CA must not be replaced.
+        "skip_rules": steps(recovery_unfinished=True, missing_secret=True, authority=not _with_data(run, "etcd")),
+        "record": {**record, "request": request},
+        "hosts": run.managed,
+    }
+
+
+def _with_data(run: Run, engine: str) -> list[str]:
+    return [
+        host
+        for host in run.groups.get(engine, ())
+        if any(one.get("populated") or one.get("version") for one in run.of(host, "probe").get(f"{engine}_dirs", ()))
+    ]
+
+
+def _problems(run: Run, plan: Result, resumes: bool) -> Iterator[str]:
+    if missing := [host for host in run.managed if not run.of(host, "probe")]:
+        yield f"A disaster recovery needs every host, and {', '.join(missing)} is not in this run. Remove --limit."
+    if not plan["archiving"]:
+        yield "The inventory has no backup repository. Set pgbackrest_repositories, or add a host to the group backup."
+    if run.options["confirm_restore"] != plan["name"] and not run.check_mode:
+        yield f"The original cluster must be stopped for good. To continue, add -e confirm_restore={plan['name']}."
+    for name, default in FIXED.items():
+        if run.options[name] != default:
+            yield f"{name} does not apply to a disaster recovery. Remove it."
+    for engine in ("PostgreSQL", "Valkey"):
+        if not resumes and (hosts := _with_data(run, engine.lower())):
+            yield (
+                f"Expected empty hosts, but found {engine} data on {', '.join(hosts)}. "
+                f"To replace that data, use restore_{engine.lower()}.yml."
+            )

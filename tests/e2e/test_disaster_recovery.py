@@ -1,0 +1,157 @@
+# SPDX-License-Identifier: Apache-2.0
+"""disaster_recovery.yml rebuilds the cluster after its hosts and the secrets directory are deleted."""
+
+from __future__ import annotations
+
+import json
+import shutil
+import subprocess
+import time
+from collections.abc import Iterable, Iterator
+from pathlib import Path
+from typing import Any
+
+import object_stores
+import psycopg
+import pytest
+import valkey_load
+from harness import backups, workload
+from harness.lab import Lab, eventually
+from harness.ledger import Ledger
+from harness.playbook import Run, seeded_random
+from harness.snapshots import create_hosts
+
+PLAYBOOK = "disaster_recovery"
+CA = "/etc/ssl/object-store.pem"
+KEYS = 2000
+# The playbook is killed once in each phase: the play that starts it, and roughly how many seconds it lasts.
+PHASES = {
+    "The consensus store": 15,
+    "Restore PostgreSQL": 25,
+    "PostgreSQL under Patroni": 30,
+    "Restore Valkey": 4,
+    "Back up the restored cluster": 8,
+}
+
+
+@pytest.fixture
+def options(lab: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> dict[str, Any]:
+    """The variables of the recovery. The kit's passphrase is in the environment."""
+    monkeypatch.setenv("HOLDFAST_KIT_PASSPHRASE", "the passphrase of a test kit")
+    return {"confirm_restore": lab.cluster, "recovery_kit": tmp_path / "lab.kit"}
+
+
+@pytest.fixture
+def store(lab: Lab, tmp_path: Path) -> Iterator[object_stores.LockedStore]:
+    """An empty S3 store on this machine."""
+    with object_stores.locked(object_stores.own_address(lab.addresses["node1"]), tmp_path, ["s3:*"]) as running:
+        yield running
+
+
+def trust(lab: Lab, store: object_stores.LockedStore) -> None:
+    for host in lab.all_hosts.values():
+        host.check_output("printf %%s %s > %s", store.ca_file.read_text(), CA)
+
+
+def with_store(lab: Lab, store: object_stores.LockedStore, inventory: Path) -> Lab:
+    """Add the store as a second repository and as the off-site target, and return the lab with that inventory."""
+    s3 = {"type": "s3", "bucket": "locked", "endpoint": store.address, "port": store.port, "region": "us-east-1"}
+    s3 |= {"uri_style": "path", "key": store.keys["hosts"][0], "key_secret": store.keys["hosts"][1], "ca_file": CA}
+    variables = {
+        "pgbackrest_repositories": [{"name": "main", "type": "host"}, {"name": "s3", **s3}],
+        "backup_offsite": [{"name": "files", "prefix": "files", **s3}],
+    }
+    inventory.write_text(json.dumps({"all": {"vars": variables}}))
+    lab = lab.including(inventory)
+    trust(lab, store)
+    lab.play("site", "--tags=host,pgbackrest,backup")
+    return lab
+
+
+def back_up_valkey(lab: Lab, *arguments: str) -> None:
+    """Back up the test keys, then write one more."""
+    valkey_load.fill(7001, KEYS, 5, lab.valkey_login)
+    backups.run(lab, "now", "--engines=valkey", *arguments)
+    with valkey_load.cluster_client(7001, lab.valkey_login) as client:
+        client.set("after", "the backup")
+
+
+def lose(lab: Lab, hosts: Iterable[str]) -> tuple[Ledger, float]:
+    """Replace hosts with bare ones under a writer, and delete the secrets. Return the writer and a time that is archived."""
+    with Ledger.reconnecting(lab) as ledger:
+        assert eventually(lambda: len(ledger.acknowledged) >= 20, bool)
+        archived = time.time()
+        backups.pgbackrest(lab, "check")
+        subprocess.run(["docker", "rm", "--force", *(f"{lab.name}-{host}" for host in hosts)], check=True)
+    shutil.rmtree(lab.secrets)
+    create_hosts(lab)
+    return ledger, archived
+
+
+def recover(lab: Lab, options: dict[str, Any]) -> Run:
+    """Run the recovery, and assert that it has restored Valkey and left a healthy, converged cluster with new credentials."""
+    old_password, started = lab.environment["PGPASSWORD"], time.monotonic()
+    done = lab.play(PLAYBOOK, **options)
+    print(f"recovered in {time.monotonic() - started:.0f} s: {done.summary}")
+    print(*(f"{one['play']['duration']['start']} {one['play']['name']}" for one in done.report["plays"]), sep="\n")
+    assert "last commit at" in done.summary["postgresql"]
+    assert done.summary["valkey"].startswith(f"{KEYS + 5} keys")
+    lab.play("molecule/default/connection.yml")
+    with pytest.raises(psycopg.OperationalError, match="authentication failed"):
+        lab.connect(password=old_password)
+    assert valkey_load.missing(7001, KEYS, 5, lab.valkey_login) == []
+    with valkey_load.cluster_client(7001, lab.valkey_login) as client:
+        assert client.get("after") is None
+    workload.check(lab, "critical")
+    workload.unchanged(lab)
+    workload.refused(lab, "Expected empty hosts", PLAYBOOK, **options)
+    return done
+
+
+@pytest.mark.ci
+def test_total_loss(lab: Lab, store: object_stores.LockedStore, options: dict[str, Any], tmp_path: Path) -> None:
+    lab = with_store(lab, store, tmp_path / "store.json")
+    lab.play("recovery_kit", recovery_kit=options["recovery_kit"])
+    back_up_valkey(lab, "--upload")
+    ledger, archived = lose(lab, lab.all_hosts)
+    trust(lab, store)
+    workload.refused(lab, "cannot be read without", PLAYBOOK, confirm_restore=lab.cluster)
+    assert not lab.secrets.exists()
+
+    recover(lab, options)
+    assert [write for write in ledger.lost() if write.ended < archived] == []
+    catalog = {(one["engine"], one["repository"]) for one in backups.run(lab, "catalogue")["backups"]}
+    assert catalog >= {("postgresql", "main"), ("postgresql", "s3"), ("valkey", "local"), ("valkey", "files")}
+
+
+def test_interrupted_recovery_from_the_backup_host(lab: Lab, options: dict[str, Any]) -> None:
+    lab.play("recovery_kit", recovery_kit=options["recovery_kit"])
+    changed = [{"name": "main", "type": "host", "retention_full": 3}]
+    assert "recovery_kit_current" in lab.play("check", pgbackrest_repositories=changed).stdout
+    back_up_valkey(lab)
+    ledger, archived = lose(lab, lab.hosts)
+
+    generator = seeded_random()
+    for play, seconds in PHASES.items():
+        interrupted = lab.interrupt(generator.uniform(0, seconds), PLAYBOOK, after=play, **options)
+        print(interrupted)
+        assert not interrupted.finished
+    workload.refused(lab, "run disaster_recovery.yml again", "site")
+    recover(lab, options)
+    assert [write for write in ledger.lost() if write.ended < archived] == []
+
+
+def test_recovery_to_a_point_in_time(lab: Lab, options: dict[str, Any]) -> None:
+    lab.play("recovery_kit", recovery_kit=options["recovery_kit"])
+    back_up_valkey(lab)
+    target = lab.sql("CREATE TABLE marks AS SELECT 'before' AS name; SELECT now()", "orderdb")
+    lab.sql("INSERT INTO marks VALUES ('after')", "orderdb")
+    lose(lab, lab.hosts)
+    lab.play(PLAYBOOK, "--check", **options)
+    assert not lab.secrets.exists()
+
+    options["restore_type"] = "time"
+    too_early = lab.play(PLAYBOOK, expect="failure", restore_target="2001-01-01 00:00:00+00:00", **options)
+    assert "No backup ended before" in too_early.failures
+    recover(lab, {**options, "restore_target": f"{target}:00"})
+    assert lab.sql("SELECT name FROM marks", "orderdb") == "before"

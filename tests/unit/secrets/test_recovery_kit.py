@@ -1,0 +1,89 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The recovery kit is a Vault file, restores only the passphrases that fit, and is never replaced by another cluster's."""
+
+from __future__ import annotations
+
+import json
+import subprocess
+from pathlib import Path
+
+import pytest
+from ansible_collections.holdfast.persistence.plugins.action import _recovery_kit as action
+from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.model import recovery_kit
+from harness import BIN
+
+PASSPHRASE = "the passphrase of a test kit"
+S3 = {"name": "s3", "type": "s3", "bucket": "backups", "key_secret": "secret one"}
+KIT = {
+    "cluster_name": "lab",
+    "pgbackrest_repositories": [S3],
+    "backup_offsite": [],
+    "secrets": {"pgbackrest_s3": "secret two"},
+}
+LOST = {**KIT, "secrets": {"pgbackrest_s3": ""}}
+
+
+@pytest.fixture
+def kit(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> str:
+    monkeypatch.setenv(action.PASSPHRASE, PASSPHRASE)
+    for path, text in action.write(str(tmp_path / "kit"), tmp_path, KIT).items():
+        path.write_text(text)
+    return str(tmp_path / "kit")
+
+
+def test_ansible_vault_reads_the_kit(kit: str, tmp_path: Path) -> None:
+    (tmp_path / "passphrase").write_text(PASSPHRASE)
+    words = [BIN / "ansible-vault", "view", "--vault-password-file", tmp_path / "passphrase", kit]
+    assert json.loads(subprocess.run(words, input="", capture_output=True, text=True, check=True).stdout) == KIT
+
+
+def test_current_kit_is_not_rewritten(kit: str, tmp_path: Path) -> None:
+    assert action.write(kit, tmp_path, KIT)[Path(kit)] == Path(kit).read_text()
+    assert recovery_kit.check(tmp_path, KIT) == []
+
+
+def test_new_credentials_make_the_kit_outdated_but_not_useless(kit: str, tmp_path: Path) -> None:
+    rotated = {"pgbackrest_repositories": [{**S3, "key_secret": "rotated"}]}
+    assert [finding.rule for finding in recovery_kit.check(tmp_path, KIT | rotated)] == ["recovery_kit_current"]
+    assert action.restore(kit, tmp_path, LOST | rotated)[tmp_path / "pgbackrest_s3"] == "secret two\n"
+
+
+@pytest.mark.parametrize(
+    ("change", "problem"),
+    [
+        ({"cluster_name": "other"}, "belongs to the cluster lab, but cluster_name is other"),
+        ({"pgbackrest_repositories": [{**S3, "bucket": "other"}]}, "another bucket for s3"),
+        ({"pgbackrest_repositories": [{**S3, "passphrase": "secret three"}]}, "another passphrase for s3"),
+        ({"secrets": {"pgbackrest_s3": "secret three"}}, "another pgbackrest_s3 than the secrets directory"),
+    ],
+)
+def test_kit_of_other_backups_is_neither_used_nor_replaced(
+    kit: str, tmp_path: Path, change: dict, problem: str
+) -> None:
+    with pytest.raises(Refusal, match=problem) as raised:
+        action.restore(kit, tmp_path, LOST | change)
+    assert "secret t" not in str(raised.value)
+    with pytest.raises(Refusal, match="was not replaced"):
+        action.write(kit, tmp_path, KIT | change)
+
+
+@pytest.mark.parametrize(("passphrase", "problem"), [("", "at least 20"), (PASSPHRASE.upper(), "not its passphrase")])
+def test_wrong_passphrase(
+    kit: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, passphrase: str, problem: str
+) -> None:
+    monkeypatch.setenv(action.PASSPHRASE, passphrase)
+    with pytest.raises(Refusal, match=problem):
+        action.restore(kit, tmp_path, LOST)
+
+
+def test_other_file_is_not_replaced(kit: str, tmp_path: Path) -> None:
+    Path(kit).write_text("notes")
+    with pytest.raises(Refusal, match="is not a recovery kit"):
+        action.write(kit, tmp_path, KIT)
+
+
+def test_kit_is_needed_only_if_a_passphrase_is_lost(tmp_path: Path) -> None:
+    assert action.restore("", tmp_path, KIT) == {}
+    with pytest.raises(Refusal, match="cannot be read without pgbackrest_s3"):
+        action.restore("", tmp_path, LOST)
