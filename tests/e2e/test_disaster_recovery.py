@@ -155,3 +155,15 @@ def test_recovery_to_a_point_in_time(lab: Lab, options: dict[str, Any]) -> None:
     assert "No backup ended before" in too_early.failures
     recover(lab, {**options, "restore_target": f"{target}:00"})
     assert lab.sql("SELECT name FROM marks", "orderdb") == "before"
+
+
+def test_drill_restores_the_offsite_copies(lab: Lab, store: object_stores.LockedStore, tmp_path: Path) -> None:
+    lab = with_store(lab, store, tmp_path / "store.json")
+    back_up_valkey(lab)
+    failed = lab.play("restore_drill", expect="failure", restore_drill_engines=["valkey"])
+    assert "download from files (it has no backup of Valkey" in failed.failures
+
+    backups.run(lab, "now", "--engines=valkey", "--upload")
+    lab.play("restore_drill")
+    verified = {(one["engine"], one["repository"]) for one in backups.run(lab, "catalogue")["backups"] if one["proved"]}
+    assert verified == {("postgresql", "main"), ("postgresql", "s3"), ("valkey", "local"), ("valkey", "files")}

@@ -91,4 +91,4 @@ def _failures(seen: Seen) -> str:
 
 
 def _reported(seen: Seen) -> str:
-    return f"{seen.engine} {seen.label} (served after {seen.rto or 0:.1f} s)"
+    return f"{seen.engine} {seen.label} from {seen.repository} (served after {seen.rto or 0:.1f} s)"

@@ -165,7 +165,9 @@ def write_proof(backup_dir: str, proof: proofs.Proof) -> str:
     """Write a proof; return its path."""
     folder = os.path.join(backup_dir, proofs.FOLDER, proof.engine)
     make_folders(folder, 0o750)
-    path = os.path.join(folder, f"{proof.label}.json")
+    # An off-site copy has the label of its original, but a result of its own.
+    is_copy = proof.engine in manifests.ENGINES and proof.repository not in ("", "local")
+    path = os.path.join(folder, f"{proof.label}.{proof.repository}.json" if is_copy else f"{proof.label}.json")
     replace_file(path, proofs.dump(proof), mode=0o640)
     return path
 

@@ -132,6 +132,7 @@ def plan(cluster: Cluster, host: Host) -> Plan:
         "username": "backup",
         "password": secrets.password("valkey_backup"),
         "nodes": cluster.valkey_nodes(cluster.group("valkey")),
+        "offsite": [one["name"] for one in host["backup_offsite"] if _receives_valkey(one["name"], jobs)],
         **host.client_tls(certificate),
     }
     settings = {
@@ -153,6 +154,13 @@ def plan(cluster: Cluster, host: Host) -> Plan:
     }
     paths = {"settings_file": "/etc/holdfast/backup.json", "command": "/usr/local/sbin/holdfast-backup"}
     return {**common, "programs": [host.program("holdfast-backup", settings=settings, sensitive=True, **paths)]}
+
+
+def _receives_valkey(target: str, jobs: list[Values]) -> bool:
+    uploads = [job.get("options", {}) for job in jobs if job["kind"] == "upload"]
+    return any(
+        target in (one.get("targets") or [target]) and "valkey" in (one.get("engines") or ["valkey"]) for one in uploads
+    )
 
 
 def _offsite(target: Values) -> Plan:

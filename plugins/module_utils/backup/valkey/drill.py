@@ -4,13 +4,15 @@
 from __future__ import annotations
 
 import contextlib
+import os
+import shutil
 import time
 from typing import Any
 
 from ...refusal import Refusal
 from ...valkey import reading
 from ...valkey.connection import Options, ValkeyError
-from .. import clock, store
+from .. import clock, offsite, store
 from .. import manifest as manifests
 from ..context import Context
 from ..drill import Seen
@@ -22,19 +24,41 @@ from .restore_source import Source
 
 
 def drill(context: Context, _job: Job) -> list[Seen]:
-    """Drill the newest backup, good or not: what claims to be one has to be one. Raises Refusal where there is none."""
+    """Drill the newest backup on this host and in each off-site target, intact or not. Raises Refusal if this host has none."""
     known = store.labels(context.backup_dir, backup.ENGINE)
     if not known:
         raise Refusal(f"{context.backup_dir} has no backup of Valkey")
+    names = context.section("valkey").get("offsite", ())
+    copies = [_drill_copy(context, target) for target in offsite.targets(context) if target.name in names]
+    return [_load(store.inspect(context.backup_dir, backup.ENGINE, known[-1], deep=True), "local"), *copies]
+
+
+def _drill_copy(context: Context, target: offsite.Target) -> Seen:
+    """Download and load a target's newest copy, as a disaster recovery would."""
+    directory, label, started = os.path.join(context.backup_dir, "scratch", "offsite"), "", time.monotonic()
+    # A drill that was killed has left its download behind.
+    shutil.rmtree(directory, ignore_errors=True)
+    try:
+        label = max((found.label for found in target.read(backup.ENGINE)), default="")
+        if not label:
+            raise Refusal("it has no backup of Valkey", "Run backup.yml, and check the upload job")
+        target.get(backup.ENGINE, label, directory)
+        return _load(store.inspect(directory, backup.ENGINE, label), target.name, time.monotonic() - started)
+    except Refusal as error:
+        failure = Check(f"download from {target.name}", False, str(error)[:400])
+        return Seen(backup.ENGINE, label, target.name, (failure,), None, None)
+    finally:
+        shutil.rmtree(directory, ignore_errors=True)
+
+
+def _load(found: store.Found, repository: str, rto: float = 0.0) -> Seen:
+    """Load every shard of a backup. rto is the number of seconds that its download took."""
     begin = clock.now().timestamp()
-    found = store.inspect(context.backup_dir, backup.ENGINE, known[-1], deep=True)
     if found.problems or found.manifest is None:
-        return [
-            Seen(backup.ENGINE, found.label, "local", (Check("files", False, "; ".join(found.problems)),), None, None)
-        ]
+        failure = Check("files", False, "; ".join(found.problems))
+        return Seen(backup.ENGINE, found.label, repository, (failure,), None, None)
     checks = [Check("files", True, f"{len(found.manifest.files)} files have the SHA-256 they were written with")]
     rpo = begin - manifests.seconds(found.manifest.position["moment"])
-    rto = 0.0
     try:
         for shard in restore.shards_of(found.manifest):
             start = time.monotonic()
@@ -48,8 +72,8 @@ def drill(context: Context, _job: Job) -> list[Seen]:
                 source.stop()
     except (Refusal, ValkeyError) as error:
         checks.append(Check("load", False, str(error)[:400]))
-        return [Seen(backup.ENGINE, found.label, "local", tuple(checks), None, rpo)]
-    return [Seen(backup.ENGINE, found.label, "local", tuple(checks), rto, rpo)]
+        return Seen(backup.ENGINE, found.label, repository, tuple(checks), None, rpo)
+    return Seen(backup.ENGINE, found.label, repository, tuple(checks), rto, rpo)
 
 
 def _shard(source: Source, client: Any, shard: Shard, kind: str) -> list[Check]:
