@@ -20,8 +20,8 @@
       register: __recovery_probe
 
     - name: Require empty hosts or an interrupted recovery
-      ansible.builtin.fail:
-        msg: "{{ __recovery.problems | join(' ') }} Nothing was changed."
+      ansible.builtin.fail: &reject
+        msg: "{{ __recovery.problems | join(' ') }} No host was changed."
       run_once: true
       when: __recovery.problems | length > 0
 
@@ -29,6 +29,7 @@
       holdfast.persistence._recovery_kit:
         action: restore
         path: "{{ __options.recovery_kit }}"
+      register: __recovery_kit
       run_once: true
 
 - name: Validate the inventory
@@ -36,11 +37,41 @@
   vars:
     __mended_rules: "{{ lookup('holdfast.persistence._decide', 'disaster_recovery').skip_rules }}"
 
-- name: Take the cluster lock
-  ansible.builtin.import_playbook: _common/lock.yml
-
 - name: Resolve the inventory
   ansible.builtin.import_playbook: _common/resolve.yml
+
+- name: Validate the backups
+  hosts: postgresql[0]:backup
+  gather_facts: false
+  strategy: ansible.builtin.linear
+  become: true
+  any_errors_fatal: true
+  vars: *decision
+  tasks:
+    - name: Read the repositories
+      holdfast.persistence._pgbackrest_restore:
+        step: preview
+        sources: "{{ lookup('holdfast.persistence._reveal', cluster_plan.pgbackrest.repositories | selectattr('own')) | to_json }}"
+      module_defaults:
+        holdfast.persistence._pgbackrest_restore: "{{ __recovery.preview }}"
+      register: __recovery_previewed
+      when:
+        - __recovery.preview | length > 0 and cluster_plan.pgbackrest.own_repositories | length > 0
+        # In check mode, the kit's passphrases have not been restored.
+        - not (ansible_check_mode and __recovery_kit is changed)
+
+    - name: Require a backup that reaches the target
+      ansible.builtin.fail: *reject
+      run_once: true
+      when: __recovery.problems | length > 0
+
+    - name: Show the backup
+      ansible.builtin.debug:
+        msg: "{{ __recovery_previewed.summary }}"
+      when: __recovery_previewed.summary is defined
+
+- name: Take the cluster lock
+  ansible.builtin.import_playbook: _common/lock.yml
 
 - name: Install packages and certificates
   ansible.builtin.import_playbook: _site/host.yml
@@ -113,12 +144,12 @@
         nodes: "{{ cluster_plan.valkey.endpoints }}"
         cluster: "{{ cluster_plan.name }}"
         backup_dir: "{{ cluster_plan.backup.dir }}"
-        client_cert: "{{ cluster_plan.tls_dir }}/backup.pem"
         label: "{{ __recovery.record.valkey_backup.label }}"
         # Applications that still have valid credentials may have written keys already.
         existing: replace
       module_defaults:
-        group/holdfast.persistence.valkey: "{{ lookup('holdfast.persistence._reveal', cluster_plan.valkey.connection) }}"
+        group/holdfast.persistence.valkey: "{{ lookup('holdfast.persistence._reveal', cluster_plan.valkey.connection)
+          | combine({'client_cert': cluster_plan.tls_dir ~ '/backup.pem'}) }}"
       register: __recovery_valkey
       when: "'valkey' in __recovery.steps and cluster_plan.backup.stores_files"
 

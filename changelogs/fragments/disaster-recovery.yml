@@ -4,3 +4,4 @@ minor_changes:
   - disaster_recovery - new playbook that rebuilds PostgreSQL, Valkey and the backup schedule on empty hosts from the backups.
   - recovery_kit - new playbook that writes the repository settings and passphrases to an encrypted file. ``check.yml`` reports an outdated kit.
   - backup - the drill also downloads and loads the newest Valkey backup of each off-site target.
+  - clone - new playbook that builds or refreshes a cluster from another cluster's repository, with optional masking.

@@ -1,6 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
 # The state machine in pgbackrest/steps.py decides which host runs which step. The tasks below follow its order.
+# __restore_clone: the options of the module that make the restore a clone.
 - name: Restore PostgreSQL
   hosts: "postgresql{{ __left_out | default('') }}"
   gather_facts: false
@@ -9,7 +10,8 @@
   any_errors_fatal: true
   module_defaults:
     holdfast.persistence._pgbackrest_restore: >-
-      {{ cluster_plan.patroni.restore_options | combine({'timeout': __options.restore_timeout, 'restore': __restore_state | default({})}) }}
+      {{ cluster_plan.patroni.restore_options | combine(__restore_clone | default({}))
+         | combine({'timeout': __options.restore_timeout, 'restore': __restore_state | default({})}) }}
     group/holdfast.persistence.valkey: "{{ lookup('holdfast.persistence._reveal', cluster_plan.valkey.connection) }}"
   vars:
     __restore_absent: "{{ groups['postgresql'] | difference(ansible_play_hosts_all) }}"
@@ -27,7 +29,7 @@
       run_once: true
       vars:
         __restore_checks:
-          - valid: "{{ cluster_plan.archiving }}"
+          - valid: "{{ cluster_plan.archiving or __restore_clone is defined or __options.restore_action != 'restore' }}"
             message: The cluster has no backup repository. Set pgbackrest_repositories, or add a host to the group backup.
           - valid: "{{ __options.confirm_restore == cluster_plan.name or ansible_check_mode }}"
             message: "This playbook replaces all PostgreSQL data of the cluster. To continue, add -e confirm_restore={{ cluster_plan.name }}."

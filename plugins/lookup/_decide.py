@@ -20,7 +20,7 @@ description:
 options:
   _terms:
     description: The operation.
-    choices: [balancer_update, postgresql_upgrade, primary_restart, release_upgrade, renumber, switchover]
+    choices: [balancer_update, clone, disaster_recovery, postgresql_upgrade, primary_restart, release_upgrade, renumber, switchover]
     required: true
 """
 
@@ -41,6 +41,7 @@ from ansible.plugins.lookup import LookupBase
 
 from ..plugin_utils.operations import (
     balancer_update,
+    clone,
     disaster_recovery,
     postgresql_upgrade,
     primary_restart,
@@ -54,6 +55,7 @@ OPERATIONS = {
     operation.__name__.rpartition(".")[2]: operation
     for operation in (
         balancer_update,
+        clone,
         disaster_recovery,
         postgresql_upgrade,
         primary_restart,

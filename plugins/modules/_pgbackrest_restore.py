@@ -22,6 +22,7 @@ options:
     description:
       - V(inspect) reports the host's data directory and the progress of a restore.
       - V(plan) returns this host's remaining steps. On the restore host, it also chooses the backup and the timeline.
+      - V(preview) chooses the backup from O(sources), and needs nothing to be deployed on the host.
       - V(guard) fails if starting Patroni would endanger a restore, the archive or existing backups.
       - V(validate) checks directories and disk space. V(begin) records the plan.
       - V(restore) sets the current data aside and copies the backup. V(set_aside) prepares a replica to be cloned.
@@ -30,7 +31,7 @@ options:
       - V(serve) records that all members run. V(finish) ends the restore.
       - V(cleanup) deletes the data that restores have kept.
     type: str
-    choices: [inspect, plan, guard, validate, begin, restore, verify, reset_dcs, roll_back, set_aside, serve, finish, cleanup]
+    choices: [inspect, preview, plan, guard, validate, begin, restore, verify, reset_dcs, roll_back, set_aside, serve, finish, cleanup]
     required: true
   name:
     description: Name of this host in the inventory.
@@ -72,6 +73,20 @@ options:
     description: Number of pgBackRest repositories.
     type: int
     default: 1
+  sources:
+    description: Repositories to read instead of the configured ones, as a JSON list. For V(preview), and with O(clone).
+    type: str
+  clone:
+    description: Makes the restored data an independent cluster. Has the C(source) stanza, the C(sql) to run, and pgBackRest's C(spool_dir).
+    type: dict
+  process_max:
+    description: Number of processes that read O(sources).
+    type: int
+    default: 2
+  shared_buffers:
+    description: Size of PostgreSQL's buffer cache during recovery.
+    type: str
+    default: 128MB
   promotable:
     description: Whether Patroni may promote this host.
     type: bool
@@ -166,7 +181,7 @@ options:
     default: 3600
 attributes:
   check_mode:
-    description: V(inspect), V(plan), V(guard) and V(validate) run. The other steps report a change without making it.
+    description: V(inspect), V(preview), V(plan), V(guard) and V(validate) run. The other steps report a change without making it.
     support: full
   diff_mode:
     description: There is no diff.
@@ -224,8 +239,13 @@ restore:
 summary:
   description: What the restore will do.
   type: str
-  returned: O(step=plan)
+  returned: O(step=plan), and O(step=preview) if a backup fits
   sample: Restoring node1 to latest from backup 20261126-041243F on timeline 1.
+problem:
+  description: Why O(sources) cannot be restored. Another host may reach a repository that can.
+  type: str
+  returned: O(step=preview) if no backup fits
+  sample: The repositories hold no backup of this cluster
 removed:
   description: The directories that were deleted.
   type: list
@@ -234,6 +254,7 @@ removed:
   sample: [/var/lib/postgresql/17/lab.before-20261126T041243Z]
 """
 
+import json
 import os
 import time
 from dataclasses import asdict, replace
@@ -243,13 +264,14 @@ from ansible.module_utils.basic import AnsibleModule
 
 from ..module_utils.files.content import read_text
 from ..module_utils.files.lock import locked
-from ..module_utils.pgbackrest import archiver, catalog, locations, recovery, steps
+from ..module_utils.pgbackrest import access, archiver, catalog, locations, reader, recovery, steps
+from ..module_utils.pgbackrest.clone import Clone
 from ..module_utils.pgbackrest.host import RECOVERY_POINT, LocalHost, Settings
 from ..module_utils.pgbackrest.repository import Backup
 from ..module_utils.pgbackrest.steps import Host, State
 from ..module_utils.refusal import Refusal
 
-READING = ("inspect", "plan", "guard", "validate")
+READING = ("inspect", "preview", "plan", "guard", "validate")
 CHANGING = ("begin", "restore", "verify", "reset_dcs", "roll_back", "set_aside", "serve", "finish", "cleanup")
 
 
@@ -262,11 +284,15 @@ def plan(module: AnsibleModule, local: LocalHost) -> dict[str, Any]:
     """Return this host's steps and the restore. Raises Refusal."""
     params, hosts = module.params, reported(module.params)
     new_id = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime())
-    decision = steps.decide(params["action"], hosts, params["request"], delta=params["delta"], new_id=new_id)
+    request = params["request"] | (local.settings.clone.request if local.settings.clone else {})
+    decision = steps.decide(params["action"], hosts, request, delta=params["delta"], new_id=new_id)
     state, summary = decision.state, ""
     if params["action"] == "restore" and state.host == params["name"]:
         if decision.needs_plan:
-            state = replace(state, plan=choose_backup(module, local, hosts))
+            state = replace(
+                state,
+                plan=choose_backup(module, local, [] if local.settings.clone else members_of(module, local, hosts)),
+            )
         for warning in state.plan["warnings"]:
             module.warn(warning)
         kept = "There is no rollback." if state.delta else f"The current data is kept as *.before-{state.id}."
@@ -281,10 +307,31 @@ def plan(module: AnsibleModule, local: LocalHost) -> dict[str, Any]:
     return {"steps": decision.steps_of(params["name"]), "restore": asdict(state), "summary": summary}
 
 
-def choose_backup(module: AnsibleModule, local: LocalHost, hosts: list[Host]) -> dict[str, Any]:
-    """Return the plan for the request as plain data. Raises Refusal."""
-    params, options = module.params, dict(module.params["request"])
-    request = recovery.Request(recovery.parse_target(options.pop("type"), options.pop("target")), **options)
+def requested(params: dict[str, Any]) -> recovery.Request:
+    """Return the operator's request. Raises Refusal."""
+    options = dict(params["request"])
+    return recovery.Request(recovery.parse_target(options.pop("type"), options.pop("target")), **options)
+
+
+def preview(module: AnsibleModule, local: LocalHost) -> dict[str, Any]:
+    """Return a summary of the backup that would be restored, or the problem. Raises OSError."""
+    params, stanza, entries = module.params, local.settings.source, json.loads(module.params["sources"])
+    try:
+        request = requested(params)
+        with reader.temporary(stanza, entries) as pgbackrest:
+            found = catalog.read(pgbackrest, stanza, [entry["number"] for entry in entries])
+        chosen = recovery.plan(found, request, version=params["version"], now=time.time())
+    except Refusal as error:
+        return {"problem": str(error)}
+    backup = f"backup {chosen.backup.label} of {stanza} ({chosen.backup.size >> 20} MiB)"
+    return {
+        "summary": f"Found {backup}, which recovers to {steps.describe(params['request'])} on timeline {chosen.timeline}."
+    }
+
+
+def members_of(module: AnsibleModule, local: LocalHost, hosts: list[Host]) -> list[recovery.Member]:
+    """Archive the primary's current WAL segment, and return the hosts that have data. Raises Refusal."""
+    params = module.params
     own = next(host for host in hosts if host.name == params["name"])
     if params["absent"] and own.configured and (leader := local.leader()) in params["absent"]:
         raise Refusal(
@@ -305,8 +352,14 @@ def choose_backup(module: AnsibleModule, local: LocalHost, hosts: list[Host]) ->
                 module.warn(f"{host.name} could not archive its current WAL segment: {error}")
         if member.system_identifier:
             members.append(member)
-    found = catalog.read(local.pgbackrest, params["stanza"], range(1, params["repositories"] + 1))
-    chosen = recovery.plan(found, request, version=params["version"], now=time.time(), members=members)
+    return members
+
+
+def choose_backup(module: AnsibleModule, local: LocalHost, members: list[recovery.Member]) -> dict[str, Any]:
+    """Return the plan for the request as plain data. Raises Refusal."""
+    params = module.params
+    found = catalog.read(local.pgbackrest, local.settings.source, range(1, params["repositories"] + 1))
+    chosen = recovery.plan(found, requested(params), version=params["version"], now=time.time(), members=members)
     return {
         "backup": chosen.backup.label,
         "size": chosen.backup.size,
@@ -365,8 +418,8 @@ def run(module: AnsibleModule, local: LocalHost) -> dict[str, Any]:
         )
     if step == "inspect":
         return {"host": asdict(local.inspect(params["name"], params["promotable"]))}
-    if step in ("plan", "guard"):
-        return {"plan": plan, "guard": guard}[step](module, local)
+    if step in ("preview", "plan", "guard"):
+        return {"preview": preview, "plan": plan, "guard": guard}[step](module, local)
     if step == "validate":
         local.validate(replace(state, locations={}))
         return {}
@@ -406,6 +459,10 @@ def main() -> None:
             "port": {"type": "int", "default": 5432},
             "state_dir": {"type": "path", "default": "/var/lib/holdfast/restore"},
             "repositories": {"type": "int", "default": 1},
+            "sources": {"type": "str", "no_log": True},
+            "clone": {"type": "dict"},
+            "process_max": {"type": "int", "default": 2},
+            "shared_buffers": {"type": "str", "default": "128MB"},
             "promotable": {"type": "bool", "default": True},
             "hosts": {"type": "list", "elements": "dict", "default": []},
             "absent": {"type": "list", "elements": "str", "default": []},
@@ -418,7 +475,8 @@ def main() -> None:
             "users": {"type": "list", "elements": "dict", "default": [], "options": user},
             "timeout": {"type": "int", "default": 3600},
         },
-        required_if=[("step", "plan", ["request"])],
+        required_if=[("step", "plan", ["request"]), ("step", "preview", ["request", "sources"])],
+        required_by={"clone": "sources"},
         supports_check_mode=True,
     )
     params = module.params
@@ -428,7 +486,13 @@ def main() -> None:
         wal_dir=params["wal_dir"] and os.path.realpath(params["wal_dir"]),
         **{key: params[key] for key in ("stanza", "bin_dir", "socket_dir", "port", "state_dir", "timeout", "probes")},
         passwords={user["name"]: user["password"] for user in params["users"]},
+        shared_buffers=params["shared_buffers"],
+        clone=Clone(**params["clone"]) if params["clone"] else None,
     )
+    if settings.clone:
+        # The server that recovers inherits these, so the source's credentials are never written to a file.
+        paths = {"pg1_path": settings.data_dir, "lock_path": f"{settings.state_dir}/trial"}
+        os.environ |= access.environment(json.loads(params["sources"]), process_max=params["process_max"], **paths)
     try:
         module.exit_json(**{"changed": False, **run(module, LocalHost(settings))})
     except Refusal as error:

@@ -3,7 +3,6 @@
 
 from __future__ import annotations
 
-import json
 import shutil
 import subprocess
 import time
@@ -22,7 +21,6 @@ from harness.playbook import Run, seeded_random
 from harness.snapshots import create_hosts
 
 PLAYBOOK = "disaster_recovery"
-CA = "/etc/ssl/object-store.pem"
 KEYS = 2000
 # The playbook is killed once in each phase: the play that starts it, and roughly how many seconds it lasts.
 PHASES = {
@@ -46,26 +44,6 @@ def store(lab: Lab, tmp_path: Path) -> Iterator[object_stores.LockedStore]:
     """An empty S3 store on this machine."""
     with object_stores.locked(object_stores.own_address(lab.addresses["node1"]), tmp_path, ["s3:*"]) as running:
         yield running
-
-
-def trust(lab: Lab, store: object_stores.LockedStore) -> None:
-    for host in lab.all_hosts.values():
-        host.check_output("printf %%s %s > %s", store.ca_file.read_text(), CA)
-
-
-def with_store(lab: Lab, store: object_stores.LockedStore, inventory: Path) -> Lab:
-    """Add the store as a second repository and as the off-site target, and return the lab with that inventory."""
-    s3 = {"type": "s3", "bucket": "locked", "endpoint": store.address, "port": store.port, "region": "us-east-1"}
-    s3 |= {"uri_style": "path", "key": store.keys["hosts"][0], "key_secret": store.keys["hosts"][1], "ca_file": CA}
-    variables = {
-        "pgbackrest_repositories": [{"name": "main", "type": "host"}, {"name": "s3", **s3}],
-        "backup_offsite": [{"name": "files", "prefix": "files", **s3}],
-    }
-    inventory.write_text(json.dumps({"all": {"vars": variables}}))
-    lab = lab.including(inventory)
-    trust(lab, store)
-    lab.play("site", "--tags=host,pgbackrest,backup")
-    return lab
 
 
 def back_up_valkey(lab: Lab, *arguments: str) -> None:
@@ -110,11 +88,11 @@ def recover(lab: Lab, options: dict[str, Any]) -> Run:
 
 @pytest.mark.ci
 def test_total_loss(lab: Lab, store: object_stores.LockedStore, options: dict[str, Any], tmp_path: Path) -> None:
-    lab = with_store(lab, store, tmp_path / "store.json")
+    lab = backups.add_store(lab, store, tmp_path / "store.json")
     lab.play("recovery_kit", recovery_kit=options["recovery_kit"])
     back_up_valkey(lab, "--upload")
     ledger, archived = lose(lab, lab.all_hosts)
-    trust(lab, store)
+    backups.trust(lab, store)
     workload.refused(lab, "cannot be read without", PLAYBOOK, confirm_restore=lab.cluster)
     assert not lab.secrets.exists()
 
@@ -153,12 +131,13 @@ def test_recovery_to_a_point_in_time(lab: Lab, options: dict[str, Any]) -> None:
     options["restore_type"] = "time"
     too_early = lab.play(PLAYBOOK, expect="failure", restore_target="2001-01-01 00:00:00+00:00", **options)
     assert "No backup ended before" in too_early.failures
+    assert not lab.hosts["node1"].file("/etc/holdfast").exists
     recover(lab, {**options, "restore_target": f"{target}:00"})
     assert lab.sql("SELECT name FROM marks", "orderdb") == "before"
 
 
 def test_drill_restores_the_offsite_copies(lab: Lab, store: object_stores.LockedStore, tmp_path: Path) -> None:
-    lab = with_store(lab, store, tmp_path / "store.json")
+    lab = backups.add_store(lab, store, tmp_path / "store.json")
     back_up_valkey(lab)
     failed = lab.play("restore_drill", expect="failure", restore_drill_engines=["valkey"])
     assert "download from files (it has no backup of Valkey" in failed.failures

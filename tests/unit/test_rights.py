@@ -36,6 +36,7 @@ NOBODY_LAYS_A_LINK = {
     f"{UTILS}/events/psql.py: compress": "backup_dir, or the folder that an operator names",
     f"{UTILS}/files/rights.py: hand_over": "a descriptor, which was opened without following a link",
     f"{UTILS}/backup/valkey/restore_source.py: Source._start": RUN,
+    f"{UTILS}/pgbackrest/reader.py: temporary": "a new directory in /var/cache, to which only root can write",
     f"{UTILS}/bytecode.py: compiled": "a directory in /run to which only its owner has access",
     f"{UTILS}/kernel/reconcile.py: write": "/proc/sys and /sys are the kernel's",
     f"{UTILS}/apt/probe.py: _prepare": "a temporary folder of its own",

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Check that apt could install packages, without changing the host's sources, package lists or cache."""
+"""Check that apt could install packages, or unpack one, without changing the host's sources, package lists or cache."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from collections.abc import Mapping
 from pathlib import Path
 from subprocess import CompletedProcess
 
-from ..running import finished
+from ..running import finished, run
 from . import availability, host
 
 LISTS = "/var/lib/apt/lists"
@@ -32,6 +32,18 @@ def unavailable(
         plan = _apt(directory, "apt-get", "install", "--print-uris", "--yes", "--no-install-recommends", *packages)
     conflicts = availability.conflicts(f"{plan.stdout}\n{plan.stderr}") if plan.returncode else ""
     return availability.evaluate(unknown, availability.complaint(f"{updated.stderr}\n{updated.stdout}"), conflicts)
+
+
+def unpack(package: str, root: str) -> None:
+    """Extract a package and the dependencies that the host lacks into a directory. Raises OSError."""
+    with tempfile.TemporaryDirectory(prefix="holdfast-apt-") as directory:
+        _prepare(directory, {})
+        updated = _apt(directory, "apt-get", "update", "-qq")
+        done = _apt(directory, "apt-get", "install", "--download-only", "--yes", "--no-install-recommends", package)
+        if done.returncode:
+            raise OSError(f"Cannot download {package}: {updated.stderr}{done.stderr}".strip())
+        for archive in Path(directory, "cache/archives").glob("*.deb"):
+            run("dpkg-deb", "--extract", str(archive), root)
 
 
 def _prepare(directory: str, additional: Mapping[str, str]) -> None:

@@ -98,6 +98,7 @@ ELSEWHERE = frozenset(
         "backups_answer",
         "certificate_in_use",
         "check_ran",
+        "recovery_kit_current",
         "driver_errors",
         "host_reachable",
         "member_address",

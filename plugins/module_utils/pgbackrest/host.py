@@ -8,7 +8,9 @@ import json
 import os
 import pwd
 import re
+import secrets
 import shlex
+import shutil
 import subprocess
 import time
 from collections.abc import Mapping, Sequence
@@ -23,7 +25,8 @@ from ..progress.program import follow
 from ..progress.work import BYTES, SELF_EXPLANATORY
 from ..refusal import Refusal
 from ..running import finished
-from . import recovery, repository, steps, timelines, wal_place
+from . import clone, recovery, repository, steps, timelines, wal_place
+from .clone import Clone
 from .locations import Directories, linked
 from .steps import State
 
@@ -54,6 +57,8 @@ _ISOLATED = {
     "max_worker_processes": "0",
     # Hot standby rejects limits that are lower than those of the server that wrote the WAL.
     "hot_standby": "off",
+    # The host may have less memory than the one that was backed up.
+    "huge_pages": "try",
     "logging_collector": "off",
     "log_destination": "stderr",
     "log_min_messages": "warning",
@@ -75,6 +80,13 @@ class Settings:
     timeout: int
     probes: Sequence[Mapping[str, str]]
     passwords: Mapping[str, str]
+    shared_buffers: str = "128MB"
+    clone: Clone | None = None
+
+    @property
+    def source(self) -> str:
+        """The stanza that is restored."""
+        return self.clone.source if self.clone else self.stanza
 
 
 def run(*command: str, given: str | None = None) -> str:
@@ -149,8 +161,11 @@ class Trial:
             # Only the server that performed the recovery knows where it ended.
             point = read_text(self._point) or self._server.query(_REPLAYED) or f"see {self._log}"
             replace_file(self._point, point, mode=0o600)
+            _set_passwords(self._server, self._settings)
+            if self._settings.clone:
+                _detach(self._server, self._settings.clone)
+                self._change_identifier(self._settings.clone)
             self._probe()
-            self._set_passwords()
         finally:
             self._server.stop()
         with rights_of_user(USER):
@@ -165,17 +180,22 @@ class Trial:
         with rights_of_user(USER):
             for path in placeholders:
                 replace_file(path, "", mode=0o600)
+        # pg_ctl returns once recovery has begun. If the server exits first, _wait reports its log.
+        with contextlib.suppress(Refusal):
+            self._launch(5)
+
+    def _launch(self, seconds: int) -> None:
         parameters = {
             **_ISOLATED,
+            **({"archive_mode": "off"} if self._settings.clone else {}),
+            "shared_buffers": self._settings.shared_buffers,
             "port": str(self._settings.port),
             "unix_socket_directories": self._directory,
             "hba_file": f"{self._directory}/pg_hba.conf",
             "ident_file": f"{self._directory}/pg_ident.conf",
         }
         options = shlex.join(f"--{name}={value}" for name, value in parameters.items())
-        # pg_ctl returns once recovery has begun. If the server exits first, _wait reports its log.
-        with contextlib.suppress(Refusal):
-            self._server.pg_ctl(f"--log={self._log}", f"--options={options}", "--timeout=5", "start")
+        self._server.pg_ctl(f"--log={self._log}", f"--options={options}", f"--timeout={seconds}", "start")
 
     def _wait(self, state: State) -> None:
         start, end = state.plan["start"], state.plan["end"]
@@ -226,13 +246,66 @@ class Trial:
                 "Restore to another target, or roll back with restore_action=back",
             )
 
-    def _set_passwords(self) -> None:
-        stored = json.loads(self._server.query("SELECT json_object_agg(rolname, rolpassword) FROM pg_authid"))
-        statements = ["SET log_statement = none", "SET default_transaction_read_only = off"]
-        for name, password in self._settings.passwords.items():
-            if name in stored and not scram.matches(stored[name], password):
-                statements.append(f"ALTER ROLE {identifier(name)} PASSWORD {literal(scram.new_verifier(password))}")
-        self._server.query(";\n".join(statements))
+    def _change_identifier(self, options: Clone) -> None:
+        """Make the data a cluster that neither the source nor its repositories accept, and discard the WAL with the unmasked rows."""
+        timeline = repository.timeline_of(self._server.query(_POSITION).partition("|")[0])
+        self._server.stop()
+        with rights_of_user(USER):
+            with open(f"{self._data}/global/pg_control", "r+b") as stream:
+                # As with initdb, the upper half is the time of creation.
+                control = clone.with_identifier(stream.read(), int(time.time()) << 32 | secrets.randbits(32))
+                stream.seek(0)
+                stream.write(control)
+            replace_file(f"{self._data}/{clone.MARKER}", f"{options.source}\n", mode=0o600)
+        run(f"{self._settings.bin_dir}/pg_resetwal", self._data)
+        # pg_resetwal records wal_level=minimal, with which Patroni could not start the server as a standby.
+        self._launch(self._settings.timeout)
+        with rights_of_user(USER):
+            replace_file(f"{self._data}/postgresql.auto.conf", "", mode=0o600)
+            ready = f"{self._data}/pg_wal/archive_status/{timelines.history_name(timeline)}.ready"
+            replace_file(ready, "", mode=0o600)
+
+
+def _set_passwords(server: Server, settings: Settings) -> None:
+    stored = json.loads(server.query("SELECT json_object_agg(rolname, rolpassword) FROM pg_authid"))
+    statements = ["SET log_statement = none", "SET default_transaction_read_only = off"]
+    for name, password in settings.passwords.items():
+        if name in stored and not scram.matches(stored[name], password):
+            statements.append(f"ALTER ROLE {identifier(name)} PASSWORD {literal(scram.new_verifier(password))}")
+        elif name in stored and settings.clone:
+            raise Refusal(
+                f"The role {name} would have the same password in the clone as in {settings.source}",
+                "Give the clone its own passwords and cluster_secrets_dir",
+            )
+    if settings.clone:
+        inherited = [name for name in stored if stored[name] and name not in settings.passwords]
+        statements += [f"ALTER ROLE {identifier(name)} PASSWORD NULL" for name in inherited]
+    server.query(";\n".join(statements))
+
+
+def _detach(server: Server, options: Clone) -> None:
+    """Turn off what would act on the outside world, and run the operator's SQL."""
+    query = server.query
+    query(clone.SESSION + clone.DETACH_SUBSCRIPTIONS)
+    # A connection limit of -2 marks a database whose DROP was interrupted.
+    listed = query("SELECT json_agg(datname) FROM pg_database WHERE datallowconn AND datconnlimit <> -2")
+    for database in json.loads(listed):
+        for extension in query("SELECT extname FROM pg_catalog.pg_extension", database).splitlines():
+            if extension in clone.DISABLE_JOBS:
+                query(clone.SESSION + clone.DISABLE_JOBS[extension], database)
+    for index, script in enumerate(options.sql):
+        try:
+            with Note(f"Running clone_sql[{index}] in {script['database']}"):
+                # The details of an error can quote unmasked rows.
+                query(f"\\set VERBOSITY terse\n{clone.SESSION}{script['query']}\n;\nCOMMIT", script["database"])
+        except Refusal as error:
+            raise Refusal(
+                f"clone_sql[{index}] failed, so the clone was not opened: {error}",
+                "Correct it and run clone.yml again, or roll back with restore_postgresql.yml -e restore_action=back",
+            ) from error
+    for database in dict.fromkeys(script["database"] for script in options.sql):
+        with Note(f"Analyzing {database}"):
+            query(clone.SESSION + clone.RENEW_STATISTICS, database)
 
 
 class LocalHost:
@@ -245,7 +318,7 @@ class LocalHost:
 
     def pgbackrest(self, arguments: Sequence[str]) -> str:
         """Run pgBackRest for the stanza and return its output. Raises Refusal."""
-        return run("pgbackrest", f"--stanza={self.settings.stanza}", *arguments)
+        return run("pgbackrest", f"--stanza={self.settings.source}", *arguments)
 
     def leader(self) -> str:
         """Return the member that holds the leader lock, if any. Raises Refusal."""
@@ -259,6 +332,8 @@ class LocalHost:
         kept = self._data + _suffix(state)
         original = kept if replaced and os.path.exists(kept) else self._data
         facts = {} if replaced and state.delta else self._describe(original)
+        if not (replaced and state.delta) and os.path.exists(f"{original}/global/pg_control"):
+            facts["protected"] = not os.path.exists(f"{original}/{clone.MARKER}")
         configured = os.path.exists(PATRONI_CONFIG)
         return steps.Host(name, state, opened=self.opened(), configured=configured, promotable=promotable, **facts)
 
@@ -327,6 +402,10 @@ class LocalHost:
     def set_aside(self, state: State) -> None:
         # PostgreSQL outlives a Patroni that is paused, and a trial that was interrupted.
         self.server.stop()
+        if self.settings.clone:
+            # The previous clone's WAL segments can have the same names as those of the next.
+            with rights_of_user(USER), contextlib.suppress(FileNotFoundError):
+                shutil.rmtree(f"{self.settings.clone.spool_dir}/archive/{self.settings.stanza}")
         directories = self.directories(state)
         if not state.delta:
             with Note("Setting the current data aside"):
@@ -343,7 +422,7 @@ class LocalHost:
     def restore(self, state: State) -> None:
         Trial(self.settings).reset()
         options = [SELF_EXPLANATORY, *state.plan["arguments"], *(["--delta"] if state.delta else [])]
-        command = [*_AS_USER, "pgbackrest", f"--stanza={self.settings.stanza}", *options, "restore"]
+        command = [*_AS_USER, "pgbackrest", f"--stanza={self.settings.source}", *options, "restore"]
         status, output = follow(command, f"Restoring {state.plan['backup']}", stdin=subprocess.DEVNULL)
         if status:
             raise Refusal(f"pgBackRest could not restore {state.plan['backup']}: {output.strip()}")

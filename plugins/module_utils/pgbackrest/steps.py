@@ -72,7 +72,7 @@ class Host:
 
     system_identifier, timeline, position (an LSN in bytes) and primary describe the original data, also after it has been set aside;
     all are zero if there is none. opened is true once Patroni has started PostgreSQL on the verified data. overrides lists the archiving
-    parameters in postgresql.auto.conf.
+    parameters in postgresql.auto.conf. protected is true if the original data is not a clone.
     """
 
     name: str
@@ -86,6 +86,7 @@ class Host:
     configured: bool = True
     promotable: bool = True
     overrides: Sequence[str] = ()
+    protected: bool = False
 
 
 @dataclass(frozen=True)
@@ -136,7 +137,9 @@ def require_finished(hosts: Sequence[Host]) -> None:
     if state and state.phase != SERVING:
         raise Refusal(
             f"The restore {state.id} to {describe(state.request)} is not finished (phase: {state.phase})",
-            "Run restore_postgresql.yml again with the same target, or with restore_action=back",
+            "Run clone.yml again with the same target and clone_sql, or restore_postgresql.yml with restore_action=back"
+            if "source" in state.request
+            else "Run restore_postgresql.yml again with the same target, or with restore_action=back",
         )
 
 
@@ -155,8 +158,10 @@ def _reject_stranded(state: State | None, hosts: Sequence[Host]) -> None:
 
 def describe(request: Mapping[str, Any]) -> str:
     """Return the recovery target of a request for a message."""
-    options = [f"restore_{key}={value}" for key, value in request.items() if value and key not in ("type", "target")]
-    return " ".join(filter(None, [request["type"], request["target"], *options]))
+    others = ("type", "target", "source", "sql")
+    options = [f"restore_{key}={value}" for key, value in request.items() if value and key not in others]
+    source = f"of {request['source']}" if "source" in request else ""
+    return " ".join(filter(None, [request["type"], request["target"], *options, source]))
 
 
 def _names(hosts: Sequence[Host]) -> list[str]:
@@ -350,6 +355,9 @@ def _advance(step: str, machine: Machine, state: State) -> bool:
         machine.restore(state)
         machine.save(replace(state, phase=RESTORED))
     elif step == "verify" and state.phase == RESTORED:
+        if "source" in state.request:
+            # A clone's SQL cannot be assumed to be repeatable, so an attempt that does not succeed starts from the backup again.
+            machine.save(replace(state, phase=RESTORING))
         try:
             machine.verify(state)
         except IncompleteRecovery:

@@ -10,6 +10,7 @@ from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 from yaml import YAMLError, safe_load
 
 from ...module_utils.refusal import Refusal
+from ..model import secrets
 
 # What the validator of argument specifications understands; the rest of a specification is for readers.
 _VALIDATOR_KEYS = ("type", "elements", "choices", "required")
@@ -23,10 +24,29 @@ def cast(name: str, value: Any, option: Option) -> Any:
     text of the form `key=value` stands for a number, a truth value, words between commas, or YAML in brackets.
     Raises Refusal, which names the option, what was found and what is allowed.
     """
+    if hidden := _secret_keys(option):
+        return _concealed(name, value, option, hidden)
     result = ArgumentSpecValidator({name: _for_validator(option)}).validate({name: _out_of_text(value, option)})
     if result.error_messages:
         raise Refusal(f"{name} is {value!r}: allowed is {allowed(option)}")
     return result.validated_parameters[name]
+
+
+def _secret_keys(option: Option) -> list[str]:
+    return [key for key, inner in option.get("options", {}).items() if inner.get("no_log")]
+
+
+def _concealed(name: str, value: Any, option: Option, hidden: list[str]) -> dict[str, Any]:
+    """Return the given keys of a mapping, with references in place of its secrets. No error shows a secret."""
+    if not isinstance(value, Mapping):
+        raise Refusal(f"{name} is not a mapping. Set it in the inventory, or with -e @FILE")
+    if unknown := [key for key in value if key not in option["options"]]:
+        raise Refusal(f"{name} has the unknown key {unknown[0]}. Choose from {', '.join(option['options'])}")
+    return {
+        key: secrets.variable(name, key) if key in hidden else cast(f"{name}.{key}", inner, option["options"][key])
+        for key, inner in value.items()
+        if inner not in (None, "")
+    }
 
 
 def _out_of_text(value: Any, option: Option) -> Any:
@@ -71,6 +91,9 @@ def one(name: str, by_host: Mapping[str, Any]) -> Any:
         if all(value != other for _host, other in found):
             found.append((host, value))
     if len(found) > 1:
-        reported = ", ".join(f"{value!r} on {host}" for host, value in found)
+        reported = ", ".join(
+            f"{'a mapping of its own' if isinstance(value, Mapping) else repr(value)} on {host}"
+            for host, value in found
+        )
         raise Refusal(f"{name} is {reported}: allowed is one value for all hosts")
     return found[0][1]

@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+from ...module_utils.pgbackrest import access
 from . import secrets
 from .cluster import Cluster, Host, Plan, Values, only, unique
 
@@ -47,7 +48,7 @@ def _without_secrets(entry: Values) -> Plan:
     hidden = {key: given(key) for key in ("key", "key_secret", "options", "passphrase") if key in entry}
     if entry["direct"] and entry["encrypt"] and not entry.get("passphrase"):
         hidden["passphrase"] = secrets.generated(f"pgbackrest_{entry['name']}")
-    return {**entry, **hidden}
+    return {**entry, **hidden, "storage": access.storage_options({**entry, **hidden})}
 
 
 def pgbackrest_plan(cluster: Cluster, host: Host) -> Plan:

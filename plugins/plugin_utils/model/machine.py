@@ -85,7 +85,7 @@ def _package_sets(host: Host) -> list[str]:
         "common",
         *(name for name in ("etcd", "postgresql", "balancer", "valkey", "backup") if host.runs(name)),
         *only(host.runs("balancer") and host["cluster_vip"], "virtual_address"),
-        *only(host.runs_pgbackrest, "pgbackrest"),
+        *only(host.runs_pgbackrest or (host.runs("postgresql") and "clone_source" in host.variables), "pgbackrest"),
         *only(backup and groups.get("postgresql"), "backup_postgresql"),
         *only(backup and groups.get("valkey"), "backup_valkey"),
         *only(backup and host["backup_offsite"], "offsite"),

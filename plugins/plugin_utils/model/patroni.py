@@ -131,6 +131,7 @@ def _configuration(cluster: Cluster, host: Host, facts: Facts) -> Plan:
         "programs": _programs(cluster, host),
         "replication_check": replication_check(cluster, host),
         "installation": {**postgresql, "data_dir": host["patroni_data_dir"]},
+        "restorable": host.archiving or "clone_source" in host.variables,
         "restore_options": {
             "name": host.name,
             "stanza": host["cluster_name"],
@@ -139,6 +140,7 @@ def _configuration(cluster: Cluster, host: Host, facts: Facts) -> Plan:
             "bin_dir": postgresql["bin_dir"],
             "version": str(postgresql["version"]),
             "port": port,
+            "shared_buffers": str(local["shared_buffers"]),
             "repositories": len(host["pgbackrest_repositories"]),
         },
     }

@@ -20,7 +20,8 @@ FIXED = {"restore_action": "restore", "restore_delta": False, "restore_flush_val
 
 def decide(run: Run, host: str) -> dict[str, Any]:
     """Return the problems, the steps that remain, the preflight rules that do not apply, and the record to store."""
-    request = {name: run.options[f"restore_{name}"] for name in REQUEST}
+    preview = preview_options(run)
+    request = preview["request"]
     earlier = {key: value for one in run.managed for key, value in run.of(one, "probe").get("recovery", {}).items()}
     # An engine whose hosts were lost again starts over.
     record = {key: value for key, value in earlier.items() if _with_data(run, key.removesuffix("_backup"))}
@@ -34,6 +35,9 @@ def decide(run: Run, host: str) -> dict[str, Any]:
         options = " ".join(f"restore_{name}={value}" for name, value in earlier["request"].items() if value)
         problems.append(f"PostgreSQL has been recovered with {options}. Complete the recovery with the same options.")
 
+    if not run.first("previewed", "summary"):
+        problems += [f"{one}: {text}." for one in run.managed if (text := run.of(one, "previewed").get("problem"))]
+
     if fetched := run.first("fetched", "output"):
         record["valkey_backup"] = fetched["output"]
     if restored := run.first("__restore_served", "recovery_point"):
@@ -46,10 +50,23 @@ def decide(run: Run, host: str) -> dict[str, Any]:
         "problems": problems,
         "steps": [] if run.check_mode else remaining,
         # A backup host that has survived remembers the lost secrets. Once etcd runs, its CA must not be replaced.
-        "skip_rules": steps(recovery_unfinished=True, missing_secret=True, authority=not _with_data(run, "etcd")),
+        # An interrupted restore leaves an incomplete data directory.
+        "skip_rules": steps(
+            recovery_unfinished=True,
+            postgresql_data_dir=earlier,
+            missing_secret=True,
+            authority=not _with_data(run, "etcd"),
+        ),
         "record": {**record, "request": request},
         "hosts": run.managed,
+        "preview": {} if "postgresql" in record else preview,
     }
+
+
+def preview_options(run: Run) -> dict[str, Any]:
+    """Return the options with which the module _pgbackrest_restore previews the request on any host."""
+    options = run.of(run.members[0], "cluster_plan").get("patroni", {}).get("restore_options", {})
+    return {**options, "request": {name: run.options[f"restore_{name}"] for name in REQUEST}}
 
 
 def _with_data(run: Run, engine: str) -> list[str]:

@@ -1,5 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
+# __pgbackrest_expire_others: if defined, all earlier backups are deleted once the new one is complete.
 # A repository on the PostgreSQL hosts themselves: each replica would make the primary's backup once more.
 - name: full_backup | Ask whether this host's PostgreSQL is the primary
   community.postgresql.postgresql_query:
@@ -13,7 +14,10 @@
 
 - name: full_backup | Make a full backup in each repository of this host
   ansible.builtin.command:
-    argv: [runuser, --user, postgres, --, pgbackrest, "--stanza={{ cluster_plan.name }}", "--repo={{ item }}", --type=full, backup]
+    cmd: >-
+      runuser --user postgres -- pgbackrest --stanza={{ cluster_plan.name | quote }} --repo={{ item }} --type=full
+      {{ '--expire-auto --repo{0}-retention-full=1 --repo{0}-retention-full-type=count'.format(item) if __pgbackrest_expire_others is defined else '' }}
+      backup
     # The user postgres can't enter root's home, where the connection starts.
     chdir: /
   loop: "{{ cluster_plan.pgbackrest.own_repositories }}"

@@ -94,9 +94,9 @@ def test_a_playbook_begins_with_its_contract(path: Path) -> None:
 @pytest.mark.parametrize("path", PLAYBOOKS, ids=lambda path: path.stem)
 def test_a_contract_includes_those_of_the_playbooks_that_are_run(path: Path) -> None:
     run = {inner.stem for inner in imported(path) if inner.parent == ROOT / "playbooks"}
-    if path.stem == "disaster_recovery":
-        # It interleaves their steps instead of importing them whole.
-        run |= {"recovery_kit", "restore_postgresql", "site"}
+    # These interleave the steps of other playbooks instead of importing them whole.
+    interleaved = {"restore_postgresql", "site"}
+    run |= {"clone": interleaved, "disaster_recovery": {"recovery_kit", *interleaved}}.get(path.stem, set())
     assert set(CONTRACTS[path.stem].includes) == run
 
 

@@ -1,0 +1,38 @@
+# SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
+"""Translates entries of pgbackrest_repositories into pgBackRest's options (https://pgbackrest.org/configuration.html). No I/O."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from typing import Any
+
+Entry = Mapping[str, Any]
+
+
+def storage_options(entry: Entry) -> dict[str, Any]:
+    """Return the options, without the prefix `repoN-`, that connect to an object store. Other types have none."""
+    kind, values = entry["type"], {"key_type": "shared", "uri_style": "host", "port": 443, **entry}
+    if kind not in ("s3", "azure"):
+        return {}
+    keys = ("bucket", "endpoint", "region") if kind == "s3" else ("account", "container")
+    names = {key: f"{kind}-{key.replace('_', '-')}" for key in (*keys, "key_type", "key", "key_secret", "uri_style")}
+    if kind == "azure":
+        del names["key_secret"]
+        names["endpoint"] = "storage-host"
+    names |= {"port": "storage-port", "ca_file": "storage-ca-file"}
+    return {name: values[key] for key, name in names.items() if key in values}
+
+
+def environment(entries: Iterable[Entry], **options: object) -> dict[str, str]:
+    """Return the variables with which pgBackRest reads these repositories and no configuration file.
+
+    Each entry also has its `number` and `path`. options are further options of pgBackRest.
+    """
+    options |= {"config": "/dev/null", "log_level_file": "off"}
+    for entry in entries:
+        storage = storage_options(entry)
+        own = {"type": entry["type"] if storage else "posix", "path": entry["path"], **storage}
+        if entry.get("encrypt", True):
+            own |= {"cipher-type": "aes-256-cbc", "cipher-pass": entry["passphrase"]}
+        options |= {f"repo{entry['number']}-{name}": value for name, value in (own | entry.get("options", {})).items()}
+    return {f"PGBACKREST_{name.upper().replace('-', '_')}": str(value) for name, value in options.items()}

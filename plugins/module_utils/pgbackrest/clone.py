@@ -1,0 +1,65 @@
+# SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
+"""What turns restored data into a cluster that is independent of its source. No I/O."""
+
+from __future__ import annotations
+
+import hashlib
+import json
+import struct
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+
+from ..refusal import Refusal
+
+# A file in the data directory, so that replicas and backups have it too. clone.yml replaces no data without it.
+MARKER = "holdfast.clone"
+# The source's settings for a database or role must not stop these statements. Only a prepared transaction can hold a lock for long.
+SESSION = "SET default_transaction_read_only = off; SET statement_timeout = 0; SET lock_timeout = '1min';\n"
+# Without a slot name, DROP SUBSCRIPTION leaves the publisher alone. The catalog is shared, and covers closed databases too.
+DETACH_SUBSCRIPTIONS = "UPDATE pg_catalog.pg_subscription SET subenabled = false, subslotname = NULL"
+# pg_stats shows samples of the unmasked values, and ANALYZE alone keeps those of a table that has been emptied.
+RENEW_STATISTICS = "DELETE FROM pg_catalog.pg_statistic; DELETE FROM pg_catalog.pg_statistic_ext_data; ANALYZE"
+# By extension.
+DISABLE_JOBS = {
+    "pg_cron": "UPDATE cron.job SET active = false",
+    "pgagent": "UPDATE pgagent.pga_job SET jobenabled = false",
+}
+# PG_CONTROL_MAX_SAFE_SIZE in pg_control.h, and the reflected polynomial of CRC-32C (RFC 3720, section 12.1).
+_CONTROL_BYTES, _CASTAGNOLI, _ONES = 512, 0x82F63B78, 0xFFFFFFFF
+
+
+@dataclass(frozen=True)
+class Clone:
+    """source is the source's stanza. Each entry of sql has a database and a query. spool_dir is pgBackRest's spool-path."""
+
+    source: str
+    sql: Sequence[Mapping[str, str]]
+    spool_dir: str
+
+    @property
+    def request(self) -> dict[str, str]:
+        """What a clone adds to the request of a restore. A run with other SQL must not resume one that has already masked the data."""
+        return {"source": self.source, "sql": hashlib.sha256(json.dumps(self.sql, sort_keys=True).encode()).hexdigest()}
+
+
+def with_identifier(control: bytes, system_identifier: int) -> bytes:
+    """Return the contents of global/pg_control with another system identifier. Raises Refusal if its checksum is wrong.
+
+    pg_createsubscriber makes the same change, followed by pg_resetwal; no program offers it separately. The identifier is the first
+    field of ControlFileData (pg_control.h), and the last one, at an offset that depends on the version, is the CRC-32C of the others.
+    """
+    for offset in range(8, _CONTROL_BYTES, 4):
+        if control[offset : offset + 4] == _checksum(control[:offset]) and not any(control[offset + 8 :]):
+            fields = struct.pack("=Q", system_identifier) + control[8:offset]
+            return fields + _checksum(fields) + control[offset + 4 :]
+    raise Refusal("The restored global/pg_control has no valid checksum", "Clone another backup with restore_label")
+
+
+def _checksum(data: bytes) -> bytes:
+    # Python's standard library has no CRC-32C, and hosts have no other.
+    crc = _ONES
+    for byte in data:
+        crc ^= byte
+        for _bit in range(8):
+            crc = (crc >> 1) ^ (_CASTAGNOLI * (crc & 1))
+    return struct.pack("=I", crc ^ _ONES)

@@ -1,0 +1,47 @@
+# SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
+"""Runs pgBackRest to read repositories from a host on which nothing has been deployed."""
+
+from __future__ import annotations
+
+import contextlib
+import glob
+import os
+import pwd
+import shutil
+import tempfile
+from collections.abc import Iterator, Sequence
+
+from ..apt import probe
+from ..refusal import Refusal
+from ..running import finished
+from . import access, catalog
+
+
+@contextlib.contextmanager
+def temporary(stanza: str, entries: Sequence[access.Entry]) -> Iterator[catalog.Run]:
+    """Yield a function that runs pgBackRest, from a temporary copy of its package if it is not installed. Raises OSError."""
+    # An unreachable store would otherwise be retried for minutes.
+    environment = {**os.environ, **access.environment(entries, io_timeout=10)}
+    # /tmp is often mounted noexec.
+    with tempfile.TemporaryDirectory(prefix="holdfast-pgbackrest-", dir="/var/cache") as root:
+        if installed := shutil.which("pgbackrest"):
+            program, account = installed, pwd.getpwnam("postgres")
+        else:
+            probe.unpack("pgbackrest", root)
+            os.chmod(root, 0o755)
+            environment["LD_LIBRARY_PATH"] = ":".join(glob.glob(f"{root}/usr/lib/*-linux-*"))
+            program, account = f"{root}/usr/bin/pgbackrest", pwd.getpwnam("nobody")
+        user = [f"--reuid={account.pw_uid}", f"--regid={account.pw_gid}", "--init-groups"]
+        # pgBackRest 2.60 does not run as root, and the user that will read a mounted repository does not exist yet.
+        for entry in entries:
+            if not installed and not access.storage_options(entry) and os.path.exists(entry["path"]):
+                owner = os.stat(entry["path"])
+                user = [f"--reuid={owner.st_uid or account.pw_uid}", f"--regid={owner.st_gid}", "--clear-groups"]
+
+        def run(arguments: Sequence[str]) -> str:
+            done = finished(["setpriv", *user, program, f"--stanza={stanza}", *arguments], env=environment, cwd="/")
+            if done.returncode:
+                raise Refusal(f"pgbackrest failed: {(done.stderr.strip() or done.stdout.strip())[-1000:]}")
+            return done.stdout
+
+        yield run

@@ -1,0 +1,66 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Which requests clone.yml rejects, and that its options hold no secret."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+import yaml
+from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.contract import values
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.operations.clone import decide
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.operations.run import Run
+
+SPECS = Path(__file__).parents[3] / "playbooks/specs"
+OPTIONS = {
+    name: option
+    for playbook in ("clone", "restore_postgresql", "site")
+    for name, option in yaml.safe_load((SPECS / f"{playbook}.yml").read_text())["argument_specs"]["main"][
+        "options"
+    ].items()
+}
+SOURCE = {"cluster_name": "orders", "type": "disk", "path": "/srv/orders", "passphrase": "hidden"}
+
+
+def problems(source=None, protected=False, **options):
+    own = {"spool_dir": "/spool", "process_max": 2, "repositories": [{"name": "own", "type": "disk", "path": "/own"}]}
+    results = {
+        "cluster_plan": {"name": "staging", "platform": {}, "patroni": {"standby_cluster": {}}, "pgbackrest": own},
+        "probe": {"patroni": {}},
+        "inspected": {"host": {"name": "db1", "state": {"id": ""}, "system_identifier": 7, "protected": protected}},
+    }
+    given = {name: option["default"] for name, option in OPTIONS.items()} | {"confirm_restore": "staging", **options}
+    given["clone_source"] = values.cast("clone_source", SOURCE | (source or {}), OPTIONS["clone_source"])
+    decision = decide(Run(given, {"all": ["db1"], "postgresql": ["db1"]}, {"db1": results}), "db1")
+    assert "hidden" not in str(decision)
+    return decision["problems"]
+
+
+def test_unencrypted_source_needs_no_passphrase():
+    assert problems() == problems({"encrypt": False, "passphrase": ""}) == []
+
+
+@pytest.mark.parametrize(
+    ("arguments", "message"),
+    [
+        ({"source": {"cluster_name": "staging"}}, "name of its source"),
+        ({"source": {"passphrase": ""}}, "lacks passphrase."),
+        ({"source": {"type": "s3"}}, "lacks bucket, endpoint, region, key, key_secret."),
+        ({"source": {"type": "azure", "key_type": "auto"}}, "lacks account, container."),
+        ({"source": {"path": "/own/"}}, "repository own is that of the source"),
+        ({"protected": True}, "another cluster's data on db1"),
+        ({"confirm_restore": "orders"}, "confirm_restore=staging"),
+        ({"confirm_new_cluster": "staging"}, "would delete"),
+    ],
+)
+def test_bad_request_gets_one_error(arguments, message):
+    (problem,) = problems(**arguments)
+    assert message in problem
+
+
+@pytest.mark.parametrize("value", [str(SOURCE), SOURCE | {"type": "host"}, SOURCE | {"password": "hidden"}])
+def test_malformed_source_is_rejected_without_showing_secrets(value):
+    with pytest.raises(Refusal, match="clone_source") as caught:
+        values.cast("clone_source", value, OPTIONS["clone_source"])
+    assert "hidden" not in str(caught.value)
