@@ -80,7 +80,8 @@ class Stanza:
 def parse(text: str, name: str) -> Stanza:
     """Return what `pgbackrest --stanza=name info --output=json` printed. Raises Refusal."""
     try:
-        stanzas = [entry for entry in json.loads(text) if entry["name"] == name]
+        # With a wrong passphrase, pgBackRest 2.55 quotes decrypted bytes without escaping them.
+        stanzas = [entry for entry in json.loads(text, strict=False) if entry["name"] == name]
         if len(stanzas) != 1:
             raise Refusal(f"pgBackRest reported {len(stanzas)} stanzas {name}, expected is one")
         entry = stanzas[0]

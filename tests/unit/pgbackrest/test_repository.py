@@ -54,6 +54,12 @@ def test_a_repository_without_the_stanza_is_missing_and_one_with_another_passphr
     assert (stanza.missing, stanza.broken) == ([1], {2: "other"})
 
 
+def test_unescaped_control_characters_in_a_status_are_accepted():
+    found = json.loads(answer([]))
+    found[0]["repo"] = [{"key": 1, "status": {"code": 99, "message": "BYTES"}}]
+    assert repository.parse(json.dumps(found).replace("BYTES", "\x01"), "lab").broken == {1: "\x01"}
+
+
 @pytest.mark.parametrize("text", ["", "{}", "[]", "[1]", '[{"name": "lab", "repo": [{}]}]'])
 def test_what_is_no_answer_is_refused(text):
     with pytest.raises(Refusal):
