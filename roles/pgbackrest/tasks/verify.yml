@@ -4,12 +4,16 @@
 # Of two checks that switch at the same moment, one can wait for a segment that nothing fills, so backup hosts and members take turns.
 # `raw` saves a Python process on every host, which would cost more than the check.
 - name: verify | Check that WAL reaches the backup host's repositories and that every member is reachable
-  ansible.builtin.raw: &check env --chdir=/ runuser --user postgres -- pgbackrest --stanza={{ cluster_plan.name | quote }} --log-level-console=warn check
+  ansible.builtin.raw: env --chdir=/ runuser --user postgres -- pgbackrest --stanza={{ cluster_plan.name | quote }} --log-level-console=warn check
   changed_when: false
   throttle: 1
   when: cluster_plan.pgbackrest.can_check and 'backup' in group_names and not ansible_check_mode
 
+# On a replica that reads a repository directly but does not know the primary, `check` always fails with error 27 (pgBackRest 2.55.1).
 - name: verify | Check that every member reaches every repository
-  ansible.builtin.raw: *check
+  ansible.builtin.raw: >-
+    run() { env --chdir=/ runuser --user postgres -- pgbackrest --stanza={{ cluster_plan.name | quote }} --log-level-console=warn "$@"; };
+    run check || { [ $? = 27 ] && for number in {{ cluster_plan.pgbackrest.repositories | map(attribute='number') | join(' ') }};
+    do run --repo=$number repo-get archive/{{ cluster_plan.name | quote }}/archive.info > /dev/null || exit; done; }
   changed_when: false
   when: cluster_plan.pgbackrest.can_check and 'backup' not in group_names and not ansible_check_mode
