@@ -112,6 +112,10 @@
 - name: Record that the recovery has begun
   ansible.builtin.import_playbook: _disaster_recovery/record.yml
 
+# Clients can then connect as soon as the primary starts, while the replicas are still being copied.
+- name: Deploy the balancers
+  ansible.builtin.import_playbook: _site/balancer.yml
+
 - name: Restore PostgreSQL
   ansible.builtin.import_playbook: _restore_postgresql/restore.yml
   when: "'postgresql' in lookup('holdfast.persistence._decide', 'disaster_recovery').steps"
@@ -125,7 +129,7 @@
 - name: Verify that the new timeline is archived
   ansible.builtin.import_playbook: _site/archiving.yml
 
-- name: Open PostgreSQL to clients
+- name: Apply the settings of databases and users
   ansible.builtin.import_playbook: _site/balancer.yml
 
 - name: Deploy Valkey

@@ -40,7 +40,8 @@ AZURE_ACCOUNT = "devstoreaccount1"
 AZURE_KEY = "Eby8vdM02xNOcqFlqUwJPLlmEtlCDXJ1OUzFT50uSRZ6IFsuFq2UVErCz4I6tq/K1SZFPTOtr/KBHBeksoGMGw=="
 S3_PORT, AZURE_PORT = 5444, 10000
 START_SECONDS = 60
-MOTO = "moto[s3,server]==5.2.5"
+# The extra "server" would install the dependencies of every AWS service.
+MOTO = ("moto[s3]==5.2.5", "flask", "flask-cors")
 LOCKED_PORT = 5445
 
 
@@ -130,7 +131,7 @@ def locked(address: str, folder: Path, actions: list[str], port: int = LOCKED_PO
     python = FOLDER / "venv/bin/python"
     if not python.exists():
         subprocess.run(["python3", "-m", "venv", FOLDER / "venv"], check=True)
-    subprocess.run([python, "-m", "pip", "install", "--quiet", MOTO], check=True)
+    subprocess.run([python, "-m", "pip", "install", "--quiet", "--no-compile", *MOTO], check=True)
     _certificates(address, folder)
     certificate = folder / "cert.pem"
     files = (certificate, folder / "key.pem")
