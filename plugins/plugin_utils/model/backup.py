@@ -69,7 +69,8 @@ def pgbackrest_plan(cluster: Cluster, host: Host) -> Plan:
         "own_repositories": own,
         "directories": [{"path": path, "owner": "postgres", "mode": "0750"} for path in directories],
         "sources": sources,
-        "peers": sorted({*cluster.group("postgresql"), *cluster.group("backup")} - {host.name}),
+        # The TLS server does not start without an authorized client.
+        "peers": sorted({*cluster.group("postgresql"), *cluster.group("backup")} - {host.name}) or [host.name],
         "standby_option": standby[host["pgbackrest_backup_standby"]] if len(sources) > 1 else "n",
         "packages": [name for one in sets for name in platform["packages"][one]],
         # A host that takes backups checks every member.
