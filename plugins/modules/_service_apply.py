@@ -238,7 +238,7 @@ def keep_units(module: AnsibleModule, pending: list[str]) -> tuple[dict[str, Any
         # If this call fails, the call for the unit at fault reports why.
         disabled = [name for name in enabled if module.run_command(["systemctl", "is-enabled", name])[0]]
         if disabled:
-            module.run_command(["systemctl", "enable", *disabled])
+            module.run_command(["systemctl", "enable", *disabled], environ_update={"SYSTEMCTL_SKIP_SYSV": "1"})
     for unit in module.params["units"]:
         options = {name: value for name, value in unit.items() if name != "defer"}
         results[unit["name"]] = done = keep_unit(module, {**options, "pending": pending}, unit.get("defer", ()))

@@ -435,13 +435,17 @@ class LocalHost:
 
     def reset_dcs(self) -> None:
         deadline = time.monotonic() + LEADER_SECONDS
+        # patronictl has no option that answers its two questions. While there is a leader it asks a third, and fails.
+        answers = f"{self.settings.stanza}\nYes I am aware\n"
+        remove = ("patronictl", f"--config-file={PATRONI_CONFIG}", "remove", self.settings.stanza)
+        with contextlib.suppress(Refusal):
+            run(*remove, given=answers)
+            return
         while leader := self.leader():
             if time.monotonic() > deadline:
                 raise Refusal(f"{leader} still holds the leader lock", "Stop Patroni there and run the playbook again")
             time.sleep(1)
-        # patronictl has no option that answers its two questions.
-        answers = f"{self.settings.stanza}\nYes I am aware\n"
-        run("patronictl", f"--config-file={PATRONI_CONFIG}", "remove", self.settings.stanza, given=answers)
+        run(*remove, given=answers)
 
     def put_back(self, state: State) -> None:
         self.server.stop()

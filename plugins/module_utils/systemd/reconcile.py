@@ -63,7 +63,8 @@ class Systemd:
             command.append(self._name)
         if no_block and action in {"start", "restart", "stop"}:
             command.append("--no-block")
-        code, out, err = self._run(command)
+        # Updating the SysV links costs two more daemon reloads. Only `disable` needs that, because invoke-rc.d honors either kind.
+        code, out, err = self._run(command, SYSTEMCTL_SKIP_SYSV=str(int(action == "enable")))
         if code != 0:
             raise self.failure(f"systemctl {verb} failed: {(err or out).strip()}")
 
@@ -74,8 +75,8 @@ class Systemd:
         reported = journal.excerpt(out) if code == 0 else f"(journalctl failed: {err.strip()})"
         return Refusal(f"{self._name}: {found}", f"The last lines of its journal:\n{reported or '(empty)'}")
 
-    def _run(self, command: list[str]) -> tuple[int, str, str]:
-        return self._module.run_command(command, environ_update={"LC_ALL": "C", "SYSTEMD_COLORS": "0"})
+    def _run(self, command: list[str], **environment: str) -> tuple[int, str, str]:
+        return self._module.run_command(command, environ_update={"LC_ALL": "C", "SYSTEMD_COLORS": "0", **environment})
 
 
 def reload_manager_for_new_unit(systemd: Systemd, status: Status, check_mode: bool) -> Status:
@@ -100,6 +101,9 @@ def carry_out(systemd: Systemd, plan: Plan, status: Status, no_block: bool, rest
     # Either makes systemd read all unit files anew, which takes long (systemctl(1), --no-reload).
     if {"enable", "disable"} & set(actions):
         actions = [action for action in actions if action != "daemon_reload"]
+    if actions == ["disable", "stop"]:
+        # The unit shuts down while systemd reloads.
+        systemd.do("stop", no_block=True)
     for action in actions:
         if action == "restart" and restart_by and status.is_up:
             systemd.take_over(restart_by)
