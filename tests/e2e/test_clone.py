@@ -47,49 +47,48 @@ def assert_clone(clone: Lab, source_password: str, customers: list[int]) -> None
         assert rows == [(number + 100, "masked") for number in customers]
         assert "private" not in str(connection.execute("SELECT most_common_vals::text FROM pg_stats").fetchall())
     for user, password in (("orderuser", source_password), ("analyst", "not in the inventory")):
-        with pytest.raises(psycopg.OperationalError, match="authentication failed"):
+        # To PgBouncer, a role without a password does not exist.
+        with pytest.raises(psycopg.OperationalError, match=r"authentication failed|no such user"):
             clone.connect(address, user=user, password=password)
+    assert clone.sql("SELECT rolpassword IS NULL FROM pg_authid WHERE rolname = 'analyst'") == "t"
     assert clone.sql("SELECT subname, subenabled, subslotname FROM pg_subscription") == "upstream|f|"
     for host in clone.hosts.values():
         assert "before" not in host.check_output("ls /var/lib/postgresql/*")
 
 
 def single_host(lab: Lab) -> tuple[Lab, dict[str, Any]]:
-    """Start a bare host with a writable copy of the lab's repository. Return it and the variables of clone.yml."""
+    """Replace the lab with a bare host that has a writable copy of its repository. Return it and the variables of clone.yml."""
     clone = Lab.load([INVENTORIES / "sites/staging"])
     create_hosts(clone)
     copy = f"docker cp {lab.name}-backup1:/var/lib/pgbackrest - | docker cp - {lab.name}-node4:/srv"
     subprocess.run(["bash", "-o", "pipefail", "-c", copy], check=True)
+    subprocess.run(["docker", "kill", *(f"{lab.name}-{host}" for host in lab.all_hosts)], check=True)
     clone.hosts["node4"].check_output(f"mv /srv/pgbackrest {MOUNT} && chmod -R a+rwX {MOUNT}")
     source = {"cluster_name": "lab", "type": "disk", "path": MOUNT, "passphrase": lab.secret("pgbackrest_main")}
     return clone, {"confirm_restore": "staging", "clone_source": source, "clone_sql": MASK}
 
 
 @pytest.mark.ci
-def test_clone_and_refresh_leave_the_source_unchanged(lab: Lab) -> None:
-    target, password = add_customers(lab), lab.secret("postgresql_user_orderuser")
+def test_clone_leaves_the_source_unchanged(lab: Lab) -> None:
+    target, identifier = add_customers(lab), lab.sql(IDENTIFIER)
     clone, options = single_host(lab)
-    host, identifiers = clone.hosts["node4"], {lab.sql(IDENTIFIER)}
-    before = host.check_output(DIGEST)
-    for request, customers in ((target, [1]), ({}, [1, 2])):
-        done = clone.play("clone", **options, **request)
-        assert done.summary["postgresql"].startswith("lab as of LSN")
-        assert lab.secret("pgbackrest_main") not in done.stdout
-        assert_clone(clone, password, customers)
-        identifiers.add(clone.sql(IDENTIFIER))
-    assert len(identifiers) == 3
-    assert host.check_output(DIGEST) == before
-    (stanza,) = json.loads(host.check_output("runuser -u postgres -- pgbackrest --output=json info"))
-    assert (stanza["name"], len(stanza["backup"])) == ("staging", 1)
+    before = clone.hosts["node4"].check_output(DIGEST)
+    done = clone.play("clone", **options, **target)
+    assert done.summary["postgresql"].startswith("lab as of LSN")
+    assert lab.secret("pgbackrest_main") not in done.stdout
+    assert_clone(clone, lab.secret("postgresql_user_orderuser"), [1])
+    assert clone.sql(IDENTIFIER) != identifier
+    assert clone.hosts["node4"].check_output(DIGEST) == before
     workload.check(clone, "critical")
-    workload.unchanged(clone)
 
 
-def test_bad_requests_change_nothing_and_failed_sql_keeps_the_clone_closed(lab: Lab) -> None:
+def test_bad_requests_failed_sql_and_refresh(lab: Lab) -> None:
     target, password = add_customers(lab), lab.secret("postgresql_user_orderuser")
+    backwards = {"cluster_name": "staging", "type": "disk", "path": MOUNT, "passphrase": "never used"}
+    workload.refused(lab, "another cluster's data on node1", "clone", confirm_restore="lab", clone_source=backwards)
     clone, options = single_host(lab)
     host, source = clone.hosts["node4"], options["clone_source"]
-    options["pgbackrest_repositories"] = []
+    before = host.check_output(DIGEST)
     for wrong, message in (
         ({"cluster_name": "staging"}, "has the name of its source"),
         ({"cluster_name": "other"}, "it has no stanza 'other'"),
@@ -98,18 +97,23 @@ def test_bad_requests_change_nothing_and_failed_sql_keeps_the_clone_closed(lab: 
         workload.refused(clone, message, "clone", **options | {"clone_source": source | wrong})
     assert "Found backup" in clone.play("clone", "--check", **options).stdout
     assert not host.exists("pgbackrest")
-    backwards = source | {"cluster_name": "staging"}
-    workload.refused(lab, "another cluster's data on node1", "clone", confirm_restore="lab", clone_source=backwards)
 
-    failing = options | {"clone_sql": [*MASK, {"database": "orderdb", "query": "SELECT 1 / 0"}]}
+    # A clone needs no repository of its own.
+    plain = options | {"pgbackrest_repositories": []}
+    failing = plain | {"clone_sql": [*MASK, {"database": "orderdb", "query": "SELECT 1 / 0"}]}
     assert "clone_sql[1] failed" in clone.play("clone", expect="failure", **failing).failures
     assert not host.socket("tcp://5432").is_listening
-    clone.play("clone", **options, **target)
+    clone.play("clone", **plain, **target)
     assert_clone(clone, password, [1])
-
     clone.play("clone", expect="failure", **failing)
     clone.play("restore_postgresql", confirm_restore="staging", restore_action="back", pgbackrest_repositories=[])
     assert_clone(clone, password, [1])
+
+    clone.play("clone", **options)
+    assert_clone(clone, password, [1, 2])
+    assert host.check_output(DIGEST) == before
+    workload.check(clone, "critical")
+    workload.unchanged(clone)
 
 
 def test_three_members_from_an_object_store_with_a_read_only_key(lab: Lab, tmp_path: Path) -> None:
@@ -141,6 +145,8 @@ def test_three_members_from_an_object_store_with_a_read_only_key(lab: Lab, tmp_p
         assert store.ask("versions", "owner") == before
     assert clone.sql("SELECT active FROM cron.job") == "f"
     assert clone.sql("SELECT jobenabled FROM pgagent.pga_job", "orderdb") == "f"
+    (stanza,) = json.loads(backups.pgbackrest(clone, "--output=json info"))
+    assert (stanza["name"], len(stanza["backup"])) == ("staging", 1)
     clone.wait_for_replicas()
     clone.play("restore_drill", restore_drill_engines=["postgresql"])
     workload.check(clone, "critical")
