@@ -99,6 +99,7 @@ def assert_passwords(lab: Lab, *revoked: str) -> None:
 
 
 @pytest.mark.ci
+@pytest.mark.nondestructive
 def test_point_in_time_recovery(lab: Lab) -> None:
     timeline = lab.wait_for_replicas()
     with Ledger.pooled(lab, clients=1) as ledger:
@@ -120,8 +121,9 @@ def test_point_in_time_recovery(lab: Lab) -> None:
 
 
 @pytest.mark.ci
+@pytest.mark.nondestructive
 def test_restore_to_the_end_of_a_backup(lab: Lab) -> None:
-    lab.sql("CREATE TABLE marks AS SELECT 'before' AS name", "orderdb")
+    lab.sql("DROP TABLE IF EXISTS marks; CREATE TABLE marks AS SELECT 'before' AS name", "orderdb")
     label = back_up(lab)
     lab.sql("INSERT INTO marks VALUES ('after')", "orderdb")
     restore(lab, restore_type="backup", restore_target=label)
@@ -130,6 +132,7 @@ def test_restore_to_the_end_of_a_backup(lab: Lab) -> None:
 
 
 @pytest.mark.ci
+@pytest.mark.nondestructive
 def test_rollback_after_a_failed_probe(lab: Lab) -> None:
     variables, timeline = create_target(lab), lab.wait_for_replicas()
     assert "select false" in restore(lab, expect="failure", restore_probes=FAILING_PROBE, **variables).failures

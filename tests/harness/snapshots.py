@@ -151,6 +151,12 @@ class LabManager:
         self._clean = (snapshot, lab)
         return lab
 
+    def adopt(self, snapshot: Snapshot, fingerprint: str) -> None:
+        """Save the running hosts as a snapshot, unless they are another kind of lab. fingerprint dates from before they were deployed."""
+        if all((os.environ.get(name) or DEFAULTS[name]) == value for name, value in snapshot.variables.items()):
+            snapshot.ready(Lab.load(snapshot.inventories))
+            self._save(snapshot, fingerprint)
+
     def invalidate(self) -> None:
         """Record that the hosts may no longer match their snapshot."""
         self._clean = None
