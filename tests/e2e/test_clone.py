@@ -16,7 +16,7 @@ from harness.lab import Lab
 from harness.snapshots import create_hosts
 
 MOUNT = "/srv/source"
-DIGEST = f"tar --create --sort=name --directory={MOUNT} . | sha256sum"
+DIGEST = f"tar --create --numeric-owner --sort=name --directory={MOUNT} . | sha256sum"
 IDENTIFIER = "SELECT system_identifier FROM pg_control_system()"
 SOURCE = """
 CREATE ROLE analyst LOGIN PASSWORD 'not in the inventory';
