@@ -28,6 +28,14 @@
       run_once: true
       when: __clone.problems | length > 0
 
+    - name: Require a separate secrets directory
+      ansible.builtin.fail:
+        msg: "{{ cluster_plan.secrets_dir }} is the secrets directory of the source. Set another cluster_secrets_dir. No host was changed."
+      run_once: true
+      when: >-
+        (__clone_sources | from_json)[0].passphrase | default(none)
+        in query('ansible.builtin.file', *(cluster_plan.secrets_dir | expanduser ~ '/pgbackrest_*') | fileglob)
+
 - name: Validate the inventory
   ansible.builtin.import_playbook: _common/preflight.yml
   vars:
@@ -118,6 +126,19 @@
 
 - name: Record the secrets and addresses in use
   ansible.builtin.import_playbook: _site/record_state.yml
+
+- name: Keep the previous data if the clone has no backup
+  hosts: postgresql:backup
+  gather_facts: false
+  strategy: ansible.builtin.linear
+  tasks:
+    - name: Require every host to have succeeded
+      ansible.builtin.fail:
+        msg: "The clone failed on {{ __clone_failed | join(', ') }}. Correct the error above, and run it again."
+      run_once: true
+      when: __clone_failed | length > 0
+      vars:
+        __clone_failed: "{{ (groups['postgresql'] + groups['backup'] | default([])) | difference(ansible_play_hosts) }}"
 
 - name: Finish the clone
   hosts: postgresql

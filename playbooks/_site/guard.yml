@@ -14,7 +14,6 @@
       holdfast.persistence._pgbackrest_restore:
         step: inspect
       register: __guard_inspected
-      when: cluster_plan.patroni.restorable
 
     - name: Check that Patroni can be started safely
       holdfast.persistence._pgbackrest_restore:
@@ -23,4 +22,3 @@
         absent: "{{ groups['postgresql'] | difference(ansible_play_hosts) }}"
         new_cluster: "{{ __options.confirm_new_cluster == cluster_plan.name }}"
       run_once: true
-      when: cluster_plan.patroni.restorable

@@ -77,8 +77,8 @@ options:
     description: Repositories to read instead of the configured ones, as a JSON list. For V(preview), and with O(clone).
     type: str
   clone:
-    description: Makes the restored data an independent cluster. Has the C(source) stanza, the C(sql) to run, and pgBackRest's C(spool_dir).
-    type: dict
+    description: Makes the restored data an independent cluster. JSON with the C(source) stanza, the C(sql) to run, and pgBackRest's C(spool_dir).
+    type: str
   process_max:
     description: Number of processes that read O(sources).
     type: int
@@ -374,7 +374,7 @@ def guard(module: AnsibleModule, local: LocalHost) -> dict[str, Any]:
     params, hosts = module.params, reported(module.params)
     steps.require_finished(hosts)
     for host in hosts:
-        if host.overrides:
+        if host.overrides and params["repositories"]:
             resets = " ".join(f"ALTER SYSTEM RESET {name};" for name in host.overrides)
             raise Refusal(
                 f"postgresql.auto.conf on {host.name} overrides {', '.join(host.overrides)}, so its WAL may never reach the repository",
@@ -460,7 +460,7 @@ def main() -> None:
             "state_dir": {"type": "path", "default": "/var/lib/holdfast/restore"},
             "repositories": {"type": "int", "default": 1},
             "sources": {"type": "str", "no_log": True},
-            "clone": {"type": "dict"},
+            "clone": {"type": "str", "no_log": True},
             "process_max": {"type": "int", "default": 2},
             "shared_buffers": {"type": "str", "default": "128MB"},
             "promotable": {"type": "bool", "default": True},
@@ -487,7 +487,7 @@ def main() -> None:
         **{key: params[key] for key in ("stanza", "bin_dir", "socket_dir", "port", "state_dir", "timeout", "probes")},
         passwords={user["name"]: user["password"] for user in params["users"]},
         shared_buffers=params["shared_buffers"],
-        clone=Clone(**params["clone"]) if params["clone"] else None,
+        clone=Clone(**json.loads(params["clone"])) if params["clone"] else None,
     )
     if settings.clone:
         # The server that recovers inherits these, so the source's credentials are never written to a file.

@@ -95,6 +95,7 @@ def test_bad_requests_failed_sql_and_refresh(lab: Lab) -> None:
         ({"passphrase": "another passphrase"}, "Check its passphrase"),
     ):
         workload.refused(clone, message, "clone", **options | {"clone_source": source | wrong})
+    workload.refused(clone, "secrets directory of the source", "clone", cluster_secrets_dir=lab.secrets, **options)
     assert "Found backup" in clone.play("clone", "--check", **options).stdout
     assert not host.exists("pgbackrest")
 
@@ -102,6 +103,7 @@ def test_bad_requests_failed_sql_and_refresh(lab: Lab) -> None:
     plain = options | {"pgbackrest_repositories": []}
     failing = plain | {"clone_sql": [*MASK, {"database": "orderdb", "query": "SELECT 1 / 0"}]}
     assert "clone_sql[1] failed" in clone.play("clone", expect="failure", **failing).failures
+    assert "Run clone.yml again" in clone.play("site", expect="failure", pgbackrest_repositories=[]).failures
     assert not host.socket("tcp://5432").is_listening
     clone.play("clone", **plain, **target)
     assert_clone(clone, password, [1])
@@ -112,6 +114,7 @@ def test_bad_requests_failed_sql_and_refresh(lab: Lab) -> None:
     clone.play("clone", **options)
     assert_clone(clone, password, [1, 2])
     assert host.check_output(DIGEST) == before
+    assert "UPDATE customers" not in host.check_output("journalctl --no-pager")
     workload.check(clone, "critical")
     workload.unchanged(clone)
 

@@ -207,7 +207,7 @@ class Trial:
                 if time.monotonic() > deadline:
                     raise Refusal(
                         f"Recovery did not finish within restore_timeout ({self._settings.timeout} s)",
-                        "Run the playbook again to continue, or roll back with restore_action=back",
+                        "Run the playbook again with a higher value, or roll back with restore_action=back",
                     )
                 note.publish(max(0, recovery.replayed(self._read_log(8192)) - start))
                 time.sleep(0.3)
@@ -275,7 +275,7 @@ def _set_passwords(server: Server, settings: Settings) -> None:
         elif name in stored and settings.clone:
             raise Refusal(
                 f"The role {name} would have the same password in the clone as in {settings.source}",
-                "Give the clone its own passwords and cluster_secrets_dir",
+                "Give the role another password. If the clusters share cluster_secrets_dir, start again with bare hosts and a new one",
             )
     if settings.clone:
         inherited = [name for name in stored if stored[name] and name not in settings.passwords]

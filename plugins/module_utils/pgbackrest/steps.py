@@ -205,7 +205,8 @@ def _restore(
         state = State(serial, new_id, _most_advanced(hosts).name, PLANNED, delta)
     if state.delta != delta:
         raise Refusal(f"The restore {state.id} was started with restore_delta={state.delta}", "Use the same value")
-    needs_plan = state.request != request
+    # The source of a clone keeps running, and may have expired the chosen backup or changed its timeline.
+    needs_plan = state.request != request or ("source" in request and state.phase == RESTORING)
     joining = [host.name for host in hosts if needs_plan or host.state.id != state.id]
     steps = {
         "validate": joining,

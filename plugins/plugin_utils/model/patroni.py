@@ -131,7 +131,6 @@ def _configuration(cluster: Cluster, host: Host, facts: Facts) -> Plan:
         "programs": _programs(cluster, host),
         "replication_check": replication_check(cluster, host),
         "installation": {**postgresql, "data_dir": host["patroni_data_dir"]},
-        "restorable": host.archiving or "clone_source" in host.variables,
         "restore_options": {
             "name": host.name,
             "stanza": host["cluster_name"],

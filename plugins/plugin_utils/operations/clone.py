@@ -3,9 +3,11 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Iterator
 from typing import Any
 
+from ...module_utils.pgbackrest.steps import DONE
 from .disaster_recovery import preview_options
 from .run import Result, Run, steps
 
@@ -29,12 +31,16 @@ def decide(run: Run, host: str) -> dict[str, Any]:
             *_repository_problems(run, source),
         ],
         "sources": [source],
-        "options": {"clone": clone, "repositories": 1, "process_max": pgbackrest["process_max"]},
+        "options": {"clone": json.dumps(clone), "repositories": 1, "process_max": pgbackrest["process_max"]},
         "preview": {**preview_options(run), "stanza": name},
-        "is_new": not any(one["state"]["id"] or one["system_identifier"] for one in inspected),
+        "is_new": not any(_is_cloning(one["state"]) or one["system_identifier"] for one in inspected),
         # An interrupted restore leaves an incomplete data directory.
         "skip_rules": steps(postgresql_data_dir=scopes == {plan["name"]}),
     }
+
+
+def _is_cloning(state: Result) -> bool:
+    return state["phase"] != DONE and "source" in state["request"]
 
 
 def _source_problems(source: Result, plan: Result) -> Iterator[str]:

@@ -23,18 +23,28 @@ OPTIONS = {
 SOURCE = {"cluster_name": "orders", "type": "disk", "path": "/srv/orders", "passphrase": "hidden"}
 
 
-def problems(source=None, protected=False, **options):
+def decided(source=None, protected=False, phase="done", **options):
+    state = {"id": "earlier", "phase": phase, "request": {"source": "orders"}}
     own = {"spool_dir": "/spool", "process_max": 2, "repositories": [{"name": "own", "type": "disk", "path": "/own"}]}
     results = {
         "cluster_plan": {"name": "staging", "platform": {}, "patroni": {"standby_cluster": {}}, "pgbackrest": own},
         "probe": {"patroni": {}},
-        "inspected": {"host": {"name": "db1", "state": {"id": ""}, "system_identifier": 7, "protected": protected}},
+        "inspected": {"host": {"name": "db1", "state": state, "system_identifier": 0, "protected": protected}},
     }
     given = {name: option["default"] for name, option in OPTIONS.items()} | {"confirm_restore": "staging", **options}
     given["clone_source"] = values.cast("clone_source", SOURCE | (source or {}), OPTIONS["clone_source"])
     decision = decide(Run(given, {"all": ["db1"], "postgresql": ["db1"]}, {"db1": results}), "db1")
     assert "hidden" not in str(decision)
-    return decision["problems"]
+    return decision
+
+
+def problems(*arguments, **options):
+    return decided(*arguments, **options)["problems"]
+
+
+def test_backups_of_empty_hosts_are_protected_unless_a_clone_is_in_progress():
+    assert decided()["is_new"]
+    assert not decided(phase="restoring")["is_new"]
 
 
 def test_unencrypted_source_needs_no_passphrase():

@@ -52,3 +52,4 @@ def test_interrupted_masking_starts_from_the_backup():
     with pytest.raises(SystemExit):
         steps.perform("verify", machine, state)
     assert machine.save.call_args.args[0].phase == steps.RESTORING
+    assert steps.decide("restore", [steps.Host("a", machine.save.call_args.args[0])], state.request).needs_plan
