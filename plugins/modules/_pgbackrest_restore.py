@@ -246,6 +246,11 @@ problem:
   type: str
   returned: O(step=preview) if no backup fits
   sample: The repositories hold no backup of this cluster
+unreadable:
+  description: Whether RV(problem) is a repository that cannot be read, which no other repository makes up for.
+  type: bool
+  returned: O(step=preview) if so
+  sample: true
 removed:
   description: The directories that were deleted.
   type: list
@@ -320,6 +325,9 @@ def preview(module: AnsibleModule, local: LocalHost) -> dict[str, Any]:
         request = requested(params)
         with reader.temporary(stanza, entries) as pgbackrest:
             found = catalog.read(pgbackrest, stanza, [entry["number"] for entry in entries])
+        for number, text in found.errors.items():
+            if not text.startswith(catalog.NO_STANZA):
+                return {"problem": f"Cannot read repository {number}: {text}. {catalog.UNREADABLE}", "unreadable": True}
         chosen = recovery.plan(found, request, version=params["version"], now=time.time())
     except Refusal as error:
         return {"problem": str(error)}
@@ -389,7 +397,8 @@ def guard(module: AnsibleModule, local: LocalHost) -> dict[str, Any]:
         try:
             backups += catalog.info(local.pgbackrest, params["stanza"], number).backups
         except Refusal as error:
-            raise Refusal(f"Cannot read repository {number}: {error}", catalog.UNREADABLE) from error
+            remedy = f"{catalog.UNREADABLE}. If the secrets directory was lost, run disaster_recovery.yml with the recovery kit"
+            raise Refusal(f"Cannot read repository {number}: {error}", remedy) from error
     if backups and not params["new_cluster"]:
         newest = max(backups, key=lambda backup: backup.stop)
         raise Refusal(

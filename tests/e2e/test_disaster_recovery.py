@@ -26,9 +26,9 @@ KEYS = 2000
 PHASES = {
     "The consensus store": 15,
     "Restore PostgreSQL": 25,
-    "PostgreSQL under Patroni": 30,
+    "PostgreSQL under Patroni": 20,
     "Restore Valkey": 4,
-    "Back up the restored cluster": 8,
+    "Back up the restored cluster": 5,
 }
 
 
@@ -131,6 +131,12 @@ def test_recovery_to_a_point_in_time(lab: Lab, options: dict[str, Any]) -> None:
     options["restore_type"] = "time"
     too_early = lab.play(PLAYBOOK, expect="failure", restore_target="2001-01-01 00:00:00+00:00", **options)
     assert "No backup ended before" in too_early.failures
+    closed = {"name": "s3", "type": "s3", "endpoint": "127.0.0.1", "port": 1, "uri_style": "path", "encrypt": False}
+    both = [
+        {"name": "main", "type": "host"},
+        closed | dict.fromkeys(("bucket", "region", "key", "key_secret"), "unused"),
+    ]
+    workload.refused(lab, "Cannot read repository 2", PLAYBOOK, confirm_restore="lab", pgbackrest_repositories=both)
     assert not lab.hosts["node1"].file("/etc/holdfast").exists
     recover(lab, {**options, "restore_target": f"{target}:00"})
     assert lab.sql("SELECT name FROM marks", "orderdb") == "before"

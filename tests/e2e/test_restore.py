@@ -129,6 +129,8 @@ def test_restore_to_the_end_of_a_backup(lab: Lab) -> None:
     restore(lab, restore_type="backup", restore_target=label)
     assert_rows(lab, "before")
     assert_recoverable(lab)
+    for host in lab.hosts.values():
+        host.check_output(f"rm -r {DATA}.before-*")
 
 
 @pytest.mark.ci

@@ -307,7 +307,10 @@ def fetch_newest(context: Context, engine: str) -> tuple[store.Found | None, boo
     problems = []
     for target in targets(context):
         try:
-            copies += [(found.label, target) for found in target.read(engine)]
+            listed = target.read(engine)
+            copies += [
+                (one.label, target) for one in listed if not one.manifest or one.manifest.cluster == context.cluster
+            ]
         except Refusal as error:
             problems.append(str(error))
     for label, source in sorted(copies, key=lambda copy: copy[0], reverse=True):

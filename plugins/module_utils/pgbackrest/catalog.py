@@ -14,6 +14,7 @@ from .repository import Backup, Stanza
 
 # Runs pgBackRest for the stanza with these arguments and returns its output. Raises Refusal.
 Run = Callable[[Sequence[str]], str]
+NO_STANZA = "it has no stanza"
 UNREADABLE = (
     "Check its passphrase, path or bucket, and credentials in pgbackrest_repositories, and that it is reachable"
 )
@@ -59,7 +60,7 @@ def read(run: Run, stanza: str, numbers: Iterable[int]) -> Catalog:
         try:
             found = info(run, stanza, number)
             if found.missing:
-                raise Refusal(f"it has no stanza '{stanza}'")
+                raise Refusal(f"{NO_STANZA} '{stanza}'")
             archives.update({(number, system): wal for system, wal in _archives(run, found, number).items()})
         except Refusal as error:
             errors[number] = str(error)

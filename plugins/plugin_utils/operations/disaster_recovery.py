@@ -35,7 +35,7 @@ def decide(run: Run, host: str) -> dict[str, Any]:
         options = " ".join(f"restore_{name}={value}" for name, value in earlier["request"].items() if value)
         problems.append(f"PostgreSQL has been recovered with {options}. Complete the recovery with the same options.")
 
-    if not run.first("previewed", "summary"):
+    if run.first("previewed", "unreadable") or not run.first("previewed", "summary"):
         problems += [f"{one}: {text}." for one in run.managed if (text := run.of(one, "previewed").get("problem"))]
 
     if fetched := run.first("fetched", "output"):

@@ -73,3 +73,7 @@ def test_newest_intact_copy_is_fetched_once(tmp_path):
         assert (found.label, fetched) == (LABEL, first)
         assert newer in problem
     assert offsite.fetch_newest(context, "valkey") == (None, False, [])
+    other = Context(
+        {"cluster": "other", "backup_dir": str(tmp_path / "other"), "offsite": [declared | {"prefix": "lab"}]}
+    )
+    assert offsite.fetch_newest(other, "logical") == (None, False, [])
