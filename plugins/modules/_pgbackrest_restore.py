@@ -77,7 +77,7 @@ options:
     description: Repositories to read instead of the configured ones, as a JSON list. For V(preview), and with O(clone).
     type: str
   clone:
-    description: Makes the restored data an independent cluster. JSON with the C(source) stanza, the C(sql) to run, and pgBackRest's C(spool_dir).
+    description: Makes the restore a clone. JSON with the C(source) stanza, the C(sql) to run, and pgBackRest's C(spool_dir).
     type: str
   process_max:
     description: Number of processes that read O(sources).

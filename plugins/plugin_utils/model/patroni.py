@@ -140,7 +140,7 @@ def _configuration(cluster: Cluster, host: Host, facts: Facts) -> Plan:
             "version": str(postgresql["version"]),
             "port": port,
             "shared_buffers": str(local["shared_buffers"]),
-            "repositories": len(host["pgbackrest_repositories"]),
+            "repositories": len(host["pgbackrest_repositories"]) if host.archiving else 0,
         },
     }
 
