@@ -150,9 +150,8 @@
   tasks:
     - name: Finish the restore, and delete the data of the previous clone
       holdfast.persistence._pgbackrest_restore:
-        step: "{{ item }}"
+        step: [finish, cleanup]
         restore: "{{ __restore_state }}"
-      loop: [finish, cleanup]
       when: not ansible_check_mode
 
     - name: Report the recovery point

@@ -7,6 +7,11 @@
   become: true
   any_errors_fatal: true
   tasks:
+    - name: Gather facts
+      ansible.builtin.import_role:
+        name: holdfast.persistence.cluster
+        rolespec_validate: false
+
     - name: Refuse while etcd takes no writes
       ansible.builtin.import_role:
         name: holdfast.persistence.etcd

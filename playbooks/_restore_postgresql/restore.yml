@@ -96,19 +96,14 @@
         step: validate
       when: "'validate' in __restore_steps"
 
-    - name: Record the plan
+    - name: Record the plan, and stop Patroni on the replicas
       holdfast.persistence._pgbackrest_restore:
-        step: begin
-      when: "'begin' in __restore_steps"
-
-    - name: Stop Patroni on the replicas
-      holdfast.persistence._service: &stop
-        # A host that reboots during the restore must not start the old cluster.
-        units: [{name: patroni.service, state: stopped, enabled: false}]
-      when: "'stop_replica' in __restore_steps"
+        step: "{{ __restore_steps | select('in', ['begin', 'stop_replica']) }}"
+      when: "'begin' in __restore_steps or 'stop_replica' in __restore_steps"
 
     - name: Stop Patroni on the primary
-      holdfast.persistence._service: *stop
+      holdfast.persistence._pgbackrest_restore:
+        step: stop_primary
       when: "'stop_primary' in __restore_steps"
 
     - name: Replace the data
@@ -122,22 +117,12 @@
             __patroni_start: false
           when: "'configure' in __restore_steps"
 
-        - name: Restore the backup
+        - name: Restore the backup, recover to the target, run the probes, and remove the old cluster from etcd
           holdfast.persistence._pgbackrest_restore:
-            step: restore
-          when: "'restore' in __restore_steps"
-
-        - name: Recover to the target and run the probes
-          holdfast.persistence._pgbackrest_restore:
-            step: verify
+            step: [restore, verify, reset_dcs]
             probes: "{{ __options.restore_probes }}"
             users: "{{ lookup('holdfast.persistence._reveal', cluster_plan.patroni.user_passwords) }}"
-          when: "'verify' in __restore_steps"
-
-        - name: Remove the old cluster from etcd
-          holdfast.persistence._pgbackrest_restore:
-            step: reset_dcs
-          when: "'reset_dcs' in __restore_steps"
+          when: "'restore' in __restore_steps and 'verify' in __restore_steps and 'reset_dcs' in __restore_steps"
 
         - name: Put the original data back
           holdfast.persistence._pgbackrest_restore:

@@ -20,18 +20,22 @@ description:
 options:
   step:
     description:
+      - The steps to run, in order.
       - V(inspect) reports the host's data directory and the progress of a restore.
       - V(plan) returns this host's remaining steps. On the restore host, it also chooses the backup and the timeline.
       - V(preview) chooses the backup from O(sources), and needs nothing to be deployed on the host.
       - V(guard) fails if starting Patroni would endanger a restore, the archive or existing backups.
       - V(validate) checks directories and disk space. V(begin) records the plan.
+      - V(stop_replica) and V(stop_primary) stop and disable Patroni.
       - V(restore) sets the current data aside and copies the backup. V(set_aside) prepares a replica to be cloned.
       - V(verify) recovers to the target in isolation, runs O(probes) and sets the passwords of O(users).
       - V(reset_dcs) removes the cluster from etcd. V(roll_back) puts the original data back.
       - V(serve) records that all members run. V(finish) ends the restore.
       - V(cleanup) deletes the data that restores have kept.
-    type: str
-    choices: [inspect, preview, plan, guard, validate, begin, restore, verify, reset_dcs, roll_back, set_aside, serve, finish, cleanup]
+    type: list
+    elements: str
+    choices: [inspect, preview, plan, guard, validate, begin, stop_replica, stop_primary,
+              restore, verify, reset_dcs, roll_back, set_aside, serve, finish, cleanup]
     required: true
   name:
     description: Name of this host in the inventory.
@@ -271,13 +275,25 @@ from ..module_utils.files.content import read_text
 from ..module_utils.files.lock import locked
 from ..module_utils.pgbackrest import access, archiver, catalog, locations, reader, recovery, steps
 from ..module_utils.pgbackrest.clone import Clone
-from ..module_utils.pgbackrest.host import RECOVERY_POINT, LocalHost, Settings
+from ..module_utils.pgbackrest.host import RECOVERY_POINT, LocalHost, Settings, stop_patroni
 from ..module_utils.pgbackrest.repository import Backup
 from ..module_utils.pgbackrest.steps import Host, State
 from ..module_utils.refusal import Refusal
 
 READING = ("inspect", "preview", "plan", "guard", "validate")
-CHANGING = ("begin", "restore", "verify", "reset_dcs", "roll_back", "set_aside", "serve", "finish", "cleanup")
+STOPPING = ("stop_replica", "stop_primary")
+CHANGING = (
+    "begin",
+    *STOPPING,
+    "restore",
+    "verify",
+    "reset_dcs",
+    "roll_back",
+    "set_aside",
+    "serve",
+    "finish",
+    "cleanup",
+)
 
 
 def reported(params: dict[str, Any]) -> list[Host]:
@@ -416,15 +432,24 @@ def guard(module: AnsibleModule, local: LocalHost) -> dict[str, Any]:
 
 
 def run(module: AnsibleModule, local: LocalHost) -> dict[str, Any]:
-    """Run the step and return the module's result. Raises Refusal, OSError."""
+    """Run the steps and return the module's result. Raises Refusal, OSError."""
     params, settings = module.params, local.settings
-    step, state = params["step"], State(**params["restore"])
     # The kernel releases the lock when this process ends.
     if os.path.isdir(settings.state_dir) and not locked(os.open(settings.state_dir, os.O_RDONLY), settings.timeout):
         raise Refusal(
             f"Another step of a restore is still running after {settings.timeout} s",
             f"Find its process with `fuser -v {settings.state_dir}`",
         )
+    results = [run_step(module, local, step) for step in params["step"]]
+    return {**results[-1], "changed": any(result.get("changed") for result in results)}
+
+
+def run_step(module: AnsibleModule, local: LocalHost, step: str) -> dict[str, Any]:
+    """Run one step and return its result. Raises Refusal, OSError."""
+    params, settings, state = module.params, local.settings, State(**module.params["restore"])
+    if step in STOPPING and not module.check_mode:
+        stop_patroni(settings)
+        return {"changed": True}
     if step == "inspect":
         return {"host": asdict(local.inspect(params["name"], params["promotable"]))}
     if step in ("preview", "plan", "guard"):
@@ -457,7 +482,7 @@ def main() -> None:
     user = {"name": {"type": "str", "required": True}, "password": {"type": "str", "required": True, "no_log": True}}
     module = AnsibleModule(
         argument_spec={
-            "step": {"type": "str", "required": True, "choices": [*READING, *CHANGING]},
+            "step": {"type": "list", "elements": "str", "required": True, "choices": [*READING, *CHANGING]},
             "name": {"type": "str", "required": True},
             "stanza": {"type": "str", "required": True},
             "data_dir": {"type": "path", "required": True},
@@ -484,7 +509,6 @@ def main() -> None:
             "users": {"type": "list", "elements": "dict", "default": [], "options": user},
             "timeout": {"type": "int", "default": 3600},
         },
-        required_if=[("step", "plan", ["request"]), ("step", "preview", ["request", "sources"])],
         required_by={"clone": "sources"},
         supports_check_mode=True,
     )
@@ -503,9 +527,11 @@ def main() -> None:
         paths = {"pg1_path": settings.data_dir, "lock_path": f"{settings.state_dir}/trial"}
         os.environ |= access.environment(json.loads(params["sources"]), process_max=params["process_max"], **paths)
     try:
-        module.exit_json(**{"changed": False, **run(module, LocalHost(settings))})
+        module.exit_json(**run(module, LocalHost(settings)))
     except Refusal as error:
-        module.fail_json(msg=f"{error}. Nothing was changed." if params["step"] in ("plan", "validate") else str(error))
+        module.fail_json(
+            msg=f"{error}. Nothing was changed." if params["step"][0] in ("plan", "validate") else str(error)
+        )
     except OSError as error:
         module.fail_json(msg=f"{error}. Correct this and run the playbook again.")
 

@@ -95,7 +95,7 @@ def main() -> None:
     options = parser.parse_args()
     times: dict[tuple[str, str], list[tuple[float, float]]] = defaultdict(list)
     with both_trees(options.commit, "recovery") as trees:
-        for tree in reversed(trees):
+        for tree in trees:
             for case, name, seconds in cases(tree, options.sizes, options.runs):
                 print(f"{name}, {case}: {seconds}", file=sys.stderr, flush=True)
                 times[case, name].append(seconds)

@@ -128,6 +128,27 @@ class Server:
             self.pg_ctl("--mode=fast", f"--timeout={self._settings.timeout}", "stop")
 
 
+def stop_patroni(settings: Settings) -> None:
+    """Stop Patroni, and disable it so that a reboot does not start the old cluster. Raises Refusal."""
+
+    def systemctl(*arguments: str, check: bool = True) -> None:
+        done = finished(["env", "SYSTEMCTL_SKIP_SYSV=1", "systemctl", *arguments, "patroni.service"])
+        if check and done.returncode:
+            raise Refusal(f"systemctl {arguments[0]} patroni.service failed: {done.stderr.strip()}")
+
+    systemctl("stop", "--no-block")
+    systemctl("disable")
+    if os.path.exists(f"{settings.data_dir}/standby.signal"):
+        # Patroni 4.0.7 (while_not_sync_standby in ha.py) first waits up to two loop_wait periods for the primary to commit without
+        # this replica. The primary stops next, so that is only lost time. Both commands fail if Patroni has already done the work.
+        with contextlib.suppress(Refusal):
+            Server(settings, settings.socket_dir).stop()
+            systemctl("kill", "--kill-whom=main", "--signal=KILL")
+    systemctl("stop")
+    # This fails if systemd has unloaded the unit, which it does not do with a failed one.
+    systemctl("reset-failed", check=False)
+
+
 class Trial:
     """Recovers restored data on a private socket, without clients and without writing to the archive."""
 
@@ -210,7 +231,7 @@ class Trial:
                         "Run the playbook again with a higher value, or roll back with restore_action=back",
                     )
                 note.publish(max(0, recovery.replayed(self._read_log(8192)) - start))
-                time.sleep(0.3)
+                time.sleep(0.15)
         # PostgreSQL takes a failed restore_command for the end of the archive.
         if state.request["type"] == "latest" and (reached := recovery.replayed(self._read_log())) < end:
             raise steps.IncompleteRecovery(

@@ -2,7 +2,8 @@
 """The state machine of an in-place restore. No I/O.
 
 `decide` tells every host which steps remain, given what all hosts report. The playbook runs them in the order of STEPS, and finishes each
-step on all hosts before it starts the next. `perform` carries out the steps that change data. Any step can be interrupted and repeated.
+step on all hosts before it starts the next, except that a replica stops as soon as it has recorded the plan itself.
+`perform` carries out the steps that change data. Any step can be interrupted and repeated.
 
 One host, the restore host, is restored and verified while it accepts no clients and archives nothing. Until Patroni starts PostgreSQL
 there, the replicas and the archive are untouched, which is why a rollback is possible up to that point and not after it.

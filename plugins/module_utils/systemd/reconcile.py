@@ -101,9 +101,6 @@ def carry_out(systemd: Systemd, plan: Plan, status: Status, no_block: bool, rest
     # Either makes systemd read all unit files anew, which takes long (systemctl(1), --no-reload).
     if {"enable", "disable"} & set(actions):
         actions = [action for action in actions if action != "daemon_reload"]
-    if actions == ["disable", "stop"]:
-        # The unit shuts down while systemd reloads.
-        systemd.do("stop", no_block=True)
     for action in actions:
         if action == "restart" and restart_by and status.is_up:
             systemd.take_over(restart_by)

@@ -7,6 +7,8 @@
     module: holdfast.persistence.etcd_cluster_info
     options: "{{ lookup('holdfast.persistence._reveal', cluster_plan.etcd.connection) | combine({'fail_on': 'none'}) }}"
   register: __etcd_alarms
+  # The module asks all members.
+  run_once: true
 
 - name: refuse_full | Refuse beside an alarm
   ansible.builtin.assert:
@@ -16,5 +18,6 @@
       {{ __etcd_found | map(attribute='member') | unique | join(', ') }}. If Patroni restarts now, the cluster stays without a leader, and no member can
       take over. Do not restart Patroni; if the alarm is NOSPACE, run reclaim_etcd.yml (docs/runbooks/etcd-full.md), then this playbook again.
     quiet: true
+  run_once: true
   vars:
     __etcd_found: "{{ (__etcd_alarms.result.cluster | default({})).alarms | default([]) }}"

@@ -206,6 +206,8 @@ class Simulator:
                     machine.running = False
                 elif not step.startswith("start_") and step not in ("validate", "flush_cache", "converge"):
                     steps.perform(step, machine, state)
+                if step == "begin" and "stop_replica" in decision.steps_of(machine.name):
+                    machine.running = False
 
     def write(self, row):
         self.commit(rows=(*self.leader().data.rows, row))
