@@ -73,7 +73,7 @@ class Tree:
 @contextmanager
 def both_trees(commit: str, lab: str) -> Iterator[tuple[Tree, Tree]]:
     """Yield an earlier commit, checked out, and this tree. Afterwards their labs and the checkout are gone."""
-    earlier, present = Tree(commit, ROOT / ".cache/earlier", f"{lab}-earlier"), Tree("present", ROOT, f"{lab}-present")
+    earlier, present = Tree(commit, ROOT / ".cache/baseline", f"{lab}-earlier"), Tree("present", ROOT, f"{lab}-present")
     if not earlier.folder.exists():
         subprocess.run(["git", "worktree", "add", "--quiet", "--detach", earlier.folder, commit], cwd=ROOT, check=True)
     try:

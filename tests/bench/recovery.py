@@ -35,11 +35,13 @@ VACUUM FREEZE filler;
 """
 BARE = """
 cd /var/lib/postgresql; programs=$(echo /usr/lib/postgresql/*/bin)
-pgbackrest --stanza=lab --pg1-path=$PWD/bare --archive-mode=off --no-archive-async restore
+pgbackrest --stanza=lab --pg1-path=$PWD/bare --archive-mode=off --spool-path=$PWD/bare-spool --lock-path=$PWD/bare-spool restore
 $programs/pg_ctl -D bare -l bare/log -o '-p 5440 --synchronous_standby_names=' start
 until $programs/psql -p 5440 -c 'CREATE TABLE written ()'; do sleep 0.1; done
 """
-REMOVE_BARE = "cd /var/lib/postgresql; /usr/lib/postgresql/*/bin/pg_ctl -D bare -m immediate stop; rm -r bare"
+REMOVE_BARE = (
+    "cd /var/lib/postgresql; /usr/lib/postgresql/*/bin/pg_ctl -D bare -m immediate stop; rm -rf bare bare-spool"
+)
 ALONE = "pgBackRest alone"
 
 
