@@ -104,7 +104,7 @@
     - name: Stop Patroni on the primary
       holdfast.persistence._pgbackrest_restore:
         step: stop_primary
-      when: "'stop_primary' in __restore_steps"
+      when: "'stop_primary' in __restore_steps and 'restore' not in __restore_steps"
 
     - name: Replace the data
       when: not ansible_check_mode
@@ -117,9 +117,9 @@
             __patroni_start: false
           when: "'configure' in __restore_steps"
 
-        - name: Restore the backup, recover to the target, run the probes, and remove the old cluster from etcd
+        - name: Stop the primary, restore the backup, recover to the target, run the probes, and remove the old cluster from etcd
           holdfast.persistence._pgbackrest_restore:
-            step: [restore, verify, reset_dcs]
+            step: "{{ __restore_steps | select('in', ['stop_primary', 'restore', 'verify', 'reset_dcs']) }}"
             probes: "{{ __options.restore_probes }}"
             users: "{{ lookup('holdfast.persistence._reveal', cluster_plan.patroni.user_passwords) }}"
           when: "'restore' in __restore_steps and 'verify' in __restore_steps and 'reset_dcs' in __restore_steps"
@@ -137,8 +137,16 @@
           delegate_to: "{{ __found_host | default(inventory_hostname) }}"
 
         - name: Start the primary
-          ansible.builtin.include_tasks: ../_common/tasks/start_member.yml
           when: "'start_primary' in __restore_steps"
+          block:
+            # Clients are waiting, and a module would first start Python and reload systemd.
+            - name: Start Patroni on the restored data
+              ansible.builtin.raw: systemctl start --no-block patroni.service
+              changed_when: true
+              when: __restore_steps is contains 'restore'
+
+            - name: Enable Patroni and wait for the primary
+              ansible.builtin.include_tasks: ../_common/tasks/start_member.yml
 
         - name: Set the data of the replicas aside
           holdfast.persistence._pgbackrest_restore:

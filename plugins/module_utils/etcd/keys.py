@@ -96,6 +96,11 @@ class Keys:
         """Delete a key, if it is there."""
         self._client.ask("/v3/kv/deleterange", {"key": encode((self._root + name).encode())})
 
+    def clear(self) -> None:
+        """Delete all keys."""
+        span = prefix(self._root, "read")
+        self._client.ask("/v3/kv/deleterange", {"key": span.key, "range_end": span.range_end})
+
     def grant(self, seconds: int) -> str:
         """Return a new lease."""
         return str(self._client.ask("/v3/lease/grant", {"TTL": str(seconds)})["ID"])

@@ -24,5 +24,5 @@ def flush(query: Callable[[str], str]) -> int:
     segment, position = query(_SWITCH).split("|")
     deadline = time.monotonic() + WAIT_SECONDS
     while query(_WAITING.format(segment=segment)) != "0" and time.monotonic() < deadline:
-        time.sleep(0.2)
+        time.sleep(0.05)
     return int(position)

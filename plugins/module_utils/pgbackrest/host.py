@@ -13,8 +13,9 @@ import shlex
 import shutil
 import subprocess
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import asdict, dataclass
+from typing import TYPE_CHECKING
 
 from ..files.content import make_folders, read_text, replace_file
 from ..files.rights import rights_of_user
@@ -29,6 +30,9 @@ from . import clone, recovery, repository, steps, timelines, wal_place
 from .clone import Clone
 from .locations import Directories, linked
 from .steps import State
+
+if TYPE_CHECKING:
+    from ..etcd.keys import Keys
 
 USER = "postgres"
 PATRONI_CONFIG = "/etc/patroni/config.yml"
@@ -126,6 +130,21 @@ class Server:
         """Stop the server if it runs. Raises Refusal."""
         if self.is_running():
             self.pg_ctl("--mode=fast", f"--timeout={self._settings.timeout}", "stop")
+
+
+@contextlib.contextmanager
+def _dcs() -> Iterator[Keys]:
+    """Yield Patroni's keys in etcd. Raises Refusal."""
+    # At the top of the file, these would slow down every step.
+    from ansible.module_utils.common.yaml import yaml_load  # noqa: PLC0415
+
+    from ..etcd.client import EtcdError  # noqa: PLC0415
+    from ..patroni.agent import keys_of  # noqa: PLC0415
+
+    try:
+        yield keys_of(yaml_load(read_text(PATRONI_CONFIG)), 10)
+    except EtcdError as error:
+        raise Refusal(f"Cannot use etcd: {error}", "Restore its quorum and run the playbook again") from error
 
 
 def stop_patroni(settings: Settings) -> None:
@@ -343,8 +362,9 @@ class LocalHost:
 
     def leader(self) -> str:
         """Return the member that holds the leader lock, if any. Raises Refusal."""
-        output = run("patronictl", f"--config-file={PATRONI_CONFIG}", "list", "--format=json", self.settings.stanza)
-        return next((member["Member"] for member in json.loads(output) if "Leader" in member["Role"]), "")
+        with _dcs() as keys:
+            lock = keys.get("leader")
+        return lock.value if lock else ""
 
     def inspect(self, name: str, promotable: bool) -> steps.Host:
         """Return what this host reports to the state machine. Raises Refusal."""
@@ -456,17 +476,14 @@ class LocalHost:
 
     def reset_dcs(self) -> None:
         deadline = time.monotonic() + LEADER_SECONDS
-        # patronictl has no option that answers its two questions. While there is a leader it asks a third, and fails.
-        answers = f"{self.settings.stanza}\nYes I am aware\n"
-        remove = ("patronictl", f"--config-file={PATRONI_CONFIG}", "remove", self.settings.stanza)
-        with contextlib.suppress(Refusal):
-            run(*remove, given=answers)
-            return
-        while leader := self.leader():
-            if time.monotonic() > deadline:
-                raise Refusal(f"{leader} still holds the leader lock", "Stop Patroni there and run the playbook again")
-            time.sleep(1)
-        run(*remove, given=answers)
+        with _dcs() as keys:
+            while lock := keys.get("leader"):
+                if time.monotonic() > deadline:
+                    raise Refusal(
+                        f"{lock.value} still holds the leader lock", "Stop Patroni there and run the playbook again"
+                    )
+                time.sleep(1)
+            keys.clear()
 
     def put_back(self, state: State) -> None:
         self.server.stop()
