@@ -17,15 +17,10 @@
       changed_when: false
       when: inventory_hostname in cluster_plan.hosts_down
 
-- name: Check that etcd accepts writes
-  ansible.builtin.import_playbook: _common/check_etcd_alarms.yml
-  vars:
-    __left_out: &down "{{ ':!__down' if '__down' in groups else '' }}"
-
 - name: Take the cluster lock
   ansible.builtin.import_playbook: _common/lock.yml
   vars:
-    __left_out: *down
+    __left_out: &down "{{ ':!__down' if '__down' in groups else '' }}"
 
 - name: Restore PostgreSQL
   ansible.builtin.import_playbook: _restore_postgresql/restore.yml

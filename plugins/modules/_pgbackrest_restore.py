@@ -275,7 +275,7 @@ from ..module_utils.files.content import read_text
 from ..module_utils.files.lock import locked
 from ..module_utils.pgbackrest import access, archiver, catalog, locations, reader, recovery, steps
 from ..module_utils.pgbackrest.clone import Clone
-from ..module_utils.pgbackrest.host import RECOVERY_POINT, LocalHost, Settings, stop_patroni
+from ..module_utils.pgbackrest.host import RECOVERY_POINT, LocalHost, Settings, require_writable_dcs, stop_patroni
 from ..module_utils.pgbackrest.repository import Backup
 from ..module_utils.pgbackrest.steps import Host, State
 from ..module_utils.refusal import Refusal
@@ -308,6 +308,9 @@ def plan(module: AnsibleModule, local: LocalHost) -> dict[str, Any]:
     request = params["request"] | (local.settings.clone.request if local.settings.clone else {})
     decision = steps.decide(params["action"], hosts, request, delta=params["delta"], new_id=new_id)
     state, summary = decision.state, ""
+    # Preferably another host checks etcd, while the restore host reads the repositories.
+    if params["name"] == min((host.name for host in hosts if host.configured), key=state.host.__eq__, default=""):
+        require_writable_dcs()
     if params["action"] == "restore" and state.host == params["name"]:
         if decision.needs_plan:
             state = replace(

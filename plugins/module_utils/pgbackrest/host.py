@@ -14,6 +14,7 @@ import shutil
 import subprocess
 import time
 from collections.abc import Iterator, Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import asdict, dataclass
 from typing import TYPE_CHECKING
 
@@ -144,7 +145,16 @@ def _dcs() -> Iterator[Keys]:
     try:
         yield keys_of(yaml_load(read_text(PATRONI_CONFIG)), 10)
     except EtcdError as error:
-        raise Refusal(f"Cannot use etcd: {error}", "Restore its quorum and run the playbook again") from error
+        remedy = (
+            "Restore its quorum, or run reclaim_etcd.yml if it has an alarm (NOSPACE), then run this playbook again"
+        )
+        raise Refusal(f"Cannot use etcd: {error}", remedy) from error
+
+
+def require_writable_dcs() -> None:
+    """Raise Refusal unless etcd grants a lease, as it must for Patroni to start. The lease expires by itself."""
+    with _dcs() as keys:
+        keys.grant(5)
 
 
 def stop_patroni(settings: Settings) -> None:
@@ -156,13 +166,15 @@ def stop_patroni(settings: Settings) -> None:
             raise Refusal(f"systemctl {arguments[0]} patroni.service failed: {done.stderr.strip()}")
 
     systemctl("stop", "--no-block")
-    systemctl("disable")
-    if os.path.exists(f"{settings.data_dir}/standby.signal"):
-        # Patroni 4.0.7 (while_not_sync_standby in ha.py) first waits up to two loop_wait periods for the primary to commit without
-        # this replica. The primary stops next, so that is only lost time. Both commands fail if Patroni has already done the work.
-        with contextlib.suppress(Refusal):
-            Server(settings, settings.socket_dir).stop()
-            systemctl("kill", "--kill-whom=main", "--signal=KILL")
+    with ThreadPoolExecutor() as pool:
+        disabled = pool.submit(systemctl, "disable")
+        if os.path.exists(f"{settings.data_dir}/standby.signal"):
+            # Patroni 4.0.7 (while_not_sync_standby in ha.py) first waits up to two loop_wait periods for the primary to commit without
+            # this replica. The primary stops next, so that is only lost time. Both commands fail if Patroni was faster.
+            with contextlib.suppress(Refusal):
+                Server(settings, settings.socket_dir).stop()
+                systemctl("kill", "--kill-whom=main", "--signal=KILL")
+    disabled.result()
     systemctl("stop")
     # This fails if systemd has unloaded the unit, which it does not do with a failed one.
     systemctl("reset-failed", check=False)
