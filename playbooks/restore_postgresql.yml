@@ -15,7 +15,7 @@
       ansible.builtin.group_by:
         key: __down
       changed_when: false
-      when: inventory_hostname in cluster_plan.hosts_down
+      when: inventory_hostname in cluster_hosts_down | default([])
 
 - name: Take the cluster lock
   ansible.builtin.import_playbook: _common/lock.yml

@@ -17,9 +17,9 @@
       ansible.builtin.set_fact:
         __options: "{{ __contract.options }}"
 
-    # The preflight must see a malformed inventory first, and export_inventory.yml has none yet.
+    # The preflight must see a malformed inventory first, and export_inventory.yml has none yet. A restore resolves it with the facts.
     - name: Resolve the inventory
       ansible.builtin.import_role:
         name: holdfast.persistence.cluster
         tasks_from: resolve.yml
-      when: __playbook not in ['site', 'preflight', 'export_inventory']
+      when: __playbook not in ['site', 'preflight', 'export_inventory', 'restore_postgresql']

@@ -12,6 +12,7 @@ from pathlib import Path
 
 from ansible import context
 from ansible.errors import AnsibleError
+from ansible.module_utils.common.yaml import yaml_load
 from ansible.module_utils.parsing.convert_bool import boolean
 from ansible.plugins.action import ActionBase
 from ansible.utils.display import Display
@@ -22,6 +23,7 @@ from ..modules._contract import DOCUMENTATION
 from ..plugin_utils import templates
 from ..plugin_utils.arguments import documented
 from ..plugin_utils.contract import model, names, usage, values
+from ..plugin_utils.model import definitions
 from ..plugin_utils.preflight import typed, variables
 
 DISPLAY = Display()
@@ -45,8 +47,12 @@ class ActionModule(ActionBase):
         result = super().run(tmp, task_vars)
         _checked, arguments = self.validate_argument_spec(documented(DOCUMENTATION))
         playbook = arguments["playbook"]
-        contracts = self._contracts()
-        roles = self._roles()
+        files = sorted((COLLECTION / "playbooks/specs").glob("*.yml"))
+        contracts = {path.stem: model.read(path.stem, yaml_load(path.read_bytes())) for path in files}
+        roles = {
+            role: {name: option for entry in entries.values() for name, option in (entry.get("options") or {}).items()}
+            for role, entries in definitions.specifications().items()
+        }
         options = model.whole(playbook, contracts)
         given = load_extra_vars(self._loader)
         # Each look at a host's variables puts all of them together anew, so once is enough.
@@ -87,22 +93,6 @@ class ActionModule(ActionBase):
         if faults:
             return {**result, "failed": True, "msg": f"Nothing was changed. {'; '.join(faults)}."}
         return {**result, "changed": False, "options": {**task_vars.get("__options", {}), **chosen}}
-
-    def _contracts(self):
-        files = sorted((COLLECTION / "playbooks/specs").glob("*.yml"))
-        return {path.stem: model.read(path.stem, self._loader.load_from_file(str(path), cache="all")) for path in files}
-
-    def _roles(self):
-        """Return the options that each role declares, by name."""
-        files = sorted((COLLECTION / "roles").glob("*/meta/argument_specs.yml"))
-        return {
-            path.parts[-3]: {
-                name: option
-                for entry in self._loader.load_from_file(str(path), cache="all")["argument_specs"].values()
-                for name, option in (entry.get("options") or {}).items()
-            }
-            for path in files
-        }
 
     @staticmethod
     def _chosen(name, option, hosts):

@@ -16,7 +16,7 @@ from ..plugin_utils.model import definitions, plan, reveal, variables
 from ..plugin_utils.templates import plain
 
 # Ansible imports an action in its main process, so every later task inherits this instead of loading it again.
-PRELOADED = (reveal, definitions.defaults(), definitions.constants())
+PRELOADED = (reveal, definitions.defaults(), definitions.constants(), definitions.specifications())
 
 
 class ActionModule(ActionBase):

@@ -275,7 +275,14 @@ from ..module_utils.files.content import read_text
 from ..module_utils.files.lock import locked
 from ..module_utils.pgbackrest import access, archiver, catalog, locations, reader, recovery, steps
 from ..module_utils.pgbackrest.clone import Clone
-from ..module_utils.pgbackrest.host import RECOVERY_POINT, LocalHost, Settings, require_writable_dcs, stop_patroni
+from ..module_utils.pgbackrest.host import (
+    RECOVERY_POINT,
+    LocalHost,
+    Settings,
+    require_writable_dcs,
+    stop_patroni,
+    wait_for_patroni,
+)
 from ..module_utils.pgbackrest.repository import Backup
 from ..module_utils.pgbackrest.steps import Host, State
 from ..module_utils.refusal import Refusal
@@ -451,8 +458,10 @@ def run_step(module: AnsibleModule, local: LocalHost, step: str) -> dict[str, An
     """Run one step and return its result. Raises Refusal, OSError."""
     params, settings, state = module.params, local.settings, State(**module.params["restore"])
     if step in STOPPING and not module.check_mode:
-        stop_patroni(settings)
+        stop_patroni(settings, wait="verify" not in params["step"])
         return {"changed": True}
+    if step == "verify" and "stop_primary" in params["step"] and not module.check_mode:
+        wait_for_patroni()
     if step == "inspect":
         return {"host": asdict(local.inspect(params["name"], params["promotable"]))}
     if step in ("preview", "plan", "guard"):

@@ -14,7 +14,6 @@ import shutil
 import subprocess
 import time
 from collections.abc import Iterator, Mapping, Sequence
-from concurrent.futures import ThreadPoolExecutor
 from dataclasses import asdict, dataclass
 from typing import TYPE_CHECKING
 
@@ -39,6 +38,9 @@ USER = "postgres"
 PATRONI_CONFIG = "/etc/patroni/config.yml"
 # Longer than the leader lock of any timing profile.
 LEADER_SECONDS = 90
+QUICK_SHUTDOWN_SECONDS = 5
+POLL_SECONDS = 0.03
+SHORT_REPLAY_BYTES = 128 << 20
 UNKNOWN_POSITION = 2**63
 RECOVERY_POINT = "recovery-point"
 _REPLAYED = (
@@ -117,6 +119,11 @@ class Server:
         """Run pg_ctl. Raises Refusal."""
         run(f"{self._settings.bin_dir}/pg_ctl", f"--pgdata={self._settings.data_dir}", *arguments)
 
+    def status(self) -> str:
+        """Return the status in postmaster.pid (line 8; see PostgreSQL's pidfile.h), or an empty string if there is none."""
+        with rights_of_user(USER):
+            return "".join(read_text(f"{self._settings.data_dir}/postmaster.pid").splitlines()[7:8]).strip()
+
     def is_running(self) -> bool:
         """Return whether a postmaster runs in the data directory."""
         if not os.path.exists(f"{self._settings.data_dir}/postmaster.pid"):
@@ -157,27 +164,42 @@ def require_writable_dcs() -> None:
         keys.grant(5)
 
 
-def stop_patroni(settings: Settings) -> None:
-    """Stop Patroni, and disable it so that a reboot does not start the old cluster. Raises Refusal."""
+def _systemctl(*arguments: str, check: bool = True) -> None:
+    done = finished(["env", "SYSTEMCTL_SKIP_SYSV=1", "systemctl", *arguments, "patroni.service"])
+    if check and done.returncode:
+        raise Refusal(f"systemctl {arguments[0]} patroni.service failed: {done.stderr.strip()}")
 
-    def systemctl(*arguments: str, check: bool = True) -> None:
-        done = finished(["env", "SYSTEMCTL_SKIP_SYSV=1", "systemctl", *arguments, "patroni.service"])
-        if check and done.returncode:
-            raise Refusal(f"systemctl {arguments[0]} patroni.service failed: {done.stderr.strip()}")
 
-    systemctl("stop", "--no-block")
-    with ThreadPoolExecutor() as pool:
-        disabled = pool.submit(systemctl, "disable")
-        if os.path.exists(f"{settings.data_dir}/standby.signal"):
-            # Patroni 4.0.7 (while_not_sync_standby in ha.py) first waits up to two loop_wait periods for the primary to commit without
-            # this replica. The primary stops next, so that is only lost time. Both commands fail if Patroni was faster.
-            with contextlib.suppress(Refusal):
-                Server(settings, settings.socket_dir).stop()
-                systemctl("kill", "--kill-whom=main", "--signal=KILL")
-    disabled.result()
-    systemctl("stop")
+def stop_patroni(settings: Settings, *, wait: bool) -> None:
+    """Stop Patroni, and disable it so that a reboot does not start the old cluster. Raises Refusal.
+
+    A replica's PostgreSQL may still be shutting down afterward. Without wait, this returns as soon as a primary's has shut down, and
+    the caller must call wait_for_patroni before it starts a server.
+    """
+    server = Server(settings, settings.socket_dir)
+    running = server.is_running()
+    _systemctl("stop", "--no-block")
+    if running and os.path.exists(f"{settings.data_dir}/standby.signal"):
+        # Patroni 4.0.7 (while_not_sync_standby in ha.py) first waits up to two loop_wait periods for the primary to commit without
+        # this replica. The primary stops next, so that is only lost time. Both commands fail if Patroni was faster.
+        with contextlib.suppress(Refusal):
+            server.pg_ctl("--mode=fast", "--no-wait", "stop")
+            _systemctl("kill", "--kill-whom=main", "--signal=KILL")
+    _systemctl("disable")
+    # After the primary's shutdown checkpoint, Patroni sleeps for a second to let the replicas catch up (shutdown in ha.py).
+    deadline = time.monotonic() + QUICK_SHUTDOWN_SECONDS
+    while running and not wait and time.monotonic() < deadline:
+        if not server.status():
+            return
+        time.sleep(POLL_SECONDS)
+    wait_for_patroni()
+
+
+def wait_for_patroni() -> None:
+    """Wait until Patroni has exited. Raises Refusal."""
+    _systemctl("stop")
     # This fails if systemd has unloaded the unit, which it does not do with a failed one.
-    systemctl("reset-failed", check=False)
+    _systemctl("reset-failed", check=False)
 
 
 class Trial:
@@ -208,7 +230,7 @@ class Trial:
         placeholders = [f"{self._data}/pg_wal/{timelines.history_name(number)}" for number in numbers]
         try:
             if not self._server.is_running():
-                self._start(placeholders)
+                self._start(placeholders, state.plan["end"] - state.plan["start"])
             self._wait(state)
             # Only the server that performed the recovery knows where it ended.
             point = read_text(self._point) or self._server.query(_REPLAYED) or f"see {self._log}"
@@ -228,7 +250,10 @@ class Trial:
             path = f"{self._data}/postgresql.auto.conf"
             replace_file(path, _RECOVERY.sub("", _ARCHIVING.sub("", read_text(path))), mode=0o600)
 
-    def _start(self, placeholders: Sequence[str]) -> None:
+    def _start(self, placeholders: Sequence[str], replay_bytes: int) -> None:
+        if replay_bytes <= SHORT_REPLAY_BYTES:
+            # restore_command inherits this. For a few segments, starting pgBackRest's prefetch workers takes longer than it saves.
+            os.environ["PGBACKREST_ARCHIVE_ASYNC"] = "n"
         with rights_of_user(USER):
             for path in placeholders:
                 replace_file(path, "", mode=0o600)
@@ -253,7 +278,8 @@ class Trial:
         start, end = state.plan["start"], state.plan["end"]
         deadline = time.monotonic() + self._settings.timeout
         with Note("Replaying WAL", unit=BYTES, total=max(0, end - start)) as note:
-            while not self._is_promoted():
+            # Without hot standby, the server is ready only after its promotion.
+            while self._server.status() != "ready":
                 if not self._server.is_running():
                     raise Refusal(*recovery.explain_failure(self._read_log(8192), self._log))
                 if time.monotonic() > deadline:
@@ -262,19 +288,13 @@ class Trial:
                         "Run the playbook again with a higher value, or roll back with restore_action=back",
                     )
                 note.publish(max(0, recovery.replayed(self._read_log(8192)) - start))
-                time.sleep(0.15)
+                time.sleep(2 * POLL_SECONDS)
         # PostgreSQL takes a failed restore_command for the end of the archive.
         if state.request["type"] == "latest" and (reached := recovery.replayed(self._read_log())) < end:
             raise steps.IncompleteRecovery(
                 f"Recovery ended at LSN {repository.format_lsn(reached)}, but the archive reaches {repository.format_lsn(end)}",
                 f"See {self._log}. Repair the repository and run the playbook again, or roll back with restore_action=back",
             )
-
-    def _is_promoted(self) -> bool:
-        try:
-            return self._server.query("SELECT pg_is_in_recovery()") == "f"
-        except Refusal:
-            return False
 
     def _read_log(self, last: int = 0) -> str:
         with rights_of_user(USER), open(self._log, "rb") as stream:

@@ -28,10 +28,15 @@ def constants() -> dict[str, Any]:
 
 
 @cache
-def options() -> dict[str, dict[str, Any]]:
-    """Return the options of each role's argument specification, by role."""
+def specifications() -> dict[str, dict[str, Any]]:
+    """Return the argument specifications by role and entry point."""
     paths = sorted(ROLES.glob("*/meta/argument_specs.yml"))
-    return {path.parts[-3]: yaml_load(path.read_bytes())["argument_specs"]["main"]["options"] for path in paths}
+    return {path.parts[-3]: yaml_load(path.read_bytes())["argument_specs"] for path in paths}
+
+
+def options() -> dict[str, dict[str, Any]]:
+    """Return the options of each role's main entry point, by role."""
+    return {role: entries["main"]["options"] for role, entries in specifications().items()}
 
 
 def _merge(pattern: str) -> dict[str, Any]:
