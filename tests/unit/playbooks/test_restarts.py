@@ -138,7 +138,8 @@ def test_whoever_ends_patroni_has_asked_etcd_for_alarms() -> None:
         run = list(run_of(path))
         if ends := [number for number, task in enumerate(run) if ends_patroni(task)]:
             asked[path.stem] = any(task["name"].startswith("refuse_full |") for task in run[: ends[0]])
-    assert {"renumber", "restore_postgresql", "update"} <= asked.keys()
+    # A restore stops Patroni in a module, which checks etcd itself; see test_misconfiguration.py.
+    assert {"renumber", "update"} <= asked.keys()
     assert [name for name, has in asked.items() if not has] == []
 
 
