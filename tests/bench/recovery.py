@@ -3,8 +3,8 @@
 
     tests/bench/recovery.py [--runs 3] [--commit COMMIT] [--sizes 100 3072]
 
-Each tree has a lab of its own, one after the other. Before each restore, the first 1 % of the rows are updated. With the largest size,
-this tree uses a delta restore, and also recovers onto empty hosts that have the packages. Prints a Markdown table.
+Each tree has a lab of its own, one after the other. Before each restore, the first 1 % of the rows are updated. With several sizes,
+this tree uses a delta restore after the first, and also recovers onto empty hosts that have the packages. Prints a Markdown table.
 """
 
 from __future__ import annotations
@@ -77,7 +77,7 @@ def cases(tree: Tree, sizes: list[int], runs: int) -> Iterator[tuple[str, str, t
             yield f"PITR of {size} MiB", tree.name, first_write(tree, lab, "restore_postgresql", **request)
             assert lab.sql("SELECT min(id) FROM filler", "orderdb") == "1"
             measure(tree, "restore_postgresql", changes=True, confirm_restore="lab", restore_action="cleanup")
-    for _run in range(runs if present else 0):
+    for _run in range(runs if present and len(sizes) > 1 else 0):
         case, started = f"{sizes[-1]} MiB onto empty hosts", time.monotonic()
         lab.hosts["node1"].check_output("timeout 900 runuser -u postgres -- sh -ec %s", BARE)
         seconds = time.monotonic() - started

@@ -22,6 +22,7 @@ from harness.snapshots import create_hosts
 
 PLAYBOOK = "disaster_recovery"
 KEYS = 2000
+ARCHIVE_TIMEOUT = 60
 # The playbook is killed once in each phase: the play that starts it, and roughly how many seconds it lasts.
 PHASES = {
     "The consensus store": 15,
@@ -54,12 +55,16 @@ def back_up_valkey(lab: Lab, *arguments: str) -> None:
         client.set("after", "the backup")
 
 
-def lose(lab: Lab, hosts: Iterable[str]) -> tuple[Ledger, float]:
-    """Replace hosts with bare ones under a writer, and delete the secrets. Return the writer and a time that is archived."""
+def lose(lab: Lab, hosts: Iterable[str], after: float = 0) -> tuple[Ledger, float]:
+    """Replace hosts with bare ones under a writer, and delete the secrets. Return the writer and a time that is archived.
+
+    after is the number of seconds from that time to the loss.
+    """
     with Ledger.reconnecting(lab) as ledger:
         assert eventually(lambda: len(ledger.acknowledged) >= 20, bool)
         archived = time.time()
         backups.pgbackrest(lab, "check")
+        time.sleep(after)
         subprocess.run(["docker", "rm", "--force", *(f"{lab.name}-{host}" for host in hosts)], check=True)
     shutil.rmtree(lab.secrets)
     create_hosts(lab)
@@ -107,7 +112,8 @@ def test_interrupted_recovery_from_the_backup_host(lab: Lab, options: dict[str, 
     changed = [{"name": "main", "type": "host", "retention_full": 3}]
     assert "recovery_kit_current" in lab.play("check", pgbackrest_repositories=changed).stdout
     back_up_valkey(lab)
-    ledger, archived = lose(lab, lab.hosts)
+    # The worst moment is just before archive_timeout closes a segment. The first timeout must have archived one by then.
+    ledger, archived = lose(lab, lab.hosts, after=2 * ARCHIVE_TIMEOUT - 5)
 
     generator = seeded_random()
     for play, seconds in PHASES.items():
@@ -116,7 +122,9 @@ def test_interrupted_recovery_from_the_backup_host(lab: Lab, options: dict[str, 
         assert not interrupted.finished
     workload.refused(lab, "run disaster_recovery.yml again", "site")
     recover(lab, options)
-    assert [write for write in ledger.lost() if write.ended < archived] == []
+    lost = [write.ended for write in ledger.lost()]
+    print(f"RPO: {max(lost, default=0) - min(lost, default=0):.0f} s")
+    assert all(ended > archived + ARCHIVE_TIMEOUT - 5 for ended in lost)
 
 
 def test_recovery_to_a_point_in_time(lab: Lab, options: dict[str, Any]) -> None:
