@@ -136,8 +136,13 @@ class Server:
 
     def stop(self) -> None:
         """Stop the server if it runs. Raises Refusal."""
-        if self.is_running():
-            self.pg_ctl("--mode=fast", f"--timeout={self._settings.timeout}", "stop")
+        try:
+            if self.is_running():
+                self.pg_ctl("--mode=fast", f"--timeout={self._settings.timeout}", "stop")
+        except Refusal:
+            # A server that was already shutting down can exit between the two commands.
+            if self.is_running():
+                raise
 
 
 @contextlib.contextmanager
