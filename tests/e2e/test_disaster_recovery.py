@@ -142,7 +142,7 @@ def test_recovery_to_a_point_in_time(lab: Lab, options: dict[str, Any]) -> None:
     closed = {"name": "s3", "type": "s3", "endpoint": "127.0.0.1", "port": 1, "uri_style": "path", "encrypt": False}
     both = [
         {"name": "main", "type": "host"},
-        closed | dict.fromkeys(("bucket", "region", "key", "key_secret"), "unused"),
+        closed | dict.fromkeys(("bucket", "region", "key", "key_secret"), "never-sent-anywhere"),
     ]
     workload.refused(lab, "Cannot read repository 2", PLAYBOOK, confirm_restore="lab", pgbackrest_repositories=both)
     assert not lab.hosts["node1"].file("/etc/holdfast").exists
