@@ -8,7 +8,7 @@
     __playbook: backup
 
 - name: Back up now
-  hosts: backup:postgresql
+  hosts: "backup:postgresql{{ ':!__left_out' if '__left_out' in groups else '' }}"
   gather_facts: false
   strategy: ansible.builtin.linear
   become: true

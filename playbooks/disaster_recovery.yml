@@ -7,7 +7,7 @@
     __playbook: disaster_recovery
 
 - name: Validate the hosts and the recovery kit
-  hosts: &managed "all{{ ['standalone', 'application'] | select('in', groups) | map('regex_replace', '^', ':!') | join }}"
+  hosts: &managed "all{{ ['standalone', 'application', '__left_out'] | select('in', groups) | map('regex_replace', '^', ':!') | join }}"
   gather_facts: false
   strategy: ansible.builtin.linear
   become: true

@@ -7,7 +7,7 @@
     __playbook: endpoints
 
 - name: Write how applications connect
-  hosts: "postgresql:valkey"
+  hosts: "postgresql:valkey{{ ':!__left_out' if '__left_out' in groups else '' }}"
   gather_facts: false
   strategy: ansible.builtin.linear
   become: true
@@ -15,7 +15,7 @@
     - name: Find a host to log in from
       ansible.builtin.import_tasks: _common/tasks/find_host.yml
       vars:
-        __find_among: "{{ (groups['postgresql'] | default([]) + groups['valkey'] | default([])) | unique }}"
+        __find_among: "{{ (groups['postgresql'] | default([]) + groups['valkey'] | default([])) | unique | reject('in', cluster_plan.hosts_down) }}"
 
     - name: Log in as the applications do, and write how
       holdfast.persistence._endpoints:

@@ -14,7 +14,7 @@
   ansible.builtin.import_playbook: _common/lock.yml
 
 - name: Promote the standby cluster
-  hosts: postgresql
+  hosts: "postgresql{{ ':!__left_out' if '__left_out' in groups else '' }}"
   gather_facts: false
   strategy: ansible.builtin.linear
   become: true

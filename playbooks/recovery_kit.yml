@@ -7,7 +7,7 @@
     __playbook: recovery_kit
 
 - name: Write the recovery kit
-  hosts: postgresql
+  hosts: "postgresql{{ ':!__left_out' if '__left_out' in groups else '' }}"
   gather_facts: false
   strategy: ansible.builtin.linear
   become: true

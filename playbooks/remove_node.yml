@@ -34,5 +34,3 @@
 
 - name: The others' configuration follows
   ansible.builtin.import_playbook: _remove_node/reconfigure.yml
-  vars:
-    __left_out: "{{ ':!' ~ remove_node_host if remove_node_host is defined else '' }}"

@@ -8,7 +8,7 @@
     __playbook: renew_pools
 
 - name: Give the pools of a database new connections
-  hosts: balancer
+  hosts: "balancer{{ ':!__left_out' if '__left_out' in groups else '' }}"
   gather_facts: false
   strategy: ansible.builtin.linear
   become: true
@@ -31,7 +31,7 @@
       when: __renew_pools.pending | length > 0
 
 - name: Tell what was renewed
-  hosts: balancer
+  hosts: "balancer{{ ':!__left_out' if '__left_out' in groups else '' }}"
   gather_facts: false
   strategy: ansible.builtin.linear
   become: false

@@ -6,54 +6,31 @@
   vars:
     __playbook: restore_postgresql
 
-- name: Leave out the hosts that are down
-  hosts: all
-  gather_facts: false
-  strategy: ansible.builtin.linear
-  tasks:
-    - name: Group the hosts in cluster_hosts_down
-      ansible.builtin.group_by:
-        key: __down
-      changed_when: false
-      when: inventory_hostname in cluster_hosts_down | default([])
-
 - name: Take the cluster lock
   ansible.builtin.import_playbook: _common/lock.yml
-  vars:
-    __left_out: &down "{{ ':!__down' if '__down' in groups else '' }}"
 
 - name: Restore PostgreSQL
   ansible.builtin.import_playbook: _restore_postgresql/restore.yml
-  vars:
-    __left_out: *down
 
 - name: Apply the inventory to the restored cluster
   ansible.builtin.import_playbook: _site/patroni.yml
-  vars:
-    __left_out: *down
   when: "'converge' in __restore_steps and not ansible_check_mode"
 
 - name: Verify that the new timeline is archived
   ansible.builtin.import_playbook: _site/archiving.yml
-  vars:
-    __left_out: *down
   when: __options.restore_action == 'restore' and not ansible_check_mode
 
 - name: Back up the restored cluster
   ansible.builtin.import_playbook: _restore_postgresql/back_up.yml
-  vars:
-    __left_out: *down
 
 - name: Finish the restore
-  hosts: "postgresql{{ __left_out }}"
+  hosts: "postgresql{{ ':!__left_out' if '__left_out' in groups else '' }}"
   gather_facts: false
   strategy: ansible.builtin.linear
   become: true
   module_defaults:
     holdfast.persistence._pgbackrest_restore: >-
       {{ cluster_plan.patroni.restore_options | combine({'timeout': __options.restore_timeout, 'restore': __restore_state | default({})}) }}
-  vars:
-    __left_out: *down
   tasks:
     - name: Record that the restore is finished
       holdfast.persistence._pgbackrest_restore:
@@ -65,11 +42,10 @@
         step: cleanup
       when: "'cleanup' in __restore_steps"
 
-    # A replica that crashed can replay its old WAL beyond the recovery target before Patroni notices that it has diverged.
-    - name: Warn that hosts that were down still have the old data
+    - name: Warn that hosts that are down still have the old data
       ansible.builtin.debug:
-        msg: "When {{ item }} is back, replace its data: patronictl -c /etc/patroni/config.yml reinit {{ cluster_plan.name }} {{ item }}"
-      loop: "{{ groups['postgresql'] | intersect(cluster_plan.hosts_down) }}"
+        msg: "{{ item }} still has the old data. Run site.yml as soon as the host is back, to clone the member again."
+      loop: "{{ cluster_plan.down.postgresql }}"
       run_once: true
       when: __options.restore_action == 'restore'
 

@@ -12,25 +12,20 @@
   ansible.builtin.import_playbook: _common/lock.yml
 
 - name: Take the step on the controller
-  hosts: "all{{ ['standalone', 'application'] | select('in', groups) | map('regex_replace', '^', ':!') | join }}"
+  hosts: "all{{ ['standalone', 'application', '__left_out'] | select('in', groups) | map('regex_replace', '^', ':!') | join }}"
   gather_facts: false
   strategy: ansible.builtin.linear
   become: true
   any_errors_fatal: true
   tasks:
-    - name: Refuse what makes no sense
+    - name: Require all hosts for a CA rotation
       ansible.builtin.assert:
-        that:
-          - __options.rotate_certificates_ca in ['', 'begin', 'switch', 'finish']
-          - ansible_play_hosts_all | length == groups['all'] | length
+        that: not (__options.rotate_certificates_ca and cluster_plan.hosts_down | intersect(cluster_plan.managed_hosts))
         fail_msg: >-
-          Nothing was changed. rotate_certificates_ca is '{{ __options.rotate_certificates_ca }}', allowed are begin, switch and finish,
-          or no value; hosts are {{ ansible_play_hosts_all | join(', ') }}. Run the playbook on the whole inventory, without --limit.
+          Nothing was changed. A CA rotation restarts etcd, and could lock out {{ cluster_plan.hosts_down | join(', ') }} (cluster_hosts_down).
+          Start or replace the host first.
         quiet: true
       run_once: true
-
-    - name: Reach every host before anything changes
-      ansible.builtin.ping:
 
     - name: Take the step of the rotation
       ansible.builtin.include_role:
@@ -40,7 +35,7 @@
         tls_rotation_step: "{{ __options.rotate_certificates_ca or 'leaves' }}"
 
 - name: Place what the step asks for
-  hosts: "all{{ ['standalone', 'application'] | select('in', groups) | map('regex_replace', '^', ':!') | join }}"
+  hosts: "all{{ ['standalone', 'application', '__left_out'] | select('in', groups) | map('regex_replace', '^', ':!') | join }}"
   gather_facts: false
   strategy: ansible.builtin.linear
   become: true
@@ -53,7 +48,7 @@
 
 # New certificates are read for every connection, the trusted ones at the start only.
 - name: See who leads etcd
-  hosts: etcd
+  hosts: "etcd{{ ':!__left_out' if '__left_out' in groups else '' }}"
   gather_facts: false
   strategy: ansible.builtin.linear
   become: true
@@ -98,7 +93,7 @@
         rolespec_validate: false
 
 - name: The other servers, one host at a time
-  hosts: "all{{ ['standalone', 'application'] | select('in', groups) | map('regex_replace', '^', ':!') | join }}"
+  hosts: "all{{ ['standalone', 'application', '__left_out'] | select('in', groups) | map('regex_replace', '^', ':!') | join }}"
   gather_facts: false
   strategy: ansible.builtin.linear
   become: true
@@ -149,12 +144,25 @@
         tasks_from: check.yml
 
 - name: The step is done
-  hosts: "all{{ ['standalone', 'application'] | select('in', groups) | map('regex_replace', '^', ':!') | join }}"
+  hosts: "all{{ ['standalone', 'application', '__left_out'] | select('in', groups) | map('regex_replace', '^', ':!') | join }}"
   gather_facts: false
   strategy: ansible.builtin.linear
   become: true
   any_errors_fatal: true
   tasks:
+    - name: Leave the rotation open for the hosts that are down
+      when: cluster_plan.hosts_down | intersect(cluster_plan.managed_hosts) | length > 0
+      block:
+        - name: Explain how to complete the rotation
+          ansible.builtin.debug:
+            msg: >-
+              The running hosts have new certificates. To complete the rotation, run this playbook again when
+              {{ cluster_plan.hosts_down | join(', ') }} is back.
+          run_once: true
+
+        - name: End the play
+          ansible.builtin.meta: end_play
+
     - name: Record that the step is done
       ansible.builtin.include_role:
         name: holdfast.persistence.tls

@@ -10,11 +10,16 @@
 - name: One run at a time
   ansible.builtin.import_playbook: _common/lock.yml
 
+- name: Only prepare the rotation while a host is down
+  ansible.builtin.import_playbook: _rotate_passwords/prepare.yml
+
 - name: PostgreSQL, PgBouncer and etcd
   ansible.builtin.import_playbook: _rotate_passwords/postgresql.yml
+  when: groups['__left_out'] is not defined
 
 - name: Valkey
   ansible.builtin.import_playbook: _rotate_passwords/valkey.yml
+  when: groups['__left_out'] is not defined
 
 - name: Metrics are read with the new passwords
   ansible.builtin.import_playbook: _site/monitoring.yml

@@ -15,7 +15,7 @@
   ansible.builtin.import_playbook: _common/lock.yml
 
 - name: Check, choose, and shorten the stop
-  hosts: postgresql
+  hosts: "postgresql{{ ':!__left_out' if '__left_out' in groups else '' }}"
   gather_facts: false
   strategy: ansible.builtin.linear
   become: true
@@ -62,7 +62,7 @@
       when: "'delay_locks' in __switchover.steps"
 
 - name: Switch over while the pools are paused
-  hosts: postgresql:balancer
+  hosts: "postgresql:balancer{{ ':!__left_out' if '__left_out' in groups else '' }}"
   gather_facts: false
   strategy: ansible.builtin.linear
   become: true
@@ -128,7 +128,7 @@
       holdfast.persistence.patroni_cluster_info:
         wait: 10
         expect:
-          members: "{{ groups['postgresql'] }}"
+          members: "{{ groups['postgresql'] | reject('in', cluster_plan.hosts_down) }}"
         unit: patroni.service
       register: __switchover_after
       until: __switchover_after is succeeded or __switchover_after.unmet | default([]) | length == 0

@@ -1,7 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
 - name: Refuse while etcd takes no writes
-  hosts: "etcd{{ __left_out | default('') }}"
+  hosts: "etcd{{ ':!__left_out' if '__left_out' in groups else '' }}"
   gather_facts: false
   strategy: ansible.builtin.linear
   become: true

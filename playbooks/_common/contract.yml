@@ -5,6 +5,8 @@
   hosts: all
   gather_facts: false
   strategy: ansible.builtin.linear
+  become: true
+  any_errors_fatal: true
   tags: [always]
   tasks:
     - name: Refuse variables that are not known, and give the others their types
@@ -16,6 +18,19 @@
     - name: Keep the options for the plays
       ansible.builtin.set_fact:
         __options: "{{ __contract.options }}"
+      run_once: true
+
+    - name: Leave out the hosts that are down
+      ansible.builtin.add_host:
+        name: "{{ item }}"
+        groups: __left_out
+      loop: "{{ __contract.down }}"
+      changed_when: false
+
+    - name: Check that the host is reachable and belongs to this cluster
+      holdfast.persistence._identify:
+        peers: "{{ __contract.peers }}"
+      when: inventory_hostname in __contract.used
 
     # The preflight must see a malformed inventory first, and export_inventory.yml has none yet. A restore resolves it with the facts.
     - name: Resolve the inventory

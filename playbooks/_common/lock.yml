@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # One run at a time changes the cluster: three hosts at most note who works, and tell the second. A host that is lost notes nothing.
 - name: Refuse while another run changes the cluster
-  hosts: "{{ (groups['etcd'] | default(groups['all'], true))[:3] | join(':') }}{{ __left_out | default('') }}"
+  hosts: "{{ (groups['etcd'] | default(groups['all'], true))[:3] | join(':') }}{{ ':!__left_out' if '__left_out' in groups else '' }}"
   gather_facts: false
   become: true
   strategy: ansible.builtin.linear

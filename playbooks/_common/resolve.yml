@@ -1,7 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
 - name: Resolve the inventory with the facts of the preflight
-  hosts: "all{{ ['standalone', 'application'] | select('in', groups) | map('regex_replace', '^', ':!') | join }}"
+  hosts: "all{{ ['standalone', 'application', '__left_out'] | select('in', groups) | map('regex_replace', '^', ':!') | join }}"
   gather_facts: false
   strategy: ansible.builtin.linear
   become: true

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # `restorer` is a superuser that only a restore or an import has, on the primary for as long as that takes. __restorer: present, or absent.
 - name: Open or close PostgreSQL to the backup host
-  hosts: postgresql
+  hosts: "postgresql{{ ':!__left_out' if '__left_out' in groups else '' }}"
   gather_facts: false
   strategy: ansible.builtin.linear
   become: true

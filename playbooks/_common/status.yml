@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # The body of status.yml, check.yml and report.yml, which __playbook names. __report holds the options of the output.
 - name: Query hosts and engines
-  hosts: "all{{ ['standalone', 'application'] | select('in', groups) | map('regex_replace', '^', ':!') | join }}"
+  hosts: "all{{ ['standalone', 'application', '__left_out'] | select('in', groups) | map('regex_replace', '^', ':!') | join }}"
   gather_facts: false
   strategy: ansible.builtin.linear
   become: true

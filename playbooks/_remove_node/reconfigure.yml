@@ -2,6 +2,18 @@
 # SPDX-License-Identifier: Apache-2.0
 # The plays of site.yml leave remove_node_host out, and the others' configuration no longer names it (cluster_groups). Not where only one
 # tier was asked for: then the inventory still has the host, and the next site.yml follows.
+- name: Leave the removed host out of the remaining plays
+  hosts: all
+  gather_facts: false
+  strategy: ansible.builtin.linear
+  tags: [always]
+  tasks:
+    - name: Leave out the removed host
+      ansible.builtin.add_host:
+        name: "{{ __options.remove_node_host }}"
+        groups: __left_out
+      changed_when: false
+
 - name: Certificates and rules of the network
   ansible.builtin.import_playbook: ../_site/host.yml
 

@@ -1,7 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
 - name: Find the hosts whose address has changed
-  hosts: "all{{ ['standalone', 'application'] | select('in', groups) | map('regex_replace', '^', ':!') | join }}"
+  hosts: "all{{ ['standalone', 'application', '__left_out'] | select('in', groups) | map('regex_replace', '^', ':!') | join }}"
   gather_facts: false
   strategy: ansible.builtin.linear
   any_errors_fatal: true

@@ -1,7 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
 - name: Back up the restored cluster
-  hosts: "backup:postgresql{{ __left_out | default('') }}"
+  hosts: "backup:postgresql{{ ':!__left_out' if '__left_out' in groups else '' }}"
   gather_facts: false
   strategy: ansible.builtin.linear
   become: true

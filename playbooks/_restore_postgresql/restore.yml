@@ -3,7 +3,7 @@
 # The state machine in pgbackrest/steps.py decides which host runs which step. The tasks below follow its order.
 # __restore_clone: the options of the module that make the restore a clone.
 - name: Restore PostgreSQL
-  hosts: "postgresql{{ __left_out | default('') }}"
+  hosts: "postgresql{{ ':!__left_out' if '__left_out' in groups else '' }}"
   gather_facts: false
   strategy: ansible.builtin.linear
   become: true
@@ -35,10 +35,8 @@
             message: "This playbook replaces all PostgreSQL data of the cluster. To continue, add -e confirm_restore={{ cluster_plan.name }}."
           - valid: "{{ not __options.restore_delta or __options.confirm_no_rollback == cluster_plan.name or ansible_check_mode }}"
             message: "A delta restore overwrites the data, so there is no rollback. To continue, add -e confirm_no_rollback={{ cluster_plan.name }}."
-          - valid: "{{ cluster_plan.hosts_down | difference(groups['all']) | length == 0 }}"
-            message: "Unknown host in cluster_hosts_down: {{ cluster_plan.hosts_down | difference(groups['all']) | join(', ') }}."
-          - valid: "{{ __restore_absent | difference(cluster_plan.hosts_down) | length == 0 }}"
-            message: "A restore needs {{ __restore_absent | join(', ') }}. Remove --limit, or list hosts that are powered off in cluster_hosts_down."
+          - valid: "{{ not cluster_plan.pgbackrest.all_down or __options.restore_action != 'restore' }}"
+            message: Every backup repository is on a host in cluster_hosts_down. Start the backup host first.
           - valid: "{{ not __options.restore_flush_valkey or cluster_plan.valkey.nodes | length > 0 }}"
             message: restore_flush_valkey is true, but the group valkey has no host. Remove the option.
 
@@ -48,7 +46,7 @@
         - name: Find a reachable Valkey host
           ansible.builtin.include_tasks: ../_common/tasks/find_host.yml
           vars:
-            __find_among: "{{ groups['valkey'] }}"
+            __find_among: "{{ groups['valkey'] | reject('in', cluster_plan.hosts_down) }}"
 
         # Ansible also evaluates delegate_to for a skipped task.
         - name: Check that every Valkey primary answers
@@ -147,6 +145,18 @@
 
             - name: Enable Patroni and wait for the primary
               ansible.builtin.include_tasks: ../_common/tasks/start_member.yml
+
+        # A replica that crashed can replay its old WAL beyond the recovery target before Patroni notices that it has diverged.
+        - name: Record the members that site.yml must clone again
+          ansible.builtin.file:
+            path: "{{ cluster_plan.secrets_dir }}/missed-restore/{{ item }}"
+            state: directory
+            mode: "0700"
+          loop: "{{ __restore_absent if __options.restore_action == 'restore' else [] }}"
+          delegate_to: localhost
+          vars:
+            ansible_become: false
+          run_once: true
 
         - name: Set the data of the replicas aside
           holdfast.persistence._pgbackrest_restore:

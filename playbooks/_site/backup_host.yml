@@ -3,7 +3,7 @@
 # pgBackRest's configuration and servers, on the PostgreSQL hosts and on the hosts of the group `backup`.
 # Before PostgreSQL: the first WAL segment already finds its way. Does nothing where no repository is declared.
 - name: Where backups and WAL go
-  hosts: "postgresql:backup{{ __left_out | default('') }}"
+  hosts: "postgresql:backup{{ ':!__left_out' if '__left_out' in groups else '' }}"
   gather_facts: false
   strategy: ansible.builtin.linear
   become: true

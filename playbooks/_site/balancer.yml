@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Applications connect to PgBouncer, which pools in front of HAProxy, which finds the primary.
 - name: Route and pool connections, hold the virtual address
-  hosts: "balancer{{ __left_out | default('') }}"
+  hosts: "balancer{{ ':!__left_out' if '__left_out' in groups else '' }}"
   gather_facts: false
   strategy: ansible.builtin.linear
   become: true
@@ -21,7 +21,7 @@
 
 # After the pools, which are told of a change: on a new cluster there were none when the databases were made.
 - name: Keep the settings of databases and users as declared
-  hosts: "postgresql{{ __left_out | default('') }}"
+  hosts: "postgresql{{ ':!__left_out' if '__left_out' in groups else '' }}"
   gather_facts: false
   strategy: ansible.builtin.linear
   become: true

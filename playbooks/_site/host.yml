@@ -1,8 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
 - name: Packages, kernel, time and certificates
-  hosts: "all{{ ['standalone', 'application'] | select('in', groups) | map('regex_replace', '^', ':!') | join }}\
-    {{ __left_out | default('') }}"
+  hosts: "all{{ ['standalone', 'application', '__left_out'] | select('in', groups) | map('regex_replace', '^', ':!') | join }}"
   gather_facts: false
   strategy: ansible.builtin.linear
   become: true

@@ -1,7 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
 - name: PostgreSQL under Patroni
-  hosts: "postgresql{{ __left_out | default('') }}"
+  hosts: "postgresql{{ ':!__left_out' if '__left_out' in groups else '' }}"
   gather_facts: false
   strategy: ansible.builtin.linear
   become: true

@@ -3,7 +3,7 @@
 # The hosts know with which secrets and at which addresses the cluster was set up, so that preflight refuses a controller without one of
 # the secrets, and an inventory with another address.
 - name: Remember secrets and addresses
-  hosts: "all{{ ['standalone', 'application'] | select('in', groups) | map('regex_replace', '^', ':!') | join }}{{ __left_out | default('') }}"
+  hosts: "all{{ ['standalone', 'application', '__left_out'] | select('in', groups) | map('regex_replace', '^', ':!') | join }}"
   gather_facts: false
   become: true
   strategy: ansible.builtin.linear

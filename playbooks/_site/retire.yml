@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # What applications had that are no longer in the inventory: login, password and certificate, never data. Only a run of everything does it.
 - name: Take users and certificates of applications away that are gone
-  hosts: "postgresql:valkey{{ __left_out | default('') }}"
+  hosts: "postgresql:valkey{{ ':!__left_out' if '__left_out' in groups else '' }}"
   gather_facts: false
   strategy: ansible.builtin.linear
   become: true

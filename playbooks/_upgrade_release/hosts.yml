@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # __release_hosts: the hosts that go, in this order. All hosts walk through the steps of each together; its own host acts.
 - name: Bring hosts to the next release, one after the other
-  hosts: "all{{ ['standalone', 'application'] | select('in', groups) | map('regex_replace', '^', ':!') | join }}"
+  hosts: "all{{ ['standalone', 'application', '__left_out'] | select('in', groups) | map('regex_replace', '^', ':!') | join }}"
   gather_facts: false
   strategy: ansible.builtin.linear
   become: true

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # __release, the same on every host: `first`, the hosts that go before another member leads PostgreSQL, and `last`, the one that led.
 - name: Plan the way to the next release
-  hosts: "all{{ ['standalone', 'application'] | select('in', groups) | map('regex_replace', '^', ':!') | join }}"
+  hosts: "all{{ ['standalone', 'application', '__left_out'] | select('in', groups) | map('regex_replace', '^', ':!') | join }}"
   gather_facts: false
   strategy: ansible.builtin.linear
   become: true

@@ -3,7 +3,7 @@
 # The apt of a killed run may still work, and a host that lost its power has packages that are half installed. Until they are whole, programs
 # such as openssl don't start, and nothing else can be asked of the host. Commands, since Ansible's module for apt needs such packages, too.
 - name: Finish the packages of an interrupted upgrade
-  hosts: "all{{ ['standalone', 'application'] | select('in', groups) | map('regex_replace', '^', ':!') | join }}"
+  hosts: "all{{ ['standalone', 'application', '__left_out'] | select('in', groups) | map('regex_replace', '^', ':!') | join }}"
   gather_facts: false
   strategy: ansible.builtin.linear
   become: true

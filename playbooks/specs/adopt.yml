@@ -22,3 +22,4 @@ argument_specs:
         default: []
 # Playbooks that this one runs, whose variables it takes as well.
 includes: [site]
+hosts: {uses: [all], requires: [all]}

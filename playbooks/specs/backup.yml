@@ -34,3 +34,4 @@ renamed:
   set_upload: backup_upload
 # Groups without whose hosts it would do nothing: one of each list.
 needs: [[backup, postgresql]]
+hosts: {uses: [backup, postgresql], requires: [first backup host], limit: any}

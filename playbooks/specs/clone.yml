@@ -38,3 +38,4 @@ argument_specs:
           query: {description: One or more statements., type: str, required: true}
 includes: [restore_postgresql, site]
 needs: [[postgresql]]
+hosts: {uses: [all], requires: [all]}

@@ -9,3 +9,4 @@ argument_specs:
       recovery_valkey: {description: Whether Valkey is restored from its last backup instead of starting empty., type: bool, default: true}
 includes: [recovery_kit, restore_postgresql, site]
 needs: [[postgresql]]
+hosts: {uses: [all], requires: [all]}

@@ -76,3 +76,4 @@ argument_specs:
         default: replica
 # Groups without whose hosts it would do nothing: one of each list.
 needs: [[backup], [postgresql]]
+hosts: {uses: [first backup host], requires: [first backup host]}

@@ -39,3 +39,4 @@ argument_specs:
         type: str
         default: ""
         no_log: true
+hosts: {requires: [all]}

@@ -21,3 +21,4 @@ argument_specs:
         default: 60
 # Groups without whose hosts it would do nothing: one of each list.
 needs: [[postgresql]]
+hosts: {uses: [etcd, postgresql], requires: [etcd quorum]}

@@ -8,3 +8,4 @@ argument_specs:
     options: {}
 # Groups without whose hosts it would do nothing: one of each list.
 needs: [[etcd]]
+hosts: {uses: [etcd], requires: [etcd]}

@@ -29,3 +29,4 @@ target:
     balancer: [balancer, haproxy, pgbouncer]
     valkey: [valkey]
     backup: [pgbackrest]
+hosts: {uses: [all], requires: [all]}

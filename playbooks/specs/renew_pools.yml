@@ -16,3 +16,4 @@ argument_specs:
         default: 30
 # Groups without whose hosts it would do nothing: one of each list.
 needs: [[balancer]]
+hosts: {uses: [balancer], limit: any}

@@ -18,3 +18,4 @@ renamed:
   drill_engines: restore_drill_engines
 # Groups without whose hosts it would do nothing: one of each list.
 needs: [[backup]]
+hosts: {uses: [first backup host], requires: [first backup host]}

@@ -69,3 +69,4 @@ argument_specs:
         default: 3600
 # Groups without whose hosts it would do nothing: one of each list.
 needs: [[backup], [postgresql]]
+hosts: {uses: [first backup host, postgresql], requires: [first backup host]}

@@ -72,3 +72,4 @@ renamed:
   restore_set: restore_label
 # Groups without whose hosts it would do nothing: one of each list.
 needs: [[postgresql]]
+hosts: {uses: [postgresql, backup], requires: [etcd quorum]}

@@ -18,3 +18,4 @@ argument_specs:
 tags: [monitoring, postgresql, valkey]
 # Groups without whose hosts it would do nothing: one of each list.
 needs: [[postgresql, valkey]]
+hosts: {uses: [all], requires: [etcd quorum]}

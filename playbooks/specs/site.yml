@@ -27,3 +27,4 @@ argument_specs:
         default: 7
 # What --tags may name.
 tags: [backup, etcd, haproxy, host, monitoring, patroni, pgbackrest, pgbouncer, tls, valkey]
+hosts: {uses: [all], requires: [etcd quorum], limit: running}

@@ -35,10 +35,7 @@ argument_specs:
         description: After how many seconds pools resume whatever happens.
         type: int
         default: 15
-      switchover_ignored_balancers:
-        description: Balancers that are gone for good.
-        type: list
-        elements: str
-        default: []
+renamed: {switchover_ignored_balancers: cluster_hosts_down}
 # Groups without whose hosts it would do nothing: one of each list.
 needs: [[postgresql]]
+hosts: {uses: [etcd, postgresql, balancer], requires: [etcd quorum]}

@@ -17,3 +17,4 @@ includes: [switchover]
 tags: [balancer, etcd, patroni, pgbackrest, valkey]
 # Groups without whose hosts it would do nothing: one of each list.
 needs: [[etcd, postgresql, balancer, backup, valkey]]
+hosts: {uses: [etcd, postgresql, balancer, valkey, backup], requires: [etcd, postgresql, balancer, valkey, backup]}

@@ -69,3 +69,4 @@ argument_specs:
         default: 5
 # Groups without whose hosts it would do nothing: one of each list.
 needs: [[postgresql]]
+hosts: {uses: [all], requires: [all]}

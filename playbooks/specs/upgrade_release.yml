@@ -23,3 +23,4 @@ argument_specs:
 includes: [site, switchover]
 # Groups without whose hosts it would do nothing: one of each list.
 needs: [[etcd, postgresql, balancer, backup, valkey]]
+hosts: {uses: [all], requires: [all]}

@@ -22,6 +22,7 @@ from ..module_utils.refusal import Refusal
 from ..modules._contract import DOCUMENTATION
 from ..plugin_utils import templates
 from ..plugin_utils.arguments import documented
+from ..plugin_utils.contract import hosts as policies
 from ..plugin_utils.contract import model, names, usage, values
 from ..plugin_utils.model import definitions
 from ..plugin_utils.preflight import typed, variables
@@ -63,12 +64,6 @@ class ActionModule(ActionBase):
         faults = [
             *names.refusals(given, ran, contracts, roles, mine),
             *names.unknown_tags(tags, ran, contracts),
-            *names.missing_hosts(contracts[playbook], task_vars["ansible_play_hosts_all"], task_vars["groups"]),
-            *names.idle_tags(
-                context.CLIARGS.get("tags") or () if ran else (),
-                task_vars["ansible_play_hosts_all"],
-                task_vars["groups"],
-            ),
             *as_text(given, roles),
         ]
         chosen = {}
@@ -80,6 +75,18 @@ class ActionModule(ActionBase):
         if target := contracts[playbook].target:
             host, selected = chosen.get(target["option"], ""), task_vars["ansible_run_tags"]
             faults += names.wrong_target(contracts[playbook], host, selected, task_vars["groups"])
+        try:
+            down = hosts_down(hosts)
+        except Refusal as error:
+            return {**result, "failed": True, "msg": f"Nothing was changed. {error}."}
+        policy, groups, selected = contracts[playbook].hosts, task_vars["groups"], task_vars["ansible_play_hosts_all"]
+        # The host that remove_node.yml gives up is not required, whether or not it is listed.
+        lost = [chosen["remove_node_host"]] if chosen.get("remove_node_dead") else []
+        running = [name for name in selected if name not in (*down, *lost)]
+        faults += [*policies.problems(playbook, policy, groups, [*selected, *lost], sorted({*down} - {*lost}))] or [
+            *names.missing_hosts(contracts[playbook], running, groups),
+            *names.idle_tags(context.CLIARGS.get("tags") or () if ran else (), running, groups),
+        ]
         for name in DEPRECATED:
             if name in options and by_host(name, hosts):
                 DISPLAY.deprecated(
@@ -92,7 +99,19 @@ class ActionModule(ActionBase):
             return {**result, "failed": True, "msg": "Nothing was done: help=true only prints what is above."}
         if faults:
             return {**result, "failed": True, "msg": f"Nothing was changed. {'; '.join(faults)}."}
-        return {**result, "changed": False, "options": {**task_vars.get("__options", {}), **chosen}}
+        if down:
+            steps = policies.postponed(groups, down) if policy.limit == "running" else []
+            left_out = "; ".join([f"{', '.join(down)} (cluster_hosts_down)", *steps])
+            DISPLAY.warning(f"Leaving out {left_out}. Run site.yml when a host is back.")
+        used = [name for name in policies.select(policy.uses, groups) if name not in (*down, *lost)]
+        return {
+            **result,
+            "changed": False,
+            "options": {**task_vars.get("__options", {}), **chosen},
+            "down": [*down, *lost],
+            "used": used,
+            "peers": [name for name in used if name not in selected and policy.limit == "running"],
+        }
 
     @staticmethod
     def _chosen(name, option, hosts):
@@ -100,6 +119,17 @@ class ActionModule(ActionBase):
         found = by_host(name, hosts)
         value = values.one(name, found) if found else None
         return option.get("default") if value is None else values.cast(name, value, option)
+
+
+def hosts_down(hosts):
+    """Return cluster_hosts_down. Raises Refusal unless it is the same list of names for every host."""
+    found = by_host("cluster_hosts_down", hosts)
+    first, *others = (found.get(name, []) for name in hosts)
+    if not isinstance(first, list) or not all(isinstance(name, str) for name in first):
+        raise Refusal(f"cluster_hosts_down is {first!r}", "Expected a list, as in -e '{cluster_hosts_down: [node2]}'")
+    if any(other != first for other in others):
+        raise Refusal("cluster_hosts_down differs between hosts", "Set it for the group all, or with --extra-vars")
+    return first
 
 
 def by_host(name, hosts):

@@ -43,7 +43,9 @@ class ActionModule(ActionBase):
         result = super().run(tmp, task_vars)
         _spec, options = self.validate_argument_spec(documented(DOCUMENTATION))
         plan = plain(task_vars["cluster_plan"])
-        hosts = [task_vars["hostvars"].raw_get(name) for name in plan["addresses"]]
+        plan["addresses"] = {name: one for name, one in plan["addresses"].items() if name in plan["managed_hosts"]}
+        down = {"__status": {"errors": ["listed in cluster_hosts_down"]}}
+        hosts = [down if name in plan["hosts_down"] else task_vars["hostvars"].raw_get(name) for name in plan["addresses"]]
         answers = model.by_question(
             *([plain(host.get(name, {})) for host in hosts] for name in ("__status", "__status_again"))
         )

@@ -56,4 +56,22 @@ options:
   type: dict
   returned: success
   sample: {switchover_candidate: node2, switchover_hold: 15}
+down:
+  description: The hosts to leave out.
+  type: list
+  elements: str
+  returned: success
+  sample: [node2]
+used:
+  description: The hosts that the playbook works on.
+  type: list
+  elements: str
+  returned: success
+  sample: [node1, node3]
+peers:
+  description: The hosts outside C(--limit) that must be running.
+  type: list
+  elements: str
+  returned: success
+  sample: [node3]
 """

@@ -87,6 +87,7 @@ missing:
 
 from ansible.module_utils.basic import AnsibleModule
 
+from ..module_utils.pgbackrest.members import reachable_only
 from ..module_utils.pgbackrest.repository import Stanza, parse
 from ..module_utils.postgresql.sql import PSQL_OPTIONS
 from ..module_utils.refusal import Refusal
@@ -121,7 +122,7 @@ def is_replica(module: AnsibleModule) -> bool:
 
 def create(module: AnsibleModule, stanza: Stanza) -> list[str]:
     """Create or upgrade the stanza; return what was done. Failure ends the module."""
-    code, out, err = pgbackrest(module, "--log-level-console=warn", "stanza-create")
+    code, out, err = pgbackrest(module, "--log-level-console=warn", *reachable_only(), "stanza-create")
     text = f"{out}\n{err}".strip()
     if not code:
         return ["create"] if stanza.missing else []
@@ -136,7 +137,7 @@ def create(module: AnsibleModule, stanza: Stanza) -> list[str]:
             "with restore_postgresql.yml, choose another cluster_name or repository path, or keep this cluster with "
             f"site.yml -e confirm_new_cluster={module.params['stanza']}. pgBackRest reported: {text}"
         )
-    code, out, err = pgbackrest(module, "--log-level-console=warn", "stanza-upgrade")
+    code, out, err = pgbackrest(module, "--log-level-console=warn", *reachable_only(), "stanza-upgrade")
     if code:
         module.fail_json(msg=f"The stanza could not be upgraded: {out.strip()} {err.strip()}")
     return ["upgrade"]

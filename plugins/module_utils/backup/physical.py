@@ -11,6 +11,7 @@ from typing import Any
 
 from ..files.rights import rights_of_user
 from ..pgbackrest import catalog, recovery
+from ..pgbackrest.members import reachable_only
 from ..pgbackrest.repository import Backup, Stanza
 from ..progress.command import run_program
 from ..progress.work import SELF_EXPLANATORY
@@ -86,8 +87,10 @@ def _backup(context: Context, repository: Mapping[str, Any], kind: str) -> Backu
         options.append(f"--annotation=set={context.set}")
     for attempt in range(1, ATTEMPTS + 1):
         leader = _leader(context)
+        with rights_of_user("postgres"):
+            members = reachable_only()
         try:
-            command(context, [*options, SELF_EXPLANATORY, "backup"], progress=f"Backing up to {repository['name']}")
+            command(context, [*options, *members, SELF_EXPLANATORY, "backup"], progress=f"Backing up to {repository['name']}")
             break
         except Refusal:
             # A failover in between ends a backup. Where the cluster has another leader now, it begins anew there.

@@ -3,7 +3,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from typing import Any
 
 Entry = Mapping[str, Any]
@@ -36,3 +36,17 @@ def environment(entries: Iterable[Entry], **options: object) -> dict[str, str]:
             own |= {"cipher-type": "aes-256-cbc", "cipher-pass": entry["passphrase"]}
         options |= {f"repo{entry['number']}-{name}": value for name, value in (own | entry.get("options", {})).items()}
     return {f"PGBACKREST_{name.upper().replace('-', '_')}": str(value) for name, value in options.items()}
+
+
+def without(members: Mapping[int, Mapping[str, str]], down: Collection[int]) -> list[str]:
+    """Return the command-line options that leave PostgreSQL hosts out. The others move up, because pg1 is mandatory.
+
+    members has the options pgN-NAME of the configuration file, by N and NAME.
+    """
+    running = [options for number, options in members.items() if number not in down]
+    arguments: list[str] = []
+    for position, (number, old) in enumerate(members.items() if running else ()):
+        new = running[position] if position < len(running) else {}
+        arguments += [f"--pg{number}-{name}={value}" for name, value in new.items() if old.get(name) != value]
+        arguments += [f"--reset-pg{number}-{name}" for name in old if name not in new]
+    return arguments

@@ -7,6 +7,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
+from .hosts import Policy
+
 # Every playbook has it.
 HELP = "help"
 
@@ -28,6 +30,7 @@ class Contract:
     tags: frozenset[str]
     needs: tuple[tuple[str, ...], ...]
     target: Mapping[str, Any]
+    hosts: Policy
 
     @property
     def names(self) -> frozenset[str]:
@@ -51,6 +54,7 @@ def read(playbook: str, content: Mapping[str, Any]) -> Contract:
         tags=frozenset(content.get("tags", ())),
         needs=tuple(map(tuple, content.get("needs", ()))),
         target=content.get("target", {}),
+        hosts=Policy(**content.get("hosts", {})),
     )
 
 

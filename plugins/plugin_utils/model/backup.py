@@ -63,18 +63,23 @@ def pgbackrest_plan(cluster: Cluster, host: Host) -> Plan:
     # On a member, the role patroni updates PostgreSQL. A backup host has its servers only for drills.
     sets = ["pgbackrest", *only(not host.runs("postgresql"), "backup", "backup_postgresql", "backup_valkey", "offsite")]
     directories = unique(entry["path"] for entry in listed if entry["direct"] and entry["type"] in LOCAL_TYPES)
-    down = set(host["cluster_hosts_down"]).intersection(cluster.group("postgresql"))
+    down = [entry["name"] for entry in listed if entry["host"] in host["cluster_hosts_down"]]
+    # pgBackRest creates and checks the stanza in all of a host's repositories at once. Only members use those of other hosts.
+    available = host.archiving and not (down and host.runs("postgresql"))
     return {
         "repositories": [_without_secrets(entry) for entry in listed],
         "own_repositories": own,
         "directories": [{"path": path, "owner": "postgres", "mode": "0750"} for path in directories],
         "sources": sources,
+        "without_down": _without_down(host, sources),
         # The TLS server does not start without an authorized client.
         "peers": sorted({*cluster.group("postgresql"), *cluster.group("backup")} - {host.name}) or [host.name],
         "standby_option": standby[host["pgbackrest_backup_standby"]] if len(sources) > 1 else "n",
         "packages": [name for one in sets for name in platform["packages"][one]],
+        "available": available,
+        "all_down": bool(down) and len(down) == len(listed),
         # A host that takes backups checks every member.
-        "can_check": host.archiving and (not down if own else host.runs("postgresql")),
+        "can_check": available and (not cluster.down(host, "postgresql") if own else host.runs("postgresql")),
         # Patroni calls this path (create_replica_methods).
         "programs": [
             host.program(
@@ -85,6 +90,14 @@ def pgbackrest_plan(cluster: Cluster, host: Host) -> Plan:
             )
         ],
     }
+
+
+def _without_down(host: Host, sources: list[str]) -> list[str]:
+    """Return the options with which a backup does not wait for hosts that are down. Only the address differs between hosts."""
+    same = ("host-type", "host-port", "host-ca-file", "host-cert-file", "host-key-file", "path", "port", "socket-path")
+    numbered = dict(enumerate(sources, 1))
+    members = {number: {"host": host["cluster_addresses"][name], **dict.fromkeys(same, "")} for number, name in numbered.items()}
+    return access.without(members, [number for number, name in numbered.items() if name in host["cluster_hosts_down"]])
 
 
 def plan(cluster: Cluster, host: Host) -> Plan:

@@ -255,6 +255,10 @@ class Cluster:
         """Return the members of a group, which need not exist."""
         return list(self.groups.get(name, ()))
 
+    def down(self, host: Host, group: str) -> list[str]:
+        """Return the members of a group that are in cluster_hosts_down."""
+        return [name for name in self.group(group) if name in host["cluster_hosts_down"]]
+
     @cached_property
     def managed(self) -> list[str]:
         """The hosts that the collection configures."""

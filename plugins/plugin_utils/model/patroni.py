@@ -348,7 +348,7 @@ def _objects(cluster: Cluster, host: Host) -> Plan:
         "database_settings": [_pick(one, "name", "settings") for one in databases if "settings" in one],
         "role_settings": _role_settings(host),
         "pools": {
-            "hosts": cluster.addresses(host, "balancer"),
+            "hosts": {name: one for name, one in cluster.addresses(host, "balancer").items() if name not in host["cluster_hosts_down"]},
             "port": host.ports["pgbouncer"],
             **host.client_tls("postgresql"),
         },

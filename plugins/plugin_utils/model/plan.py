@@ -51,6 +51,7 @@ def plan(cluster: Cluster, host: Host, options: Options, applications: Sequence[
         **({"platform": host["cluster_platform"], "release": host.facts.release} if host.facts else {}),
         "releases": list(host["cluster_platforms"]),
         "groups": {name: cluster.group(name) for name in ("all", *GROUPS)},
+        "down": {name: cluster.down(host, name) for name in ("all", *GROUPS)},
         "managed_hosts": cluster.managed,
         "group_addresses": {name: cluster.addresses(host, name) for name in GROUPS},
         "former_addresses": cluster.former_addresses,

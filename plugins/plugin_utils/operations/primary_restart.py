@@ -18,7 +18,7 @@ def decide(run: Run, host: str) -> dict[str, Any]:
     cluster = run.first("__patroni_now", "leader")
     leader, operation = cluster.get("leader", ""), "upgrade" if "upgrade_hold" in run.options else "switchover"
     wanted = leader in cluster.get("pending_restart", ()) and not run.check_mode
-    balancers = [name for name in run.balancers if name not in run.options.get("switchover_ignored_balancers", ())]
+    balancers = run.balancers
     paused = [name for name in balancers if "pause" in run.of(name, "pause")]
     return {
         "steps": steps(

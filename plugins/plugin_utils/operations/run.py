@@ -28,8 +28,8 @@ class Run:
 
     @property
     def balancers(self) -> list[str]:
-        """The hosts that run PgBouncer."""
-        return list(self.groups.get("balancer", ()))
+        """The hosts that run PgBouncer, without those that are down."""
+        return [name for name in self.groups.get("balancer", ()) if name not in self.groups.get("__left_out", ())]
 
     @property
     def managed(self) -> list[str]:

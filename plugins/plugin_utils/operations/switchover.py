@@ -17,7 +17,7 @@ def decide(run: Run, host: str) -> dict[str, Any]:
     """Return the steps that a host takes next, and the values that they need."""
     plan = run.first("plan", "leader")
     old, new = plan.get("previous_leader", ""), plan.get("leader", "")
-    balancers = [name for name in run.balancers if name not in run.options["switchover_ignored_balancers"]]
+    balancers = run.balancers
     reachable = [name for name in balancers if "pools" in run.of(name, "pools")]
     armed = [name for name in balancers if "pause" in run.of(name, "armed")]
     wanted, done = old != new and not run.check_mode, run.of(old, "done").get("seconds", 0) > 0
@@ -50,7 +50,7 @@ def _announcement(run: Run, plan: Result) -> str:
         f"{old} is already the leader: nothing to do." if old == new else f"Switchover from {old} to {new}.",
         old != new
         and not run.balancers
-        and "No host is in the group balancer, so connections to the old leader will break.",
+        and "No host of the group balancer is running, so connections to the old leader will break.",
         "; ".join(f"{name} {reason}" for name, reason in plan.get("unfit", {}).items()),
     )
 
@@ -65,7 +65,7 @@ def _failure(old: str, new: str, balancers: list[str], armed: list[str]) -> str:
     return (
         f"{old} is still the leader, and the pools have resumed. Only {len(armed)} of {len(balancers)} balancers were ready"
         f" ({', '.join(balancers)}); see the errors above."
-        """ To exclude a balancer that is permanently down, use -e '{"switchover_ignored_balancers": ["NAME"]}'."""
+        " To leave out a balancer that is down, list it in cluster_hosts_down."
     )
 
 

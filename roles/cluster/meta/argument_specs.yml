@@ -74,7 +74,7 @@ argument_specs:
         type: str
         default: ""
       cluster_hosts_down:
-        description: Hosts that are powered off. C(restore_postgresql.yml) leaves them out.
+        description: Hosts that are down. Every playbook leaves them out, or stops if it needs them. They remain members of the cluster.
         type: list
         elements: str
         default: []

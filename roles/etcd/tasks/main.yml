@@ -35,7 +35,7 @@
   holdfast.persistence._service:
     units: "{{ __etcd_configured.deferred }}"
   throttle: 1
-  when: __etcd_configured.deferred | length > 0
+  when: __etcd_configured.deferred | length > 0 and cluster_plan.down.etcd | length == 0
 
 - name: Manage users and permissions
   ansible.builtin.import_tasks: access.yml

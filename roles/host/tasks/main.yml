@@ -15,6 +15,7 @@
 - name: Configure the host
   holdfast.persistence._service:
     files:
+      - {path: /etc/holdfast/cluster-name, lines: ["{{ cluster_plan.name }}"]}
       - {path: "{{ __host_firewall_rules }}", template: firewall.nft.j2, only_if: &rules "{{ cluster_plan.host.has_rules }}"}
       - {path: "{{ __host_firewall_unit }}", template: holdfast-firewall.service.j2, only_if: *rules}
       - {path: "{{ __host_firewall_stands }}", src: firewall-stands, mode: "0755", only_if: *rules}

@@ -4,6 +4,10 @@
   ansible.builtin.include_tasks: repair.yml
   when: __patroni_data.state == 'running' and not __patroni_validated.checked
 
+- name: cluster | Replace the data of a member that was down during a restore
+  ansible.builtin.include_tasks: reinitialize.yml
+  when: (cluster_plan.secrets_dir ~ '/missed-restore/' ~ inventory_hostname) | expanduser is directory
+
 - name: cluster | Wait until the member is running
   holdfast.persistence.patroni_cluster_info:
     wait: "{{ cluster_plan.patroni.start_timeout }}"

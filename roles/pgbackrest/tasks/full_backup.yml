@@ -17,7 +17,7 @@
     cmd: >-
       runuser --user postgres -- pgbackrest --stanza={{ cluster_plan.name | quote }} --repo={{ item }} --type=full
       {{ '--expire-auto --repo{0}-retention-full=1 --repo{0}-retention-full-type=count'.format(item) if __pgbackrest_expire_others is defined else '' }}
-      backup
+      {{ cluster_plan.pgbackrest.without_down | map('quote') | join(' ') }} backup
     # The user postgres can't enter root's home, where the connection starts.
     chdir: /
   loop: "{{ cluster_plan.pgbackrest.own_repositories }}"

@@ -14,7 +14,7 @@
     primary_only: "{{ 'postgresql' in group_names }}"
   # pgBackRest locks the stanza on every host that it contacts.
   throttle: 1
-  when: cluster_plan.archiving and cluster_plan.pgbackrest.own_repositories | length > 0
+  when: cluster_plan.pgbackrest.available and cluster_plan.pgbackrest.own_repositories | length > 0
 
 - name: stanza | Verify archiving
   ansible.builtin.import_tasks: verify.yml

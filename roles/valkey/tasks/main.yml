@@ -20,13 +20,14 @@
   register: __valkey_cluster
   # Two planners would undo each other's slot migrations.
   run_once: true
-  when: not ansible_check_mode or __valkey_configured.running
+  when: (not ansible_check_mode or __valkey_configured.running) and cluster_plan.down.valkey | length == 0
 
 - name: Plan the restarts of instances with pending settings
   ansible.builtin.set_fact:
     __valkey_restart_steps: >-
       {{ __valkey_cluster.nodes | default([]) | holdfast.persistence._valkey_restart_order(
-           dict(ansible_play_hosts | zip(ansible_play_hosts | map('extract', hostvars) | map(attribute='__valkey_configured.instances', default=[])))) }}
+           dict(ansible_play_hosts | zip(ansible_play_hosts | map('extract', hostvars) | map(attribute='__valkey_configured.instances', default=[]))))
+         if cluster_plan.down.valkey | length == 0 else [] }}
   run_once: true
 
 - name: Restart instances with pending settings

@@ -63,7 +63,7 @@ def test_plays_go_in_lock_step(play: Play, path: Path) -> None:
 @pytest.mark.parametrize(("play", "path"), [case for case in PLAYS if str(case.values[0]["hosts"]).startswith("all{{")])
 def test_a_play_for_all_hosts_leaves_out_those_that_are_not_ours(play: Play, path: Path) -> None:
     """They are in the groups standalone and application (docs/discovery.md)."""
-    assert play["hosts"].startswith("all{{ ['standalone', 'application'] | select('in', groups) | map("), path
+    assert play["hosts"].startswith("all{{ ['standalone', 'application', '__left_out'] | select('in', groups) | map("), path
 
 
 def tells_secrets(task: Task, around: object) -> bool:
@@ -198,15 +198,15 @@ def test_conditions_are_expressions(path: Path) -> None:
 
 # Hosts that the inventory names and no tier touches: a server that adopt.yml takes over, and machines that applications alone run on.
 STRANGERS = {"standalone", "application"}
-# It reads a cluster that others made, whose hosts the operator names for that.
-READS_OTHERS = "export_inventory.yml"
+# The first reads a cluster that others deployed. The second selects hosts by the playbook's specification.
+READS_OTHERS = ("export_inventory.yml", "contract.yml")
 
 
 @pytest.mark.parametrize(("play", "path"), PLAYS)
 def test_hosts_of_others_are_left_alone(play: Play, path: Path) -> None:
     """A play that reaches all hosts leaves out those that are not the cluster's."""
     if (
-        path.name != READS_OTHERS
+        path.name not in READS_OTHERS
         and play["hosts"].startswith("all")
         and any(runs_on_hosts(task) for task in tasks_of(play, path))
     ):

@@ -1,0 +1,64 @@
+---
+# SPDX-License-Identifier: Apache-2.0
+# A host that returns must be able to log in with the old passwords, and PostgreSQL has only one for each user.
+- name: Prepare new passwords while a host is down
+  hosts: "{{ 'etcd:postgresql:valkey:!__left_out' if '__left_out' in groups else '!all' }}"
+  gather_facts: false
+  strategy: ansible.builtin.linear
+  become: true
+  any_errors_fatal: true
+  tasks:
+    - name: Require all hosts to finish a rotation
+      ansible.builtin.assert:
+        that: not __options.rotate_passwords_finish
+        fail_msg: >-
+          Nothing was changed. {{ cluster_plan.hosts_down | join(', ') }} (cluster_hosts_down) may still use the old passwords.
+          Start or replace the host, and run this playbook without rotate_passwords_finish first.
+        quiet: true
+      run_once: true
+      tags: [always]
+
+    - name: Gather facts
+      ansible.builtin.import_role:
+        name: holdfast.persistence.cluster
+        rolespec_validate: false
+
+    - name: Generate the new passwords of PostgreSQL and etcd
+      holdfast.persistence._password_rotation:
+        engine: patroni
+        step: begin
+      throttle: 1
+      when: "'postgresql' in group_names"
+      tags: [postgresql]
+
+    - name: Generate the new passwords of Valkey
+      holdfast.persistence._password_rotation:
+        engine: valkey
+        step: begin
+      throttle: 1
+      when: "'valkey' in group_names"
+      tags: [valkey]
+
+    - name: Create a temporary etcd user for Patroni
+      ansible.builtin.include_role:
+        name: holdfast.persistence.etcd
+        tasks_from: access.yml
+        apply: {tags: [postgresql]}
+      when: "'etcd' in group_names"
+      tags: [postgresql]
+
+    - name: Configure Valkey to accept both passwords
+      ansible.builtin.include_role:
+        name: holdfast.persistence.valkey
+        tasks_from: configure.yml
+        apply: {tags: [valkey]}
+      when: "'valkey' in group_names"
+      tags: [valkey]
+
+    - name: Explain how to complete the rotation
+      ansible.builtin.debug:
+        msg: >-
+          WARNING: the new passwords are prepared, but the old ones are still in use. To complete the rotation, run this playbook again when
+          {{ cluster_plan.hosts_down | join(', ') }} is back.
+      run_once: true
+      tags: [always]

@@ -1,0 +1,76 @@
+# Copyright: the holdfast.persistence authors
+# Apache License 2.0 (see LICENSE) or, at your option,
+# GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
+# SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
+"""Action plugin that checks that a host is reachable and belongs to this cluster."""
+
+from __future__ import annotations
+
+import re
+import shlex
+
+from ansible.errors import AnsibleActionFail, AnsibleConnectionFailure
+from ansible.plugins.action import ActionBase
+
+from ..module_utils.refusal import Refusal
+from ..modules._identify import DOCUMENTATION
+from ..plugin_utils.arguments import documented
+from ..plugin_utils.model import variables
+
+# Hosts of release 0.2 have the name only in the configuration of their services.
+READ_NAME = r"""{
+  sed 's/^/cluster=/' /etc/holdfast/cluster-name ||
+  sed -nE 's/^scope: "(.*)"$/cluster=\1/p; s/^# HAProxy (.*): TCP to.*/cluster=\1/p; s/^tls-server-auth=pgbackrest-.*=/cluster=/p' \
+    /etc/patroni/config.yml /etc/haproxy/haproxy.cfg /etc/pgbackrest.conf
+} 2>/dev/null; true"""
+# A refused connection also proves that the host is running.
+PROBE = "(said=$(LC_ALL=C timeout 5 bash -c {} 2>&1) || case $said in *refused*) ;; *) echo silent={};; esac) &"
+# A port of each group that the firewall opens to the cluster's hosts.
+PORTS = {"postgresql": "postgresql", "balancer": "pgbouncer", "etcd": "etcd_client"}
+
+
+class ActionModule(ActionBase):
+    """Runs shell commands on the host."""
+
+    def run(self, tmp=None, task_vars=None):
+        result = super().run(tmp, task_vars)
+        _spec, options = self.validate_argument_spec(documented(DOCUMENTATION))
+        host, own = task_vars["inventory_hostname"], variables.of_host(self._loader, task_vars)
+        try:
+            found = next(iter(self._values(READ_NAME, "cluster")), "")
+            if found and found != str(own["cluster_name"]):
+                raise Refusal(
+                    f"{host} belongs to the cluster '{found}', but cluster_name is '{own['cluster_name']}'",
+                    "Correct the inventory. To reuse the host, first run remove_node.yml or destroy.yml for its own cluster",
+                )
+            # The firewalls of the others do not admit a new host yet.
+            if found and options["peers"] and (silent := self._silent(options["peers"], task_vars)):
+                raise Refusal(f"{host} cannot reach {', '.join(silent)}, which --limit excludes", remedy(own, silent))
+        except AnsibleConnectionFailure as error:
+            reason = " ".join(str(error).split()).rstrip(".")
+            return {**result, "failed": True, "msg": f"Nothing was changed. Cannot connect to {host}: {reason}. {remedy(own, [host])}."}
+        except Refusal as error:
+            raise AnsibleActionFail(f"Nothing was changed. {error}.") from None
+        return {**result, "changed": False, "cluster": found}
+
+    def _values(self, script, key):
+        """Run a script, and return the values of its KEY=VALUE lines. A login can print other lines."""
+        done = self._low_level_execute_command(script)
+        if done["rc"]:
+            raise AnsibleConnectionFailure(done["stderr"] + done["stdout"])
+        return re.findall(rf"^{key}=(\S+)", done["stdout"], re.MULTILINE)
+
+    def _silent(self, peers, task_vars):
+        cluster, probes = variables.of_inventory(self._loader, task_vars), []
+        for peer in (cluster.hosts[name] for name in peers):
+            ports = [peer.ports[port] for group, port in PORTS.items() if peer.runs(group)] + peer.valkey_ports
+            ports += [peer.ports["pgbackrest"]] if peer.runs_pgbackrest else []
+            if ports:
+                probes.append(PROBE.format(shlex.quote(f": </dev/tcp/{peer.address}/{ports[0]}"), shlex.quote(peer.name)))
+        return sorted(self._values(" ".join([*probes, "wait"]), "silent"))
+
+
+def remedy(own, hosts):
+    """Explain how to continue without hosts."""
+    listed = ", ".join([*own["cluster_hosts_down"], *hosts])
+    return f"To continue without a host that is down, add -e '{{cluster_hosts_down: [{listed}]}}'; see docs/hosts_down.md"

@@ -1,0 +1,49 @@
+#!/usr/bin/python
+# Copyright: the holdfast.persistence authors
+# Apache License 2.0 (see LICENSE) or, at your option,
+# GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
+# SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
+"""Check that a host is reachable and belongs to this cluster."""
+
+from __future__ import annotations
+
+DOCUMENTATION = r"""
+module: _identify
+short_description: Check that a host is reachable and belongs to this cluster
+version_added: 0.3.0
+author: The holdfast.persistence authors (@holdfast)
+description:
+  - This module is private to the collection. It can change or be removed in any release.
+  - A host that has never been configured belongs to no cluster, and passes.
+  - It is an action plugin that needs only a shell, because an interrupted release upgrade can leave a host without a working Python.
+options:
+  peers:
+    description: Other hosts of the cluster that must respond to a TCP connection attempt from this one.
+    type: list
+    elements: str
+    default: []
+attributes:
+  check_mode:
+    description: The action only reads.
+    support: full
+  diff_mode:
+    description: There is nothing to compare.
+    support: none
+"""
+
+EXAMPLES = r"""
+- name: Check the host
+  holdfast.persistence._identify:
+
+- name: Also check a host that is outside --limit
+  holdfast.persistence._identify:
+    peers: [node3]
+"""
+
+RETURN = r"""
+cluster:
+  description: The cluster that the host belongs to, or an empty string.
+  type: str
+  returned: success
+  sample: orders
+"""

@@ -1,0 +1,63 @@
+# SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
+"""Whether a playbook can run while hosts are down, or with --limit. No I/O."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import dataclass
+
+from ..model.cluster import GROUPS
+
+Groups = Mapping[str, Sequence[str]]
+QUORUM = "etcd quorum"
+
+
+@dataclass(frozen=True)
+class Policy:
+    """The key `hosts` of a playbook's specification. A playbook without it changes no host, and works with any of them.
+
+    uses: the hosts that it works on, which must be reachable unless they are in cluster_hosts_down.
+    requires: the hosts that must not be down. Both list groups, `all` or `first backup host`; requires can also list `etcd quorum`.
+    limit: which of the hosts that it uses --limit may exclude: `none`, those that are `running`, or `any`.
+    """
+
+    uses: Sequence[str] = ()
+    requires: Sequence[str] = ()
+    limit: str = "none"
+
+
+def select(selectors: Collection[str], groups: Groups) -> list[str]:
+    """Return the hosts that the entries of `uses` or `requires` stand for, in inventory order."""
+    found = {name for group in GROUPS if group in selectors or "all" in selectors for name in groups.get(group, ())}
+    found.update(groups.get("backup", ())[:1] if "first backup host" in selectors else ())
+    return [name for name in groups["all"] if name in found]
+
+
+def problems(playbook: str, policy: Policy, groups: Groups, selected: Collection[str], down: Collection[str]) -> Iterator[str]:
+    """Yield the reasons why a playbook cannot run. selected are the hosts within --limit."""
+    if unknown := [name for name in down if name not in groups["all"]]:
+        yield f"Unknown host {', '.join(unknown)} in cluster_hosts_down. Choose from {', '.join(groups['all'])}"
+    if set(selected) <= set(down):
+        yield "Every host of this run is in cluster_hosts_down. Remove the hosts that are running from that list"
+    if required := [name for name in select(policy.requires, groups) if name in down]:
+        yield (
+            f"{playbook}.yml cannot run without {', '.join(required)} (cluster_hosts_down). Start or replace the host,"
+            " and remove it from that list; see docs/hosts_down.md"
+        )
+    lost = [name for name in groups.get("etcd", ()) if name in down]
+    if QUORUM in policy.requires and lost and 2 * len(lost) >= len(groups["etcd"]):
+        yield f"etcd has no quorum without {', '.join(lost)} (cluster_hosts_down). See docs/runbooks/etcd-quorum.md"
+    excluded = [name for name in select(policy.uses, groups) if name not in (*selected, *down)]
+    if excluded and policy.limit == "none":
+        yield f"{playbook}.yml also needs {', '.join(excluded)}. Run it without --limit, and list hosts that are down in cluster_hosts_down"
+
+
+def postponed(groups: Groups, down: Collection[str]) -> list[str]:
+    """Return what the roles do not do on the other hosts while these are down."""
+    steps = {
+        "etcd": "restarts of etcd",
+        "valkey": "restarts and topology changes of Valkey",
+        "postgresql": "pgBackRest's check of all members",
+        "backup": "the check of WAL archiving",
+    }
+    return [step for group, step in steps.items() if set(groups.get(group, ())) & set(down)]
