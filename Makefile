@@ -20,7 +20,7 @@ WORKERS ?= 3
 PYTEST = python -m pytest $(if $(SEED),--random-order-seed=$(SEED))
 # A test that hangs fails after 15 minutes, with a stack trace.
 PARALLEL = --numprocesses=$(WORKERS) --dist=loadfile -o faulthandler_timeout=900 -o faulthandler_exit_on_timeout=true
-TEST_PACKAGES = . tools/lib.sh && install_packages zstd=zstd age=age rclone=rclone shellcheck=shellcheck
+TEST_PACKAGES = . tools/lib.sh && install_packages zstd=zstd age=age rclone=rclone shellcheck=shellcheck ssh=openssh-client
 BENCHMARKS = $(basename $(notdir $(shell grep --files-with-matches '^if __name__' tests/bench/*.py)))
 
 .PHONY: help bootstrap lock lab lab-hosts site status lab-down lint .lint-code .lint-ansible unit test e2e e2e-full faults bench clean

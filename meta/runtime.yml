@@ -76,6 +76,8 @@ plugin_routing:
     postgresql_passwords: *short
     postgresql_replication_check: *short
     postgresql_session_defaults: *short
+    _postgresql_retire: *short
+    _postgresql_collations: *short
     _postgresql_settings: *short
     _postgresql_standalone: *short
     _postgresql_upgrade_copy: *short

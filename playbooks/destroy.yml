@@ -30,6 +30,16 @@
       run_once: true
       any_errors_fatal: true
 
+    - name: Require all hosts to delete secrets or repositories
+      ansible.builtin.assert:
+        that: not (cluster_plan.hosts_down and (__options.destroy_secrets or __options.destroy_repositories))
+        fail_msg: >-
+          Nothing was changed. destroy_secrets and destroy_repositories need {{ cluster_plan.hosts_down | join(', ') }} (cluster_hosts_down).
+          Start the host, or remove the host from the inventory.
+        quiet: true
+      run_once: true
+      any_errors_fatal: true
+
     # The check of the role's arguments makes secrets that are missing, so this is the moment to look.
     - name: See whether there are secrets on the controller
       ansible.builtin.stat:

@@ -36,6 +36,12 @@
         quiet: true
       run_once: true
 
+    - name: Warn about unlogged tables, which a switchover empties
+      holdfast.persistence._status:
+        query: member
+        warn: unlogged_tables
+      when: inventory_hostname == __asked_patroni.result.leader
+
     - name: Check, choose, and shorten the stop by a checkpoint
       holdfast.persistence.patroni_switchover:
         candidate: "{{ __options.switchover_candidate }}"

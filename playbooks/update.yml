@@ -19,6 +19,12 @@
   any_errors_fatal: true
   tags: [always]
   tasks:
+    - name: Warn about unlogged tables, which a switchover empties
+      holdfast.persistence._status:
+        query: member
+        warn: unlogged_tables
+      when: "'postgresql' in group_names and ansible_run_tags | intersect(['all', 'patroni']) | length > 0"
+
     # A list says what there is, it changes nothing that runs.
     - name: Fetch the package lists
       ansible.builtin.apt:

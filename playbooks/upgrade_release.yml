@@ -34,6 +34,18 @@
   ansible.builtin.import_playbook: switchover.yml
   when: __release.last | default([]) | length > 0
 
+# The primary now sorts with the libraries of the new release.
+- name: Rebuild the indexes whose collation has changed
+  hosts: postgresql
+  gather_facts: false
+  strategy: ansible.builtin.linear
+  become: true
+  any_errors_fatal: true
+  tasks:
+    - name: Rebuild the indexes whose collation has changed
+      holdfast.persistence._postgresql_collations:
+        login_port: "{{ cluster_plan.ports.postgresql }}"
+
 - name: Upgrade the host that led
   ansible.builtin.import_playbook: _upgrade_release/hosts.yml
   vars:

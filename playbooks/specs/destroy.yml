@@ -22,4 +22,4 @@ argument_specs:
         description: Whether secrets and authorities on the controller are deleted.
         type: bool
         default: false
-hosts: {uses: [all], limit: any}
+hosts: {uses: [every host], limit: any}

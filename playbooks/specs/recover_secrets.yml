@@ -13,4 +13,4 @@ argument_specs:
         default: ""
 # Groups without whose hosts it would do nothing: one of each list.
 needs: [[etcd, postgresql, balancer, backup, valkey]]
-hosts: {uses: [all], requires: [all]}
+hosts: {uses: [all], limit: any}

@@ -29,4 +29,4 @@ target:
     balancer: [balancer, haproxy, pgbouncer]
     valkey: [valkey]
     backup: [pgbackrest]
-hosts: {uses: [all], requires: [all]}
+hosts: {uses: [all], requires: [all], limit: any}

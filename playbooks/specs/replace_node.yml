@@ -24,4 +24,4 @@ target:
     balancer: [haproxy, pgbouncer]
     valkey: [valkey]
     backup: [backup, pgbackrest]
-hosts: {uses: [all], requires: [all]}
+hosts: {uses: [all], requires: [all], limit: any}

@@ -13,6 +13,12 @@ argument_specs:
           it they are only named.
         type: str
         default: ""
+      confirm_revoke:
+        description: >-
+          The cluster's name, to revoke what existing users and databases have beyond their declaration. It is needed once for each of them;
+          until then the revocations are only listed.
+        type: str
+        default: ""
       confirm_new_cluster:
         description: The cluster's name, to start a new cluster although a repository holds backups of an earlier one. Those backups are kept.
         type: str

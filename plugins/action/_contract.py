@@ -108,7 +108,7 @@ class ActionModule(ActionBase):
             **result,
             "changed": False,
             "options": {**task_vars.get("__options", {}), **chosen},
-            "down": [*down, *lost],
+            "down": [name for name in policies.select(["all", "every host"], groups) if name in (*down, *lost)],
             "used": used,
             "peers": [name for name in used if name not in selected and policy.limit == "running"],
         }

@@ -45,10 +45,17 @@ class ActionModule(ActionBase):
                 )
             # The firewalls of the others do not admit a new host yet.
             if found and options["peers"] and (silent := self._silent(options["peers"], task_vars)):
-                raise Refusal(f"{host} cannot reach {', '.join(silent)}, which --limit excludes", remedy(own, silent))
+                raise Refusal(
+                    f"{host} cannot reach {', '.join(silent)}, which --limit excludes. If they are running, remove --limit",
+                    remedy(own, silent),
+                )
         except AnsibleConnectionFailure as error:
             reason = " ".join(str(error).split()).rstrip(".")
-            return {**result, "failed": True, "msg": f"Nothing was changed. Cannot connect to {host}: {reason}. {remedy(own, [host])}."}
+            return {
+                **result,
+                "failed": True,
+                "msg": f"Nothing was changed. Cannot connect to {host}: {reason}. {remedy(own, [host])}.",
+            }
         except Refusal as error:
             raise AnsibleActionFail(f"Nothing was changed. {error}.") from None
         return {**result, "changed": False, "cluster": found}
@@ -66,11 +73,15 @@ class ActionModule(ActionBase):
             ports = [peer.ports[port] for group, port in PORTS.items() if peer.runs(group)] + peer.valkey_ports
             ports += [peer.ports["pgbackrest"]] if peer.runs_pgbackrest else []
             if ports:
-                probes.append(PROBE.format(shlex.quote(f": </dev/tcp/{peer.address}/{ports[0]}"), shlex.quote(peer.name)))
+                probes.append(
+                    PROBE.format(shlex.quote(f": </dev/tcp/{peer.address}/{ports[0]}"), shlex.quote(peer.name))
+                )
         return sorted(self._values(" ".join([*probes, "wait"]), "silent"))
 
 
 def remedy(own, hosts):
     """Explain how to continue without hosts."""
     listed = ", ".join([*own["cluster_hosts_down"], *hosts])
-    return f"To continue without a host that is down, add -e '{{cluster_hosts_down: [{listed}]}}'; see docs/hosts_down.md"
+    return (
+        f"To continue without a host that is down, add -e '{{cluster_hosts_down: [{listed}]}}'; see docs/hosts_down.md"
+    )

@@ -214,7 +214,7 @@ def not_probed(inventory, task_vars):
                 subject="",
                 found="a host that the preflight could not look at",
                 allowed="hosts that Ansible reaches, with Python and root's rights",
-                remedy="read the error of the task before; correct ansible_host, the key or become, or list a host that is down in cluster_hosts_down",
+                remedy="see the error above; correct ansible_host, the key or become, or list the host in cluster_hosts_down",
             )
 
 

@@ -45,7 +45,9 @@ class ActionModule(ActionBase):
         plan = plain(task_vars["cluster_plan"])
         plan["addresses"] = {name: one for name, one in plan["addresses"].items() if name in plan["managed_hosts"]}
         down = {"__status": {"errors": ["listed in cluster_hosts_down"]}}
-        hosts = [down if name in plan["hosts_down"] else task_vars["hostvars"].raw_get(name) for name in plan["addresses"]]
+        hosts = [
+            down if name in plan["hosts_down"] else task_vars["hostvars"].raw_get(name) for name in plan["addresses"]
+        ]
         answers = model.by_question(
             *([plain(host.get(name, {})) for host in hosts] for name in ("__status", "__status_again"))
         )
@@ -112,6 +114,9 @@ def evaluate(seen, answers, plan, options):
     checks = {
         name: next(filter(None, answers[question]), {}) if engine in plan["checks"]["engines"] else None
         for question, (name, engine) in CHECKS.items()
+    }
+    checks |= {
+        f"PostgreSQL of {name}": one for name, one in zip(plan["addresses"], answers["member"], strict=True) if one
     }
     days = options["certificate_days_warning"], options["certificate_days_critical"]
     primary = (checks["postgresql"] or {}).get("result", {})

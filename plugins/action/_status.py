@@ -15,6 +15,7 @@ from ..module_utils.refusal import Refusal
 from ..module_utils.status.targets import questions, single_query
 from ..plugin_utils.model.reveal import Secrets
 from ..plugin_utils.remote import RemoteAction
+from ..plugin_utils.templates import plain
 from ._query import reason, rows
 
 
@@ -30,10 +31,11 @@ class ActionModule(RemoteAction):
                 "rules": {"type": "bool", "default": False},
                 "retry": {"type": "bool", "default": False},
                 "query": {"type": "str"},
+                "warn": {"type": "str"},
             }
         )
         if options["query"]:
-            return self._one(options["query"], task_vars)
+            return self._one(options["query"], options["warn"], task_vars)
         host, present = task_vars["inventory_hostname"], task_vars["ansible_play_hosts_all"]
         groups = {name: [each for each in hosts if each in present] for name, hosts in task_vars["groups"].items()}
         first = {name: task_vars["hostvars"].raw_get(name).get("__status", {}) for name in present if options["retry"]}
@@ -62,11 +64,18 @@ class ActionModule(RemoteAction):
             return {**result, "errors": [reason("", answer)]}
         return {**result, "answers": answer["answers"]}
 
-    def _one(self, name, task_vars):
-        """Return the result of one query with its default options."""
-        module = "holdfast.persistence._status"
-        done = self._execute_module(module_name=module, module_args=single_query(name), task_vars=task_vars)
+    def _one(self, name, rule, task_vars):
+        """Return the result of one query with its default options, or only warnings about a rule."""
+        options = plain(task_vars["cluster_plan"]["checks"]["queries"][name]) if rule else {}
+        done = self._execute_module("holdfast.persistence._status", single_query(name, **options), task_vars=task_vars)
         answer = done.get("answers", {}).get(name, {})
+        if rule and answer:
+            found = [one for one in answer["result"].get("findings", ()) if one["rule"] == rule]
+            warnings = [f"{one['where']}: {one['found']}. {one['remedy']}" for one in found]
+            return {
+                "changed": False,
+                "warnings": [*warnings, *(f"Cannot check {rule}: {error}" for error in answer["errors"])],
+            }
         if done.get("failed") or answer["errors"]:
             raise AnsibleActionFail("; ".join(answer.get("errors", ())) or reason("", done))
         return {"changed": False, **answer["result"]}

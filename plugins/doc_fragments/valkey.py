@@ -88,6 +88,13 @@ options:
         to keep it.
       - If not given, slots move as fast as the servers allow.
     type: float
+  max_key_mib:
+    description:
+      - Size in MiB of the largest key that may be moved. Moving a key blocks its server, which fails over after C(cluster-node-timeout).
+      - Servers that hold more data than this are scanned first, which needs the command C(EVAL_RO). V(0) or O(migration=atomic) skips that.
+    type: int
+    default: 64
+    version_added: 0.3.0
   check_room:
     description:
       - Whether to refuse moves to a server whose C(maxmemory) has no room for the keys, estimated by their number and the

@@ -31,6 +31,9 @@ options:
   query:
     description: Run only this query, such as V(host). The task then returns its result directly, and fails if there is none.
     type: str
+  warn:
+    description: With O(query), only print a warning for each finding of this rule.
+    type: str
   questions:
     description: JSON with C(options) and C(candidates) of each question, the servers that may answer. The action plugin gives it.
     type: json
@@ -92,6 +95,7 @@ def main() -> None:
             "rules": {"type": "bool", "default": False},
             "retry": {"type": "bool", "default": False},
             "query": {"type": "str"},
+            "warn": {"type": "str"},
             # As text, which Ansible hides as a whole: of a mapping it would hide every value, wherever that is told.
             "questions": {"type": "json", "default": "{}", "no_log": True},
         },

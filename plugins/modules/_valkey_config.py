@@ -304,6 +304,7 @@ class Instance:
             stale=tuple(stale),
             acl_loaded=server.has_loaded(self.desired.settings["aclfile"], acl) and unchanged,
             filled=server.filled(),
+            info=server.info,
         )
 
     def expect(self, step: Step) -> None:

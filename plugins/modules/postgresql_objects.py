@@ -14,7 +14,8 @@ version_added: 0.3.0
 author:
   - The holdfast.persistence authors (@holdfast)
 description:
-  - Creates and updates any number of roles and databases in one module execution. What is not declared is left alone.
+  - Creates and updates any number of roles and databases in one module execution. It never drops one.
+  - Roles and databases with C(exclusive) also lose what they do not declare; see O(confirm_revoke). Others keep it.
   - Revokes C(CONNECT) and C(TEMPORARY) from C(PUBLIC) on the declared databases. Users that had these privileges keep them.
   - Passwords are sent as SCRAM verifiers, so that none appears in the server's log.
   - On a replica it changes nothing, and only returns RV(server).
@@ -32,13 +33,36 @@ options:
       member_of: {description: Roles that it is a member of., type: list, elements: str}
       expires: {description: When the password expires., type: str}
       connection_limit: {description: Maximum number of connections., type: int}
+      exclusive: {description: "Whether to remove other attributes, memberships, settings and privileges.", type: bool, default: false}
   databases:
     description:
       - The databases, each with a C(name), and optionally C(owner), C(users), C(connection_limit), C(extensions), C(schemas) and C(access)
-        as in C(patroni_databases).
+        as in C(patroni_databases). With C(exclusive), a database loses the settings and privileges that it does not declare.
     type: list
     elements: dict
     default: []
+  keep_settings:
+    description:
+      - The settings that exclusive roles and databases keep, each as a list of database, role and name. One of the first two can be empty.
+      - M(holdfast.persistence.postgresql_session_defaults) sets their values.
+    type: list
+    elements: list
+    default: []
+  confirm_revoke:
+    description:
+      - Whether to revoke from a role, database or schema that has never matched its declaration. Otherwise see RV(unconfirmed).
+      - The server has one record of those that have matched, so declare all exclusive roles and databases in one task.
+    type: bool
+    default: false
+  spared_roles:
+    description: Undeclared roles that keep their privileges and databases for now.
+    type: list
+    elements: str
+    default: []
+  require_primary:
+    description: Whether to fail on a replica if roles or databases differ from their declaration.
+    type: bool
+    default: false
   sql_files:
     description: Content of the files that the entries of C(access) name as C(sql), by path.
     type: dict
@@ -112,6 +136,12 @@ changes:
   elements: str
   returned: success
   sample: [create database orderdb]
+unconfirmed:
+  description: The revocations that wait for O(confirm_revoke).
+  type: list
+  elements: str
+  returned: success
+  sample: [revoke pg_write_all_data from orders]
 server:
   description: The server's C(cluster_name), major C(version) and C(ssl) setting, and whether it is a C(replica).
   type: dict
@@ -119,14 +149,13 @@ server:
   sample: {cluster_name: orders, version: 17, ssl: "on", replica: false}
 """
 
-import contextlib
-from collections.abc import Iterable, Iterator, Sequence
 from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
 
-from ..module_utils.postgresql import access, admission, objects
-from ..module_utils.postgresql.reader import find_driver, login
+from ..module_utils.postgresql import access, admission, defaults, objects, revocation
+from ..module_utils.postgresql.reader import find_driver
+from ..module_utils.postgresql.session import LOGIN, Session, connect
 from ..module_utils.refusal import Refusal
 
 SERVER = """
@@ -134,7 +163,7 @@ SELECT current_setting('cluster_name') AS cluster_name, current_setting('server_
        current_setting('ssl') AS ssl, pg_is_in_recovery() AS replica, current_setting('shared_preload_libraries') AS libraries"""
 ROLES = """
 SELECT rolname, rolpassword, rolconnlimit, {attributes},
-       rolvaliduntil IS NOT DISTINCT FROM declared.expires::timestamptz AS expires_as_declared,
+       coalesce(rolvaliduntil, 'infinity') = coalesce(nullif(declared.expires, '')::timestamptz, 'infinity') AS expires_as_declared,
        ARRAY(SELECT pg_get_userbyid(roleid)::text FROM pg_catalog.pg_auth_members WHERE member = a.oid) AS member_of
 FROM pg_catalog.pg_authid a JOIN unnest(%s::text[], %s::text[]) AS declared (name, expires) ON name = rolname"""
 DATABASES = (
@@ -143,117 +172,121 @@ DATABASES = (
 SCHEMAS = "SELECT nspname, pg_get_userbyid(nspowner) AS owner FROM pg_catalog.pg_namespace"
 
 
-class Session:
-    """A connection to one database. It appends the description of each change to a list."""
-
-    def __init__(self, connection: Any, check_mode: bool, changes: list[str]) -> None:
-        self._connection, self._check_mode, self._changes = connection, check_mode, changes
-
-    def query(self, sql: str, *parameters: Any) -> list[dict[str, Any]]:
-        """Return the rows of a statement."""
-        with self._connection.cursor() as cursor:
-            cursor.execute(sql, parameters or None)
-            columns = [column[0] for column in cursor.description or ()]
-            return [dict(zip(columns, row, strict=True)) for row in cursor.fetchall()] if columns else []
-
-    def apply(self, changes: Iterable[objects.Change]) -> None:
-        """Run planned statements, except in check mode. Raises Refusal."""
-        for change in changes:
-            if not self._check_mode:
-                self._run(change.description, change.sql)
-            self._changes.append(change.description)
-
-    def converge(self, description: str, state: str, statements: Sequence[str]) -> None:
-        """Run idempotent statements in a transaction, and commit it only if the state has changed. Raises Refusal."""
-        self.query("BEGIN")
-        before = self.query(state)
-        for statement in statements:
-            self._run(description, statement)
-        changed = self.query(state) != before
-        self.query("COMMIT" if changed and not self._check_mode else "ROLLBACK")
-        self._changes += [description] if changed else []
-
-    def _run(self, description: str, sql: str) -> None:
-        try:
-            self.query(sql)
-        except find_driver().Error as error:
-            # The full message can quote the statement, which may contain a verifier.
-            reason = " ".join(filter(None, (error.diag.message_primary or str(error), error.diag.message_hint)))
-            raise Refusal(f"Cannot {description}: {reason}") from error
-
-
-@contextlib.contextmanager
-def connect(module: AnsibleModule, database: str, changes: list[str]) -> Iterator[Session]:
-    """Yield a session that the timeouts and defaults of an application's database do not affect."""
-    connection = login(module.params, database, options="-c statement_timeout=0 -c default_transaction_read_only=off")
-    with contextlib.closing(connection):
-        yield Session(connection, module.check_mode, changes)
-
-
 def libraries(text: str) -> set[str]:
     """Return the names in a value of shared_preload_libraries."""
     return {name.strip() for name in text.split(",")} - {""}
 
 
-def reconcile_cluster(session: Session, params: dict[str, Any], check_mode: bool) -> bool:
-    """Reconcile roles and databases. Returns whether all of them exist now. Raises Refusal."""
-    roles, databases = params["roles"], params["databases"]
-    existing = {row["datname"]: row for row in session.query(DATABASES)}
-    if shadowed := sorted(existing.keys() & params["reserved_names"]):
-        raise Refusal(
-            f"PostgreSQL has the databases {', '.join(shadowed)}, but PgBouncer maps these names to other databases",
-            "Rename them, or give the pools other names (pgbouncer_read_only_databases, pgbouncer_databases)",
-        )
-    query = ROLES.format(attributes=", ".join(objects.ATTRIBUTES.values()))
-    rows = session.query(query, [role["name"] for role in roles], [role["expires"] for role in roles])
-    planned = list(objects.role_changes(roles, {row["rolname"]: row for row in rows}))
-    # This comes before new roles are created, so that only users who could connect until now keep that privilege.
-    session.converge("revoke database privileges from PUBLIC", admission.STATE, admission.inheriting(databases))
-    session.query("BEGIN")
-    session.apply(planned)
-    session.query("COMMIT")
-    session.apply(objects.database_changes(databases, existing))
-    session.converge("grant database privileges", admission.STATE, admission.declaring(databases))
-    return not check_mode or (len(rows) == len(roles) and all(one["name"] in existing for one in databases))
+class Reconciler:
+    """Reconciles a primary. On a replica, whose sessions must be in check mode, it only plans. Methods raise Refusal."""
 
-
-def reconcile_database(session: Session, name: str, params: dict[str, Any], not_loaded: set[str]) -> None:
-    """Reconcile the contents of one database. Raises Refusal."""
-    database: dict[str, Any] = next((one for one in params["databases"] if one["name"] == name), {"name": name})
-    extensions = {row["extname"] for row in session.query("SELECT extname FROM pg_catalog.pg_extension")}
-    schemas = {row["nspname"]: row["owner"] for row in session.query(SCHEMAS)}
-    session.apply(objects.content_changes(database, extensions | not_loaded, schemas))
-    for script in params["scripts"]:
-        if name in script["databases"]:
-            session.converge(f"update {script['name']} in {name}", script["state"], [script["sql"]])
-    if entries := database.get("access"):
-        owner, files = database.get("owner") or "postgres", params["sql_files"]
-        statements = [
-            sql for entry in entries for sql in access.statements(entry, owner, files.get(entry.get("sql"), ""))
-        ]
-        session.converge(
-            f"grant schema privileges in {name}", access.state([entry["schema"] for entry in entries]), statements
+    def __init__(self, params: dict[str, Any], session: Session, replica: bool) -> None:
+        self._params, self._replica = params, replica
+        self._settings = defaults.parse(
+            (row["database"], row["role"], row["setconfig"]) for row in session.query(defaults.QUERY)
         )
+        self.declared = revocation.Declaration(
+            *({one["name"]: one for one in params[kind] if one.get("exclusive")} for kind in ("roles", "databases"))
+        )
+        self.consent = revocation.Consent(
+            revocation.parse_record(self._settings, params["login_user"]),
+            params["confirm_revoke"],
+            params["spared_roles"],
+        )
+
+    def cluster(self, session: Session) -> bool:
+        """Reconcile roles and databases. Returns whether all of them existed before."""
+        params, declared, approve = self._params, self.declared, self.consent.approve
+        roles, databases = params["roles"], params["databases"]
+        existing = {row["datname"]: row for row in session.query(DATABASES)}
+        if shadowed := sorted(existing.keys() & params["reserved_names"]):
+            raise Refusal(
+                f"PostgreSQL has the databases {', '.join(shadowed)}, but PgBouncer maps these names to other databases",
+                "Rename them, or give the pools other names (pgbouncer_read_only_databases, pgbouncer_databases)",
+            )
+        query = ROLES.format(attributes=", ".join(objects.ATTRIBUTES.values()))
+        rows = session.query(query, [role["name"] for role in roles], [role["expires"] for role in roles])
+        actual = {row["rolname"]: row for row in rows}
+        # Memberships are revoked first, because an old one and a new one could form a cycle.
+        planned = list(approve(revocation.of_roles(declared, actual, session.inspect(revocation.MEMBERSHIPS))))
+        planned += objects.role_changes(roles, actual)
+        # This comes before new roles are created, so that only users who could connect until now keep that privilege.
+        self._converge(
+            session, "revoke database privileges from PUBLIC", admission.STATE, admission.inheriting(databases)
+        )
+        session.query("BEGIN")
+        session.apply(planned)
+        session.query("COMMIT")
+        session.apply(objects.database_changes(databases, existing))
+        session.apply(approve(revocation.of_databases(declared, existing, params["login_user"])))
+        session.apply(approve(revocation.of_settings(declared, self._settings, params["keep_settings"])))
+        self._converge(session, "grant database privileges", admission.STATE, admission.declaring(databases))
+        self._revoke(session, session.inspect(revocation.DATABASE_PRIVILEGES))
+        return len(rows) == len(roles) and all(one["name"] in existing for one in databases)
+
+    def database(self, session: Session, name: str, not_loaded: set[str]) -> None:
+        """Reconcile the contents of one database."""
+        params = self._params
+        database: dict[str, Any] = next((one for one in params["databases"] if one["name"] == name), {"name": name})
+        extensions = {row["extname"] for row in session.query("SELECT extname FROM pg_catalog.pg_extension")}
+        schemas = {row["nspname"]: row["owner"] for row in session.query(SCHEMAS)}
+        session.apply(objects.content_changes(database, extensions | not_loaded, schemas))
+        for script in params["scripts"]:
+            if name in script["databases"]:
+                self._converge(session, f"update {script['name']} in {name}", script["state"], [script["sql"]])
+        if entries := database.get("access"):
+            owner, files = database.get("owner") or "postgres", params["sql_files"]
+            statements = [
+                sql for entry in entries for sql in access.statements(entry, owner, files.get(entry.get("sql"), ""))
+            ]
+            state = access.state([entry["schema"] for entry in entries])
+            self._converge(session, f"grant schema privileges in {name}", state, statements)
+        if managed := revocation.managed_schemas(self.declared, self.consent.recorded, name):
+            self._revoke(session, session.inspect(revocation.SCHEMA_PRIVILEGES, managed))
+
+    def _converge(self, session: Session, description: str, state: str, statements: list[str]) -> None:
+        # A replica cannot try statements. There, a new grant shows as a change to the record.
+        if not self._replica:
+            session.converge(description, state, statements)
+
+    def _revoke(self, session: Session, rows: list[dict[str, Any]]) -> None:
+        session.apply(self.consent.approve(revocation.of_privileges(self.declared, self.consent.recorded, rows)))
 
 
 def run(module: AnsibleModule, changes: list[str]) -> dict[str, Any]:
-    """Reconcile everything if the server is a primary, and return its description. Raises Refusal and the driver's errors."""
+    """Reconcile everything if the server is a primary; return `server` and `unconfirmed`. Raises Refusal and the driver's errors."""
     params = module.params
-    with connect(module, "postgres", changes) as session:
+    with connect(params, "postgres", changes) as session:
         (server,) = session.query(SERVER)
-        not_loaded = libraries(params["preload_libraries"]) - libraries(server.pop("libraries"))
-        if server["replica"] or not reconcile_cluster(session, params, module.check_mode):
-            return server
+    not_loaded = libraries(params["preload_libraries"]) - libraries(server.pop("libraries"))
+    if server["replica"] and not params["require_primary"]:
+        return {"server": server, "unconfirmed": []}
     if waiting := sorted(not_loaded & {name for one in params["databases"] for name in one.get("extensions") or ()}):
         module.warn(
             f"The extensions {', '.join(waiting)} need libraries in shared_preload_libraries that PostgreSQL has not loaded yet."
             " Run update.yml to restart PostgreSQL, then run site.yml again."
         )
+    only_plan = module.check_mode or server["replica"]
     with_scripts = (name for script in params["scripts"] for name in script["databases"])
-    for name in dict.fromkeys([*with_scripts, *(one["name"] for one in params["databases"])]):
-        with connect(module, name, changes) as session:
-            reconcile_database(session, name, params, not_loaded)
-    return server
+    with connect(params, "postgres", changes, only_plan) as session:
+        reconciler = Reconciler(params, session, server["replica"])
+        if reconciler.cluster(session) or not only_plan:
+            for name in dict.fromkeys([*with_scripts, *(one["name"] for one in params["databases"])]):
+                with connect(params, name, changes, only_plan) as inside:
+                    reconciler.database(inside, name, not_loaded)
+            if reconciler.declared.scopes():
+                session.apply(reconciler.consent.record(reconciler.declared))
+    if server["replica"] and changes:
+        raise Refusal(
+            f"These changes need the primary, which is not part of this run: {'; '.join(changes)}",
+            "Add the primary to --limit",
+        )
+    if unconfirmed := [one.change.description for one in reconciler.consent.pending]:
+        module.warn(
+            f"These changes wait for confirmation: {'; '.join(unconfirmed)}. Declare what must stay, then run site.yml with"
+            f" -e confirm_revoke={server['cluster_name']}."
+        )
+    return {"server": server, "unconfirmed": unconfirmed}
 
 
 class ObjectsModule(AnsibleModule):
@@ -272,6 +305,7 @@ def main() -> None:
         "member_of": {"type": "list", "elements": "str"},
         "expires": {"type": "str"},
         "connection_limit": {"type": "int"},
+        "exclusive": {"type": "bool", "default": False},
     }
     script = {
         "name": {"type": "str", "required": True},
@@ -287,21 +321,23 @@ def main() -> None:
             "scripts": {"type": "list", "elements": "dict", "default": [], "options": script},
             "preload_libraries": {"type": "str", "default": ""},
             "reserved_names": {"type": "list", "elements": "str", "default": []},
-            "login_unix_socket": {"type": "path", "default": "/var/run/postgresql"},
-            "login_port": {"type": "int", "default": 5432},
-            "login_user": {"type": "str", "default": "postgres"},
+            "keep_settings": {"type": "list", "elements": "list", "default": []},
+            "confirm_revoke": {"type": "bool", "default": False},
+            "spared_roles": {"type": "list", "elements": "str", "default": []},
+            "require_primary": {"type": "bool", "default": False},
+            **LOGIN,
         },
         supports_check_mode=True,
     )
     changes: list[str] = []
     try:
-        server = run(module, changes)
+        result = run(module, changes)
     except Refusal as error:
         module.fail_json(msg=str(error))
     except find_driver().Error as error:
         module.fail_json(msg=f"PostgreSQL on this host: {' '.join(str(error).split())}")
     diff = {"prepared": "".join(f"{change}\n" for change in changes)}
-    module.exit_json(changed=bool(changes), changes=changes, server=server, diff=diff)
+    module.exit_json(changed=bool(changes), changes=changes, diff=diff, **result)
 
 
 if __name__ == "__main__":

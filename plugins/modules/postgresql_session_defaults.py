@@ -244,7 +244,12 @@ def run(module: AnsibleModule, driver: Any) -> dict[str, Any]:
     with connection.cursor() as cursor:
         before = read(cursor)
         missing = absent(cursor, desired)
+        cursor.execute("SELECT pg_catalog.pg_is_in_recovery()")
+        (replica,) = cursor.fetchone()
     candidates = differing(desired, before)
+    if replica and candidates:
+        names = "; ".join(f"{default.owner}: {default.name}" for default in candidates)
+        raise Refusal(f"these need the primary, which is not part of this run: {names}", "Add the primary to --limit")
     if missing and not module.check_mode:
         raise Refusal(
             f"nothing was changed: {', '.join(sorted(missing))} does not exist; declare it in patroni_databases or patroni_users"

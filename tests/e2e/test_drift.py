@@ -67,7 +67,7 @@ DRIFTS = {
     "disabled unit": unit("node2", "haproxy.service", "disable", "is-enabled"),
     "timer": unit("backup1", "holdfast-backup-prune.timer", "stop", "is-active"),
     "package": Drift("backup1", "dpkg --remove --force-depends zstd", "dpkg-query --show zstd"),
-    "firewall": Drift("node2", "nft delete table inet holdfast", FIREWALL),
+    "firewall": Drift("node2", "nft insert rule inet holdfast input accept", FIREWALL),
     "role attribute": sql("ALTER ROLE orderuser CREATEDB", "rolcreatedb FROM pg_roles WHERE rolname = 'orderuser'"),
     "membership": sql("REVOKE pg_monitor FROM rewinder", "pg_has_role('rewinder', 'pg_monitor', 'MEMBER')"),
     "database owner": sql(

@@ -12,7 +12,8 @@ from event_stores import DATA, without_rows
 from harness import INVENTORIES, TLS
 from harness.lab import Lab, eventually
 from harness.snapshots import create_hosts
-from harness.workload import check, data, started
+from harness.ssh import over_ssh
+from harness.workload import check, data, refused, started
 
 pytestmark = pytest.mark.ci
 APPLICATIONS = f"--inventory={INVENTORIES / 'applications'}"
@@ -76,14 +77,6 @@ def test_event_store_is_exported_and_imported(lab: Lab, kind: str, dump: str, ro
     lab.backup.check_output("rm -r %s", exported.summary["path"])
 
 
-@pytest.mark.nondestructive
-def test_switchover_promotes_the_candidate(lab: Lab) -> None:
-    candidate = min(set(lab.hosts) - {lab.leader()})
-    assert lab.play("switchover", switchover_candidate=candidate).summary["leader"] == candidate
-    assert lab.leader() == candidate
-    lab.wait_for_replicas()
-
-
 def test_maintenance_restarts_nothing_and_keeps_clients_working(lab: Lab, tmp_path: Path) -> None:
     processes, password = started(lab), lab.secret("postgresql_user_orderuser")
     certificate = lab.hosts["node1"].file(f"{TLS}/postgresql.pem").sha256sum
@@ -111,11 +104,19 @@ def test_maintenance_restarts_nothing_and_keeps_clients_working(lab: Lab, tmp_pa
         assert lab.secret(name) == (lost / name).read_text().strip()
 
 
-def test_host_is_replaced_renumbered_and_removed_and_the_cluster_destroyed(lab: Lab) -> None:
+def test_host_is_lost_replaced_renumbered_and_removed_and_the_cluster_destroyed(lab: Lab) -> None:
     data(lab)
     host = max(set(lab.hosts) - {lab.leader()})
     container = f"{lab.name}-{host}"
+    remote, (candidate,) = over_ssh(lab), set(lab.hosts) - {lab.leader(), host}
     subprocess.run(["docker", "rm", "--force", container], check=True, capture_output=True)
+    refused(remote, f"cluster_hosts_down: [{host}]", "switchover")
+    assert (
+        remote.play("switchover", switchover_candidate=candidate, cluster_hosts_down=[host]).summary["leader"]
+        == candidate
+    )
+    assert lab.leader() == candidate
+
     create_hosts(lab)
     lab.play("replace_node", replace_node_host=host)
     lab.wait_for_replicas()
@@ -132,6 +133,7 @@ def test_host_is_replaced_renumbered_and_removed_and_the_cluster_destroyed(lab: 
     lab.play("remove_node", "--tags", "patroni", remove_node_host=host, lab_last_octet=octets)
     assert host not in [member["Member"] for member in lab.members()]
 
+    refused(lab, "belongs to the cluster 'lab'", "destroy", cluster_name="staging", confirm_destroy="staging")
     lab.play("destroy", confirm_destroy=lab.cluster, lab_last_octet=octets)
     for one in lab.hosts.values():
         assert not one.service("patroni").is_running

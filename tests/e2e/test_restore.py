@@ -15,6 +15,7 @@ from harness.backups import REPOSITORY
 from harness.lab import Lab, eventually
 from harness.ledger import Ledger
 from harness.playbook import Run, seeded_random
+from harness.snapshots import wait_until_booted
 
 KILLS = int(os.environ.get("HOLDFAST_KILLS", "10"))
 DATA = "/var/lib/postgresql/17/lab"
@@ -178,13 +179,11 @@ def test_restore_to_a_name_while_a_host_is_down(lab: Lab) -> None:
     variables = create_target(lab, "name")
     dead = next(name for name in reversed(lab.hosts) if name != lab.leader())
     subprocess.run(["docker", "kill", f"{lab.name}-{dead}"], check=True)
-    assert f"reinit {lab.cluster} {dead}" in restore(lab, cluster_hosts_down=[dead], **variables).stdout
+    assert f"{dead} still has the old data" in restore(lab, cluster_hosts_down=[dead], **variables).stdout
     assert lab.sql("SELECT name FROM marks", "orderdb") == "before"
     subprocess.run(["docker", "start", f"{lab.name}-{dead}"], check=True)
-    assert eventually(lambda: any(m["Member"] == dead and m.get("TL") for m in lab.members()), bool)
-    lab.hosts[lab.leader()].check_output(
-        f"patronictl -c /etc/patroni/config.yml reinit --force --wait {lab.cluster} {dead}"
-    )
+    wait_until_booted(lab)
+    lab.play("site", "--tags", "patroni")
     assert_rows(lab, "before")
 
 

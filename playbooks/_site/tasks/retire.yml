@@ -14,6 +14,8 @@
   ansible.builtin.include_role:
     name: holdfast.persistence.patroni
     tasks_from: retire.yml
+  vars:
+    __patroni_retiring: "{{ cluster_plan.applications.retired_users }}"
   when:
     - __retire_confirmed
     - "'postgresql' in group_names and cluster_plan.applications.retired | length > 0"
@@ -27,4 +29,4 @@
     - cluster_plan.applications.retired_users | length == 0 or __retire_locked | length > 0
   vars:
     # Where the primary is not part of the run, its users are still there, and the next run takes them.
-    __retire_locked: "{{ ansible_play_hosts | map('extract', hostvars) | selectattr('__patroni_retired.query_result', 'defined') }}"
+    __retire_locked: "{{ ansible_play_hosts | map('extract', hostvars) | selectattr('__patroni_retired.changes', 'defined') }}"

@@ -90,7 +90,11 @@ def _backup(context: Context, repository: Mapping[str, Any], kind: str) -> Backu
         with rights_of_user("postgres"):
             members = reachable_only()
         try:
-            command(context, [*options, *members, SELF_EXPLANATORY, "backup"], progress=f"Backing up to {repository['name']}")
+            command(
+                context,
+                [*options, *members, SELF_EXPLANATORY, "backup"],
+                progress=f"Backing up to {repository['name']}",
+            )
             break
         except Refusal:
             # A failover in between ends a backup. Where the cluster has another leader now, it begins anew there.

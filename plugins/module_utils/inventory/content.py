@@ -85,7 +85,7 @@ def _user_notes(user: Mapping[str, Any]) -> list[Note]:
                 AREA,
                 "lost",
                 "patroni_users",
-                f"{name} has a connection limit of {user['limit']}; it stays, but nothing declares it",
+                f"{name} has a connection limit of {user['limit']}; declare it, or confirm_revoke removes it",
             )
         )
     return notes
@@ -105,9 +105,7 @@ def _settings(
             target = databases.setdefault(row["database"], {}) if row["database"] else everywhere
             target[name] = text
         for name in row["hidden"]:
-            notes.append(
-                Note(AREA, "secret", "settings", f"{name} {whose}: it stays in the database, but nothing declares it")
-            )
+            notes.append(Note(AREA, "secret", "settings", f"{name} {whose}: declare it, or confirm_revoke resets it"))
     return everywhere, {database: values for database, values in databases.items() if values}
 
 

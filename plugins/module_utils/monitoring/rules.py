@@ -10,9 +10,12 @@ from ..findings import Finding
 from ..metrics.exposition import Sample
 from ..postgresql.replication import REMEDIES
 
-# By engine. Those of host and balancer are judged on each host, those of the others on the one that speaks for the engine.
+# By engine. Those of host, member and balancer are judged on each host, those of the others on the one that speaks for the engine.
 RULES: dict[str, frozenset[str]] = {
-    "host": frozenset({"service_runs", "restarts_held", "certificate_lasts"}),
+    "host": frozenset({"service_runs", "restarts_held", "certificate_lasts", "firewall_loaded"}),
+    "member": frozenset(
+        {"collation_version", "replica_identity", "setting_drift", "undeclared_logins", "unlogged_tables"}
+    ),
     "balancer": frozenset(
         {
             "haproxy_answers",
@@ -48,6 +51,7 @@ RULES: dict[str, frozenset[str]] = {
             "functions_differ",
             "functions_missing",
             "host_holds_majority",
+            "node_busy",
             "node_failed",
             "node_outside",
             "node_suspected",
@@ -65,6 +69,7 @@ RULES: dict[str, frozenset[str]] = {
             "slots_two_owners",
             "slots_uncovered",
             "topology_disagreement",
+            "writes_rejected",
             "zone_holds_majority",
         }
     ),

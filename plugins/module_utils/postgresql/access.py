@@ -18,11 +18,22 @@ _RIGHTS = {
     "SEQUENCES": {"read": "SELECT", "write": "USAGE", "load": "UPDATE"},
 }
 _LEVELS = ("read", "write", "load")
+# Once such a table `c` is published, UPDATE and DELETE on it fail (PostgreSQL manual, "Publication").
+NO_REPLICA_IDENTITY = """c.relkind = 'r' AND c.relpersistence = 'p' AND c.relreplident <> 'f' AND NOT EXISTS (
+  SELECT FROM pg_catalog.pg_index i WHERE i.indrelid = c.oid AND i.indimmediate
+    AND CASE c.relreplident WHEN 'd' THEN i.indisprimary WHEN 'i' THEN i.indisreplident ELSE false END)"""
 
 
 def people_of(access: Mapping[str, Any]) -> list[str]:
     """Return the users who get rights by an element of `access`, beside its owner."""
     return [user for level in _LEVELS for user in access.get(level) or ()]
+
+
+def privileges(access: Mapping[str, Any], user: str, kind: str) -> set[str]:
+    """Return what an element of `access` grants to a user on a SCHEMA, TABLE or SEQUENCE."""
+    highest = max((number for number, level in enumerate(_LEVELS, 1) if user in (access.get(level) or ())), default=0)
+    rights = ["USAGE" if kind == "SCHEMA" else _RIGHTS[f"{kind}S"][level] for level in _LEVELS[:highest]]
+    return {name for right in rights if right for name in right.split(", ")}
 
 
 def statements(access: Mapping[str, Any], owner: str, tables: str = "") -> list[str]:
@@ -102,8 +113,15 @@ def _parameters(schema: str, table: str, requested: Mapping[str, Any]) -> str:
 
 
 def _publication(name: str, schema: str) -> str:
-    return f"""DO $holdfast$ BEGIN
+    return f"""DO $holdfast$ DECLARE keyless text; BEGIN
         IF NOT EXISTS (SELECT FROM pg_catalog.pg_publication WHERE pubname = {literal(name)}) THEN
           CREATE PUBLICATION {identifier(name)} FOR TABLES IN SCHEMA {schema};
+          SELECT string_agg(c.oid::regclass::text, ', ' ORDER BY c.relname) INTO keyless
+          FROM pg_catalog.pg_get_publication_tables({literal(name)}) p JOIN pg_catalog.pg_class c ON c.oid = p.relid
+          WHERE {NO_REPLICA_IDENTITY};
+          IF keyless IS NOT NULL THEN
+            RAISE 'the publication % would make UPDATE and DELETE fail on %.', {literal(name)}, keyless
+              USING HINT = 'Add a primary key to these tables, or set REPLICA IDENTITY FULL.';
+          END IF;
         END IF;
       END $holdfast$"""

@@ -40,7 +40,7 @@ def declaring(databases: Sequence[Mapping[str, Any]]) -> list[str]:
         _granting("TEMPORARY", [one["name"] for one in databases], "rolname = 'dumper'"),
         # Frameworks create their database from there.
         _granting("CONNECT", ["postgres"], "rolcreatedb"),
-        *(_granting("CONNECT, TEMPORARY", [one["name"]], _among("rolname", _users(one))) for one in databases),
+        *(_granting("CONNECT, TEMPORARY", [one["name"]], _among("rolname", users(one))) for one in databases),
         _closing(databases),
     ]
 
@@ -49,7 +49,8 @@ def _names(databases: Sequence[Mapping[str, Any]]) -> list[str]:
     return [*BUILT_IN, *(database["name"] for database in databases)]
 
 
-def _users(database: Mapping[str, Any]) -> list[str]:
+def users(database: Mapping[str, Any]) -> list[str]:
+    """Return the users who may connect to a database, apart from its owner."""
     schemas = database.get("access") or ()
     owners = [access["owner"] for access in schemas if access.get("owner")]
     return [*(database.get("users") or ()), *owners, *(user for access in schemas for user in people_of(access))]

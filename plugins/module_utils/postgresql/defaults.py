@@ -14,7 +14,7 @@ from typing import Any
 
 # All that is stored, as parse() takes it.
 QUERY = """
-SELECT coalesce(d.datname, ''), coalesce(r.rolname, ''), s.setconfig
+SELECT coalesce(d.datname, '') AS database, coalesce(r.rolname, '') AS role, s.setconfig
 FROM pg_catalog.pg_db_role_setting s
 LEFT JOIN pg_catalog.pg_database d ON d.oid = s.setdatabase LEFT JOIN pg_catalog.pg_roles r ON r.oid = s.setrole
 """
@@ -93,6 +93,8 @@ def differing(desired: Iterable[Default], have: Mapping[tuple[str, str], Mapping
     for default in desired:
         now = have.get((default.database, default.role), {})
         found = {name.lower(): value for name, value in now.items()}.get(default.name.lower())
+        if found is not None and default.name.lower() in _LISTS:
+            found = stored(values_of(default.name, found) or ())
         if found != (None if default.values is None else stored(default.values)):
             changes.append(default)
     return changes

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
 """Plan the statements that create and update roles, memberships, databases, extensions and schemas. No I/O.
 
-What is not declared is left alone, and nothing is ever dropped.
+Nothing is dropped. revocation.py plans the other direction.
 """
 
 from __future__ import annotations

@@ -158,6 +158,18 @@ def value_fault(setting: Setting, value: Any) -> str:
     return ""
 
 
+def normalized(setting: Setting, value: Any) -> str | float:
+    """Return a value in a form that is equal for all of its spellings: a number in the setting's own unit, or text."""
+    text = ("on" if value else "off") if isinstance(value, bool) else str(value)
+    if setting.kind in ("integer", "real") and (match := NUMBER.match(text)):
+        number = _number(match["number"], setting.kind) * (_factor(match["unit"], setting.unit) or 1)
+        # pg_settings shows six significant digits.
+        return round(number) if setting.kind == "integer" else float(f"{number:g}")
+    if setting.kind in ("bool", "enum") and _is_bool(text):
+        return "on" if text.strip().lower().startswith(("t", "y", "on", "1")) else "off"
+    return text.lower() if setting.kind == "enum" else text
+
+
 def _is_bool(text: str) -> bool:
     lowered = text.strip().lower()
     if lowered in {"0", "1"}:

@@ -27,6 +27,7 @@ def inspect(run: Run, options: Mapping[str, Any]) -> dict[str, Any]:
         "addresses": reading.addresses(run),
         "certificates": reading.certificates(run, folder),
         "restarted_by": reading.restarters(run, units) if options["held"] else [],
+        "lacks_firewall": reading.lacks_firewall(run),
         "authorities": reading.authorities(os.path.join(folder, "ca.crt")),
         "client_authorities": reading.authorities(os.path.join(folder, "both-ca.crt")),
         "work": [to_dict(work) for work in note.inspect()],

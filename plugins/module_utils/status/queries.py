@@ -28,7 +28,7 @@ from ..running import Run
 from ..tls import tls_probe
 from ..valkey import checking, members
 from ..valkey.connection import ValkeyError, argument_spec, need_library, server_argument_spec
-from . import host_state, trends
+from . import host_state, member, trends
 
 Options = dict[str, Any]
 Answer = dict[str, Any]
@@ -130,6 +130,7 @@ QUESTIONS = {
     "clients": Question(
         lambda run, options: _reported(clients.inspect(run, options)), clients.ARGUMENTS, is_alone=True
     ),
+    "member": Question(lambda _run, options: _reported(member.inspect(options)), member.ARGUMENTS),
     "etcd": Question(_etcd, etcd.ARGUMENTS),
     "patroni": Question(_patroni, connection.argument_spec(**observe.MONITOR)),
     "valkey": Question(_valkey, {**server_argument_spec(), **argument_spec()}),

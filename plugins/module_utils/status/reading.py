@@ -60,6 +60,12 @@ def forbidden(run: Run, unit: str) -> bool:
     return os.access(POLICY, os.X_OK) and run(POLICY, unit, "restart", check=False)[0] == FORBIDDEN
 
 
+def lacks_firewall(run: Run) -> bool:
+    """Return whether the host has the collection's firewall rules on disk, but not in the kernel."""
+    listing = ("/usr/sbin/nft", "list", "chain", "inet", "holdfast", "input")
+    return os.path.exists("/etc/holdfast/firewall.nft") and "ct state" not in run(*listing, check=False)[1]
+
+
 def authorities(path: str) -> list[str]:
     """Return the digests of the authorities in a file; none without it."""
     if not os.path.exists(path):

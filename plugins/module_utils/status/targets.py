@@ -10,7 +10,7 @@ from collections.abc import Collection, Mapping, Sequence
 OWN = ("host", "served", "haproxy", "pgbouncer", "backup")
 WHOLE = {"patroni": "postgresql", "routes": "postgresql", "etcd": "etcd", "valkey": "valkey"}
 # The same for those who ask whether every rule holds.
-OWN_RULES = ("programs", "clients")
+OWN_RULES = ("programs", "clients", "member")
 WHOLE_RULES = {"replication": "postgresql", "shards": "valkey", "trends": "monitoring"}
 
 
@@ -30,6 +30,6 @@ def questions(
     return [each for each in left if host == next((one for one in groups[whole[each]] if one not in silent), "")]
 
 
-def single_query(name: str, **options: object) -> dict[str, str]:
+def single_query(name: str, /, **options: object) -> dict[str, str]:
     """Return the arguments with which the module `_status` runs one query on its own host."""
     return {"questions": json.dumps({name: {"candidates": [{}], "options": options}})}

@@ -69,6 +69,15 @@ def _hosts(hosts: Iterable[Model], certificate_days: tuple[int, int]) -> Iterato
                     "active",
                     f"Read journalctl -u {unit['name']} on {name}; site.yml starts it again.",
                 )
+        if host.get("lacks_firewall"):
+            yield Finding(
+                "firewall_loaded",
+                "critical",
+                name,
+                "the nftables table inet holdfast is missing or empty",
+                "the rules of /etc/holdfast/firewall.nft",
+                "Run site.yml --tags host, and find out what flushed the ruleset.",
+            )
         if host["restarted_by"]:
             yield Finding(
                 "restarts_held",

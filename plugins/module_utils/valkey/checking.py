@@ -7,11 +7,12 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
-from ..findings import Finding
+from ..findings import Finding, by_severity
 from . import connection, functions, rules, shape
-from .cluster import Cluster
+from .cluster import observe_available
 from .connection import Fleet, Options
 from .nodes import NODE_OPTIONS, declared_node
+from .topology import parse_info
 
 ARGUMENTS: dict[str, Any] = {
     "nodes": {"type": "list", "elements": "dict", "required": True, "options": NODE_OPTIONS},
@@ -33,10 +34,15 @@ def check(declared: Sequence[shape.Declared], options: Options, limits: rules.Li
     """Return the findings. Raises Refusal, ValkeyError."""
     shape.check_declaration(declared)
     with Fleet(options) as fleet:
-        endpoints = [node.endpoint for node in declared]
-        errors = {endpoint: error.problem for endpoint, error in fleet.connect(endpoints).items()}
-        states = Cluster(fleet, [endpoint for endpoint in endpoints if endpoint not in errors]).observe()
+        states, errors = observe_available(fleet, [node.endpoint for node in declared])
         serving = [e for e, s in states.items() if s.view.myself.is_primary and s.view.myself.slots]
         for endpoint, libraries in functions.read(fleet, serving).items():
             states[endpoint] = replace(states[endpoint], libraries=libraries)
-    return rules.check(declared, states, errors, limits)
+        infos, settings = fleet.all(serving, "INFO"), fleet.all(serving, "CONFIG", "GET", *rules.WRITE_SETTINGS)
+    findings = rules.check(declared, states, errors, limits)
+    for node in (node for node in declared if node.endpoint in serving):
+        words = settings[node.endpoint]
+        findings += rules.writes(
+            node.name, parse_info(infos[node.endpoint]), dict(zip(words[::2], words[1::2], strict=True))
+        )
+    return by_severity(findings)

@@ -8,7 +8,7 @@ from dataclasses import replace
 from typing import Any
 
 from . import databases, pace, ranges, slot_repair
-from .connection import Endpoint, Fleet, checked
+from .connection import Endpoint, Fleet, ValkeyError, checked
 from .consensus import Agreement
 from .forming import Forming
 from .migration import Member
@@ -60,6 +60,19 @@ class Cluster:
         found = {e: databases.counted(doubt, states[e].server.filled, answers) for e, answers in replies.items()}
         held = {e: {slot: databases.total(numbers) for slot, numbers in counts.items()} for e, counts in found.items()}
         return {endpoint: replace(state, held=held[endpoint]) for endpoint, state in states.items()}
+
+
+def observe_available(fleet: Fleet, endpoints: Iterable[Endpoint]) -> tuple[dict[Endpoint, State], dict[Endpoint, str]]:
+    """Return the states of the servers that answer, and the errors of the others. Raises ValkeyError if one fails meanwhile."""
+    endpoints = list(endpoints)
+    errors = {endpoint: error.problem for endpoint, error in fleet.connect(endpoints).items()}
+    # A server that is busy with a script accepts the login, but no command.
+    for endpoint in [endpoint for endpoint in endpoints if endpoint not in errors]:
+        try:
+            fleet.client(endpoint).call("INFO", "server")
+        except ValkeyError as error:
+            errors[endpoint] = error.problem
+    return Cluster(fleet, [endpoint for endpoint in endpoints if endpoint not in errors]).observe(), errors
 
 
 def settled(states: States, endpoints: Iterable[Endpoint]) -> bool:

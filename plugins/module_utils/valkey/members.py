@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from . import connection, ranges
-from .cluster import Cluster
+from .cluster import observe_available
 from .connection import Endpoint, Fleet
 from .shape import State
 from .topology import Node, View, parse_info, parse_nodes
@@ -61,8 +61,7 @@ def inspect(params: Mapping[str, Any]) -> dict[str, Any]:
         info = parse_info(fleet.client(seed).call("CLUSTER", "INFO"))
         view = parse_nodes(fleet.client(seed).call("CLUSTER", "NODES"))
         where = {n.id: seed if n.myself else Endpoint(n.address, n.port) for n in view.members if n.has_address}
-        errors = {endpoint: error.problem for endpoint, error in fleet.connect(where.values()).items()}
-        states = Cluster(fleet, [e for e in where.values() if e not in errors]).observe()
+        states, errors = observe_available(fleet, where.values())
     by_id = {state.id: state for state in states.values()}
     signatures = {state.view.signature for state in states.values()}
     rows = [

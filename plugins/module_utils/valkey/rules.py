@@ -12,7 +12,11 @@ from . import databases, functions, ranges
 from .connection import Endpoint
 from .placement import crowded, survivable
 from .shape import Declared, State, States, names_of
+from .topology import parse_spaces
 
+WRITE_SETTINGS = ("min-replicas-to-write", "stop-writes-on-bgsave-error", "save")
+# After a rejected write, closing that client's buffers can leave a server just below its limit.
+FULL = 0.98
 CONVERGE = "Run site.yml (or valkey_cluster), which repairs it"
 LOAD = "Load the right code there: FUNCTION LOAD REPLACE, see the runbook valkey-functions"
 
@@ -36,6 +40,32 @@ def check(
     """
     said = (declared, states, errors, limits)
     return by_severity([*_Members(*said).findings(), *_Shards(*said).findings()])
+
+
+def writes(name: str, info: Mapping[str, str], settings: Mapping[str, str]) -> Iterator[Finding]:
+    """Yield why a primary rejects writes, given its INFO and WRITE_SETTINGS. Source: processCommand in Valkey's server.c."""
+    used, limit = int(info["used_memory"]) - int(info["mem_not_counted_for_evict"]), int(info["maxmemory"])
+    policy, expiring = info["maxmemory_policy"], any(space.ends for space in parse_spaces(info).values())
+    reasons = []
+    if limit and used >= FULL * limit and not policy.startswith(("allkeys", "volatile") if expiring else "allkeys"):
+        reasons.append(
+            (
+                f"OOM: {used >> 20} MiB used of {limit >> 20} MiB, policy {policy}",
+                "Raise maxmemory, add a shard, or delete keys",
+            )
+        )
+    stops = settings["stop-writes-on-bgsave-error"] == "yes" and settings["save"]
+    if info["aof_last_write_status"] != "ok" or (stops and info["rdb_last_bgsave_status"] != "ok"):
+        reasons.append(
+            ("MISCONF: the last write to disk failed", "Free disk space or repair the data directory, then run BGSAVE")
+        )
+    required = int(settings["min-replicas-to-write"])
+    if (good := int(info.get("min_slaves_good_slaves", required))) < required:
+        reasons.append(
+            (f"NOREPLICAS: {good} of {required} replicas", "Start the replicas, or lower valkey_min_replicas_to_write")
+        )
+    for found, remedy in reasons:
+        yield Finding("writes_rejected", "critical", name, found, "every primary accepts writes", remedy)
 
 
 class _Seen:
@@ -82,7 +112,12 @@ class _Members(_Seen):
 
     def _unreachable(self) -> Iterator[Finding]:
         for node in self.declared:
-            if node.endpoint in self.errors:
+            if "BUSY " in self.errors.get(node.endpoint, ""):
+                yield Finding(
+                    "node_busy", "critical", node.name, "BUSY: a script or function blocks the server", "every node answers",
+                    "Run SCRIPT KILL or FUNCTION KILL there; if the script has written, see docs/runbooks/valkey-writes.md",
+                )  # fmt: skip
+            elif node.endpoint in self.errors:
                 yield Finding(
                     "node_unreachable",
                     "critical",

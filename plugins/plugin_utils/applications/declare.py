@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from ...module_utils import own_users
+from ...module_utils.postgresql import admission
 from . import stores
 from .model import APPLICATIONS, LISTS, RETIRED, SOURCES, Clash, DesiredState, Entry, entries
 
@@ -29,13 +30,14 @@ class Declared:
     """What an inventory comes to.
 
     lists: the five variables with everything in them; added: of RETIRED, as `VARIABLE NAME`, what nobody listed himself; names: all that
-    these variables have, in the same words; clashes: why it can't be done.
+    these variables have, in the same words; clashes: why it can't be done; absent: the users to remove, which lists leaves out.
     """
 
     lists: Mapping[str, list[Any]]
     added: tuple[str, ...]
     names: tuple[str, ...]
     clashes: tuple[Clash, ...]
+    absent: tuple[str, ...]
 
 
 def declare(given: Mapping[str, Any]) -> Declared:
@@ -56,7 +58,30 @@ def declare(given: Mapping[str, Any]) -> Declared:
             f"{name} {desired.name}" for desired in desired_items if name in RETIRED and desired.name not in listed
         ]
     names = [f"{name} {entry.get('name')}" for name in RETIRED for entry in entries(lists[name])]
-    return Declared(lists, tuple(added), tuple(names), tuple(clashes))
+    removed = [user for user in entries(lists["patroni_users"]) if user.get("state") == "absent"]
+    absent = tuple(str(user.get("name")) for user in removed)
+    if removed:
+        lists["patroni_users"] = [user for user in lists["patroni_users"] if user not in removed]
+        clashes += _still_needed(absent, lists)
+    return Declared(lists, tuple(added), tuple(names), tuple(clashes), absent)
+
+
+def _still_needed(absent: Iterable[str], lists: Mapping[str, list[Any]]) -> Iterator[Clash]:
+    """Yield the absent users that another declaration refers to."""
+    needed = dict.fromkeys(own_users.POSTGRESQL, "the cluster itself")
+    for user in entries(lists["patroni_users"]):
+        needed |= dict.fromkeys(
+            map(str, [user.get("name"), *(user.get("member_of") or ())]), f"the user {user.get('name')}"
+        )
+    for database in entries(lists["patroni_databases"]):
+        users = [database.get("owner"), *admission.users({**database, "access": entries(database.get("access"))})]
+        needed |= dict.fromkeys(map(str, users), f"the database {database.get('name')}")
+    for name in absent:
+        if name in needed:
+            yield Clash(
+                f"patroni_users: {name} is absent, but {needed[name]} refers to it",
+                "remove that reference, or keep the user",
+            )
 
 
 def _desired_items(given: Mapping[str, Any]) -> Iterator[DesiredState]:
@@ -166,6 +191,10 @@ def _against_own(desired: DesiredState, own: Entry) -> Iterator[Clash]:
         if key in desired.entry and own.get(key, desired.entry[key]) != desired.entry[key]:
             found = f"{desired.variable}: {desired.name} with {key} {own[key]}, and {desired.who} needs {desired.entry[key]}"
             yield Clash(found, "correct the entry, or rename it")
+    if own.get("state") == "absent":
+        yield Clash(
+            f"{desired.variable}: {desired.name} is absent, but {desired.who} needs it", "remove that declaration first"
+        )
     if "NOLOGIN" in [str(flag).upper() for flag in own.get("flags") or ()]:
         yield Clash(
             f"{desired.variable}: {desired.name} may not log in, and {desired.who} does",

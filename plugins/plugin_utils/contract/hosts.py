@@ -6,7 +6,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
-from ..model.cluster import GROUPS
+from ..model.cluster import GROUPS, UNMANAGED_GROUPS
 
 Groups = Mapping[str, Sequence[str]]
 QUORUM = "etcd quorum"
@@ -18,6 +18,7 @@ class Policy:
 
     uses: the hosts that it works on, which must be reachable unless they are in cluster_hosts_down.
     requires: the hosts that must not be down. Both list groups, `all` or `first backup host`; requires can also list `etcd quorum`.
+    `all` stands for the collection's groups; `every host` includes hosts that are in none of them.
     limit: which of the hosts that it uses --limit may exclude: `none`, those that are `running`, or `any`.
     """
 
@@ -29,11 +30,15 @@ class Policy:
 def select(selectors: Collection[str], groups: Groups) -> list[str]:
     """Return the hosts that the entries of `uses` or `requires` stand for, in inventory order."""
     found = {name for group in GROUPS if group in selectors or "all" in selectors for name in groups.get(group, ())}
+    if "every host" in selectors:
+        found.update(set(groups["all"]).difference(*(groups.get(group, ()) for group in UNMANAGED_GROUPS)))
     found.update(groups.get("backup", ())[:1] if "first backup host" in selectors else ())
     return [name for name in groups["all"] if name in found]
 
 
-def problems(playbook: str, policy: Policy, groups: Groups, selected: Collection[str], down: Collection[str]) -> Iterator[str]:
+def problems(
+    playbook: str, policy: Policy, groups: Groups, selected: Collection[str], down: Collection[str]
+) -> Iterator[str]:
     """Yield the reasons why a playbook cannot run. selected are the hosts within --limit."""
     if unknown := [name for name in down if name not in groups["all"]]:
         yield f"Unknown host {', '.join(unknown)} in cluster_hosts_down. Choose from {', '.join(groups['all'])}"

@@ -80,7 +80,9 @@ def missing_hosts(contract: Contract, hosts: Collection[str], groups: Mapping[st
     """
     for kind in contract.needs:
         if not any(set(groups.get(group, ())) & set(hosts) for group in kind):
-            outside = " within --limit and outside cluster_hosts_down" if any(groups.get(group) for group in kind) else ""
+            outside = (
+                " within --limit and outside cluster_hosts_down" if any(groups.get(group) for group in kind) else ""
+            )
             yield f"there is no host in the group {' or '.join(kind)}{outside}, so {contract.playbook}.yml would do nothing"
 
 
@@ -92,7 +94,9 @@ def idle_tags(given: Collection[str], hosts: Collection[str], groups: Mapping[st
     for tag in sorted(set(given) & _GROUPS_OF_TAGS.keys()):
         kind = _GROUPS_OF_TAGS[tag]
         if not any(set(groups.get(group, ())) & set(hosts) for group in kind):
-            outside = " within --limit and outside cluster_hosts_down" if any(groups.get(group) for group in kind) else ""
+            outside = (
+                " within --limit and outside cluster_hosts_down" if any(groups.get(group) for group in kind) else ""
+            )
             yield f"there is no host in the group {' or '.join(kind)}{outside}, so --tags {tag} would do nothing"
 
 

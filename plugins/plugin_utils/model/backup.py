@@ -96,7 +96,10 @@ def _without_down(host: Host, sources: list[str]) -> list[str]:
     """Return the options with which a backup does not wait for hosts that are down. Only the address differs between hosts."""
     same = ("host-type", "host-port", "host-ca-file", "host-cert-file", "host-key-file", "path", "port", "socket-path")
     numbered = dict(enumerate(sources, 1))
-    members = {number: {"host": host["cluster_addresses"][name], **dict.fromkeys(same, "")} for number, name in numbered.items()}
+    members = {
+        number: {"host": host["cluster_addresses"][name], **dict.fromkeys(same, "")}
+        for number, name in numbered.items()
+    }
     return access.without(members, [number for number, name in numbered.items() if name in host["cluster_hosts_down"]])
 
 

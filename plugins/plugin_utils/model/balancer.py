@@ -104,21 +104,40 @@ def _isolation(host: Host) -> Plan:
     }
 
 
-def haproxy_plan(_cluster: Cluster, host: Host) -> Plan:
+def haproxy_plan(cluster: Cluster, host: Host) -> Plan:
     """Return the section, which is empty except on a probed balancer."""
     if not (host.facts and host.runs("balancer")):
         return {}
     profile, lag = host["cluster_timings"][host["haproxy_timing"]]["haproxy"], host["haproxy_read_only_max_lag"]
     # Replicas change less often than the primary, and each check costs Patroni a TLS handshake.
-    primary = {"body": PRIMARY_BODY, "balance": "first", "inter": profile["inter"], "downinter": profile["downinter"]}
-    replica = {"body": "", "balance": "leastconn", "inter": profile["inter"] * 2, "downinter": profile["inter"]}
+    primary = {
+        "body": PRIMARY_BODY,
+        "position": "location",
+        "balance": "first",
+        "inter": profile["inter"],
+        "downinter": profile["downinter"],
+    }
+    delay = int(host["haproxy_read_only_max_delay"])
+    # The balancers need not have the variables of the group postgresql.
+    member = next((cluster.hosts[name] for name in cluster.group("postgresql")), host)
+    quorum = member["patroni_synchronous_mode"] == "quorum" and host["cluster_platform"]["patroni"]["quorum"]
+    synchronous = host["haproxy_synchronous_check"] or ("/quorum" if quorum else "/sync")
+    replica = {
+        "body": "role" if delay else "",
+        "position": "replayed_location",
+        "balance": "leastconn",
+        "inter": profile["inter"] * 2,
+        "downinter": profile["inter"],
+    }
     listeners = (
         (primary, "/primary", "Read-write, to the primary."),
         (replica, f"/replica?lag={lag}", f"Read-only, to replicas that are at most {lag} behind."),
-        (replica, host["haproxy_synchronous_check"], "Read-only, to the replicas that Patroni counts as synchronous."),
+        (replica, synchronous, "Read-only, to the replicas that Patroni counts as synchronous."),
     )
     return {
         "profile": profile,
+        # The position of a replica can be one check interval old.
+        "delay_limit": delay + replica["inter"] // 1000 if delay else 0,
         "listeners": [
             {**options, "name": name, "port": port, "check": check, "comment": comment}
             for (name, port), (options, check, comment) in zip(_ports(host).items(), listeners, strict=True)

@@ -68,6 +68,7 @@ def _postgresql(cluster: Cluster, host: Host) -> Plan:
             "monitor_password": secrets.password("postgresql_rewind"),
             "candidates": {"url": cluster.urls(host, "postgresql", "patroni")},
         },
+        "member": patroni.audit(host),
         "replication": {**patroni.replication_check(cluster, host), "without_quorum": without_quorum},
     }
     if cluster.group("balancer"):

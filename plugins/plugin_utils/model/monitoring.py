@@ -121,7 +121,12 @@ def _metrics(cluster: Cluster, host: Host) -> Plan:
         check |= {"login_db": "postgres", "ssl_mode": "verify-full", "timeout": 5, "settle": 1}
         if check["synchronous_mode"] == "quorum" and not host["cluster_platform"]["patroni"]["quorum"]:
             check["synchronous_mode"] = "on"
-        settings["postgresql"] = {"socket": POSTGRESQL_SOCKET_DIR, "port": host.ports["postgresql"], "check": check}
+        settings["postgresql"] = {
+            "socket": POSTGRESQL_SOCKET_DIR,
+            "port": host.ports["postgresql"],
+            "check": check,
+            "audit": patroni.audit(host),
+        }
     if "patroni-fencing" in host.programs:
         settings["fencing"] = True
     if host.runs("etcd"):

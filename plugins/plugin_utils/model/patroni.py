@@ -6,10 +6,24 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 
+from ...module_utils.postgresql import defaults
+from ...module_utils.refusal import Refusal
 from ..applications.pool_names import READ_ONLY_SUFFIX, SESSION_SUFFIX
 from ..urls import uri_host, url
 from . import etcd, secrets
-from .cluster import POSTGRESQL_SOCKET_DIR, Cluster, Facts, Host, Plan, Values, is_at_least, names, only, unique
+from .cluster import (
+    POSTGRESQL_SOCKET_DIR,
+    Cluster,
+    Facts,
+    Host,
+    Plan,
+    Values,
+    VariableError,
+    is_at_least,
+    names,
+    only,
+    unique,
+)
 
 LIBRARY = "/usr/local/lib/holdfast"
 # Every attribute is listed, so that a privilege that someone adds by hand is revoked again.
@@ -29,6 +43,12 @@ MONITOR = {
     "connection_limit": 4,
     "member_of": ["pg_monitor"],
 }
+REPORTING_TAGS = {"nofailover": True, "nosync": True, "noloadbalance": True}
+REPORTING_PARAMETERS = {
+    "hot_standby_feedback": "off",
+    "max_standby_streaming_delay": "1h",
+    "max_standby_archive_delay": "1h",
+}
 MONITOR_SETTINGS = {"statement_timeout": "5s", "lock_timeout": "1s", "default_transaction_read_only": "on"}
 
 
@@ -46,7 +66,7 @@ def replication_check(cluster: Cluster, host: Host) -> Plan:
             for name, address in cluster.addresses(host, "postgresql").items()
         ],
         "patroni_urls": cluster.urls(host, "postgresql", "patroni"),
-        "synchronous_mode": {"quorum": "quorum", "synchronous": "on", "asynchronous": "off"}[
+        "synchronous_mode": {"quorum": "quorum", "synchronous": "on", "remote_apply": "on", "asynchronous": "off"}[
             host["patroni_synchronous_mode"]
         ],
         "login_user": "rewinder",
@@ -70,7 +90,13 @@ def user_passwords(host: Host) -> dict[str, Plan]:
 def plan(cluster: Cluster, host: Host) -> Plan:
     """Return the section. Only a probed member gets the configuration."""
     members, asynchronous = cluster.group("postgresql"), host["patroni_synchronous_mode"] == "asynchronous"
-    synchronous = 0 if asynchronous else min(int(host["patroni_synchronous_node_count"]), len(members) - 1)
+    candidates = [name for name in members if not cluster.hosts[name]["patroni_reporting"]]
+    if members and not candidates:
+        raise Refusal(
+            "patroni_reporting is true for every member, so none can be the primary", "Set it only for single hosts"
+        )
+    running = [name for name in candidates if name not in host["cluster_hosts_down"]]
+    synchronous = 0 if asynchronous else min(int(host["patroni_synchronous_node_count"]), len(running) - 1)
     passwords = user_passwords(host)
     common = {
         "connection": connection(host),
@@ -78,6 +104,8 @@ def plan(cluster: Cluster, host: Host) -> Plan:
         "declared_passwords": passwords,
         "zones": {name: cluster.hosts[name]["cluster_zone"] for name in members},
         "healthy": {"members": members, "minimum_synchronous": synchronous, "maximum_lag": 16 << 20},
+        "tags": {**host["patroni_tags"], **(REPORTING_TAGS if host["patroni_reporting"] else {})},
+        "candidates": candidates,
         "wal_path": host.wal_dir,
         "has_legacy_members": any(one.facts and one.facts.legacy_authentication for one in cluster.hosts.values()),
         "database_names": names(host.declared.lists["patroni_databases"]),
@@ -155,23 +183,48 @@ def _merge(base: Values, other: Values) -> Plan:
 
 def shared_parameters(host: Host) -> Plan:
     """Return the collection's own PostgreSQL parameters for all members."""
-    return {"max_connections": host["patroni_max_connections"], **host["__patroni_parameters"]}
+    commit = {"synchronous_commit": "remote_apply"} if host["patroni_synchronous_mode"] == "remote_apply" else {}
+    return {"max_connections": host["patroni_max_connections"], **host["__patroni_parameters"], **commit}
 
 
-def _dynamic(host: Host) -> Plan:
-    """Return Patroni's dynamic configuration. It is in config.yml for the bootstrap, and sent to the REST API afterwards."""
-    platform, stanza, mode = host["cluster_platform"], host["cluster_name"], host["patroni_synchronous_mode"]
+def _cluster_parameters(host: Host) -> Plan:
+    stanza = host["cluster_name"]
     parameters = {
         **shared_parameters(host),
         "temp_file_limit": host["patroni_temp_file_limit"],
         "idle_in_transaction_session_timeout": host["patroni_idle_in_transaction_timeout"],
         "authentication_timeout": host["patroni_authentication_timeout"],
     }
-    if platform["postgresql"]["version"] >= 16:
+    if host.facts and host["cluster_platform"]["postgresql"]["version"] >= 16:
         parameters["reserved_connections"] = host["patroni_reserved_connections"]
     if host.archiving:
         parameters["archive_command"] = f"{LIBRARY}/archive-wal pgbackrest --stanza={stanza} archive-push %p"
         parameters["archive_timeout"] = f"{host['pgbackrest_archive_timeout']}s"
+    return {
+        **parameters,
+        **host["patroni_parameters"],
+        **host["patroni_dynamic_config"].get("postgresql", {}).get("parameters", {}),
+    }
+
+
+def _member_parameters(host: Host) -> Plan:
+    return {**(REPORTING_PARAMETERS if host["patroni_reporting"] else {}), **host["patroni_host_parameters"]}
+
+
+def audit(host: Host) -> Plan:
+    """Return the options of the query `member`. Parameters that are computed from facts are compared with the member's own files."""
+    try:
+        parameters = {**_cluster_parameters(host), **_member_parameters(host)}
+    except VariableError:
+        # The inventory computes them from facts, which check.yml does not gather.
+        parameters = {}
+    users = names(host.declared.lists["patroni_users"])
+    return {"name": host.name, "login_port": host.ports["postgresql"], "parameters": parameters, "users": users}
+
+
+def _dynamic(host: Host) -> Plan:
+    """Return Patroni's dynamic configuration. It is in config.yml for the bootstrap, and sent to the REST API afterwards."""
+    platform, stanza, mode = host["cluster_platform"], host["cluster_name"], host["patroni_synchronous_mode"]
     config = {
         **host.timing["patroni"],
         "maximum_lag_on_failover": host["patroni_maximum_lag_on_failover"],
@@ -182,7 +235,7 @@ def _dynamic(host: Host) -> Plan:
         "postgresql": {
             "use_pg_rewind": True,
             "use_slots": True,
-            "parameters": {**parameters, **host["patroni_parameters"]},
+            "parameters": _cluster_parameters(host),
             "recovery_conf": {"restore_command": f'{LIBRARY}/restore-wal {stanza} %f "%p"'} if host.archiving else {},
         },
     }
@@ -212,9 +265,14 @@ def core_settings(cpus: int) -> dict[str, int]:
 
 
 def _local_parameters(host: Host, facts: Facts) -> Plan:
+    memory = memory_settings(int(host["patroni_memory"] or facts.memory_mib), int(host["patroni_max_connections"]))
+    shared = _cluster_parameters(host)
     return {
-        **memory_settings(int(host["patroni_memory"] or facts.memory_mib), int(host["patroni_max_connections"])),
-        **core_settings(facts.cpus),
+        # Patroni prefers local parameters, so a computed one would hide the declared value.
+        **{
+            name: shared.get(name) if shared.get(name) is not None else value
+            for name, value in {**memory, **core_settings(facts.cpus)}.items()
+        },
         "unix_socket_directories": POSTGRESQL_SOCKET_DIR,
         "password_encryption": "scram-sha-256",
         "ssl": "on",
@@ -224,7 +282,7 @@ def _local_parameters(host: Host, facts: Facts) -> Plan:
         "ssl_ca_file": host.tls("both-ca.crt"),
         **({"log_connections": "on"} if host["cluster_audit"] else {}),
         **({"ssl_crl_file": host.tls("revoked.crl")} if host["tls_revoked"] else {}),
-        **host["patroni_host_parameters"],
+        **_member_parameters(host),
     }
 
 
@@ -319,19 +377,25 @@ def _objects(cluster: Cluster, host: Host) -> Plan:
     roles = [
         *({"name": name, "flags": SYSTEM_USERS[name][1], "member_of": memberships.get(name, [])} for name in system),
         *(
-            {"flags": PLAIN_FLAGS, **_pick(user, "name", "flags", "member_of", "expires", "connection_limit")}
+            {
+                "flags": PLAIN_FLAGS,
+                "exclusive": True,
+                **_pick(user, "name", "flags", "member_of", "expires", "connection_limit"),
+            }
             for user in users
         ),
     ]
     pools = host.declared.lists["pgbouncer_databases"]
     aliases = [f"{name}{READ_ONLY_SUFFIX}" for name in host["pgbouncer_read_only_databases"]]
     aliases += [f"{name}{SESSION_SUFFIX}" for name in host["pgbouncer_session_databases"]]
+    role_settings = _role_settings(host)
     targets = {pool["database"] for pool in pools if "database" in pool}
     return {
         "roles": [*({**role, "password": passwords[role["name"]]} for role in roles), *only(host.monitored, MONITOR)],
         "user_passwords": [{"name": name, "password": password} for name, password in passwords.items()],
         "databases": [
             _pick(one, "name", "owner", "users", "connection_limit", "extensions", "schemas", "access")
+            | {"exclusive": True}
             for one in databases
         ],
         "sql_files": unique(entry["sql"] for one in databases for entry in one.get("access", ()) if "sql" in entry),
@@ -346,9 +410,16 @@ def _objects(cluster: Cluster, host: Host) -> Plan:
             *only(not is_at_least(platform["pgbouncer"]["version"], (1, 19)), "template1", *names(databases)),
         ],
         "database_settings": [_pick(one, "name", "settings") for one in databases if "settings" in one],
-        "role_settings": _role_settings(host),
+        "role_settings": role_settings,
+        "setting_names": [[one.database, one.role, one.name] for one in defaults.requested(databases, role_settings)],
+        "locked_users": [user["name"] for user in users if "NOLOGIN" in map(str.upper, user.get("flags") or ())],
+        "absent_users": list(host.declared.absent),
         "pools": {
-            "hosts": {name: one for name, one in cluster.addresses(host, "balancer").items() if name not in host["cluster_hosts_down"]},
+            "hosts": {
+                name: one
+                for name, one in cluster.addresses(host, "balancer").items()
+                if name not in host["cluster_hosts_down"]
+            },
             "port": host.ports["pgbouncer"],
             **host.client_tls("postgresql"),
         },

@@ -168,6 +168,15 @@ def _postgresql(timing: Timing) -> list[Alert]:
             "PostgreSQL of {{ $labels.host }} started anew, and no playbook asked for that",
             "service-down",
         ),
+        Alert("PostgreSQLSettingDrift", found("setting_drift", "warning"), 15 * MINUTE, "warning", FOUND, "drift"),
+        Alert(
+            "PostgreSQLTablesAtRisk",
+            found("unlogged_tables|replica_identity|collation_version", "warning"),
+            15 * MINUTE,
+            "warning",
+            FOUND,
+            "drift",
+        ),
         Alert("PostgreSQLSlotUnused", found("slot_active", "warning"), 30 * MINUTE, "warning", FOUND, "disk-full"),
         Alert(
             "PostgreSQLSlotKeepsWAL",
@@ -336,6 +345,15 @@ def _valkey(timing: Timing) -> list[Alert]:
             "valkey-instance",
         ),
         Alert(
+            "ValkeyRejectsWrites",
+            found("writes_rejected|node_busy", "critical"),
+            MINUTE,
+            "critical",
+            FOUND,
+            "valkey-writes",
+            quiet=False,
+        ),
+        Alert(
             "ValkeyFunctionsMissing",
             found("functions_missing", "critical"),
             MINUTE,
@@ -444,6 +462,7 @@ def _hosts(timing: Timing) -> list[Alert]:
             "host-lost",
             despite=ROUTINE,
         ),
+        Alert("FirewallNotLoaded", found("firewall_loaded", "critical"), 2 * MINUTE, "critical", FOUND, "drift"),
         Alert(
             "ServiceDown",
             "holdfast_unit_active == 0",

@@ -70,6 +70,8 @@ RULES = {
         "replica_on_primary_host",
         "host_holds_majority",
     ),
+    "valkey-writes": ("writes_rejected", "node_busy"),
+    "drift": ("setting_drift", "firewall_loaded", "unlogged_tables", "replica_identity", "collation_version"),
     "certificates": ("certificate_lasts", "certificate_in_use"),
     "secrets-folder": ("authority_shared", "authority_known"),
 }

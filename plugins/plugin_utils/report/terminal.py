@@ -303,7 +303,7 @@ def _node(node: Model, names: Mapping[str, str]) -> tuple[object, ...]:
     limited = node["max_memory"] and node["used_memory"] is not None
     memory = size(node["used_memory"]) + (f" of {size(node['max_memory'])}" if limited else "")
     notes = [
-        "NO ANSWER" if node["error"] else "",
+        "BUSY" if "BUSY " in node["error"] else "NO ANSWER" if node["error"] else "",
         "LINK DOWN" if replica and node["link_up"] is False else "",
         f"slots {node['open_slots']} on the move" if node["open_slots"] else "",
     ]

@@ -46,6 +46,10 @@ argument_specs:
         description: How much WAL a replica may lag behind and still serve port 5001; a number of bytes or with a unit (kB, MB, GB).
         type: str
         default: 16MB
+      haproxy_read_only_max_delay:
+        description: How many seconds a replica's replay may be behind before ports 5001 and 5002 close its connections; V(0) for no limit.
+        type: int
+        default: 15
       haproxy_read_only_fallback:
         description: Whether port 5001 leads to the primary while no replica is usable.
         type: bool
@@ -53,9 +57,9 @@ argument_specs:
       haproxy_synchronous_check:
         description:
           - Patroni's endpoint that tells who serves port 5002. C(/quorum) for quorum commit, where every synchronous candidate counts;
-            C(/sync) for plain synchronous replication.
+            C(/sync) for plain synchronous replication. If empty, it follows from C(patroni_synchronous_mode).
         type: str
-        default: "{{ '/quorum' if cluster_platform.patroni.quorum else '/sync' }}"
+        default: ""
       haproxy_hard_stop_after:
         description: Seconds after which a process that a reload replaced ends, with the sessions it still has. It no longer checks members.
         type: int

@@ -4,6 +4,7 @@
   holdfast.persistence._service:
     files:
       - {path: /etc/haproxy/hold.lua, src: hold.lua}
+      - {path: /etc/haproxy/delay.lua, src: delay.lua}
       - {path: /etc/haproxy/haproxy.cfg, template: haproxy.cfg.j2, validate: [haproxy, -c, -f, "%s"]}
       - {path: /etc/systemd/system/haproxy.service.d/sandbox.conf, template: haproxy.sandbox.conf.j2}
       - {path: /etc/keepalived/vip, template: vip.j2, mode: "0755", only_if: &vip "{{ cluster_plan.vip | length > 0 }}"}
@@ -17,6 +18,7 @@
         reload_on:
           - /etc/haproxy/haproxy.cfg
           - /etc/haproxy/hold.lua
+          - /etc/haproxy/delay.lua
           - "{{ cluster_plan.tls_dir }}/haproxy.pem"
           - "{{ cluster_plan.ca_cert }}"
           - "{{ cluster_plan.tls_dir }}/both-ca.crt"

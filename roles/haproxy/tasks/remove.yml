@@ -13,3 +13,4 @@
       - /run/keepalived-interface.conf
       - /etc/haproxy/haproxy.cfg
       - /etc/haproxy/hold.lua
+      - /etc/haproxy/delay.lua

@@ -18,6 +18,7 @@
       - {path: /etc/holdfast/cluster-name, lines: ["{{ cluster_plan.name }}"]}
       - {path: "{{ __host_firewall_rules }}", template: firewall.nft.j2, only_if: &rules "{{ cluster_plan.host.has_rules }}"}
       - {path: "{{ __host_firewall_unit }}", template: holdfast-firewall.service.j2, only_if: *rules}
+      - {path: "{{ __host_firewall_watch }}", template: holdfast-firewall-watch.service.j2, only_if: *rules}
       - {path: "{{ __host_firewall_stands }}", src: firewall-stands, mode: "0755", only_if: *rules}
       - {path: "{{ __host_firewall_back }}", src: firewall-back, mode: "0755", only_if: *rules}
       - {path: /etc/sysctl.d/60-holdfast.conf, template: sysctl.conf.j2}
@@ -40,6 +41,7 @@
       - {name: chrony.service, enabled: true, restart_on: [/etc/chrony/chrony.conf], only_if: "{{ cluster_plan.host.time_sync }}"}
       # A backup host has Valkey's package only for restores and drills.
       - {name: valkey-server.service, enabled: false, state: stopped, only_if: "{{ 'backup' in group_names }}"}
+      - {name: holdfast-firewall-watch.service, enabled: true, restart_on: ["{{ __host_firewall_watch }}"], only_if: *rules}
       # A reload replaces the rules in one transaction. Stopping the unit deletes only its own table.
       - name: holdfast-firewall.service
         enabled: *rules

@@ -3,13 +3,14 @@
 # The time service and the packages stay. Kernel settings stay until the next reboot.
 - name: remove | Delete the host's own files
   holdfast.persistence._service:
-    absent_units: [holdfast-firewall-back.timer, holdfast-firewall.service]
+    absent_units: [holdfast-firewall-watch.service, holdfast-firewall-back.timer, holdfast-firewall.service]
     absent_paths:
       - "{{ omit if cluster_plan.host.foreign_policy else '/usr/sbin/policy-rc.d' }}"
       - /etc/needrestart/conf.d/holdfast.conf
       - /etc/holdfast
       - /usr/local/lib/holdfast
       - "{{ __host_firewall_unit }}"
+      - "{{ __host_firewall_watch }}"
       - /etc/sysctl.d/60-holdfast.conf
       - /etc/tmpfiles.d/holdfast-hugepages.conf
       - /etc/postgresql-common/createcluster.d/holdfast.conf

@@ -5,3 +5,4 @@ __host_firewall_unit: /etc/systemd/system/holdfast-firewall.service
 __host_firewall_stands: /usr/local/lib/holdfast/firewall-stands
 __host_firewall_back: /usr/local/lib/holdfast/firewall-back
 __host_firewall_kept: /run/holdfast-firewall-before.nft
+__host_firewall_watch: /etc/systemd/system/holdfast-firewall-watch.service

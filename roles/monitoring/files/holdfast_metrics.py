@@ -42,7 +42,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.re
 from ansible_collections.holdfast.persistence.plugins.module_utils.progress import note
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 from ansible_collections.holdfast.persistence.plugins.module_utils.running import run
-from ansible_collections.holdfast.persistence.plugins.module_utils.status import model, reading, verdict
+from ansible_collections.holdfast.persistence.plugins.module_utils.status import member, model, reading, verdict
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey import checking as shards
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.connection import Options
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.host.local import LocalServer
@@ -96,6 +96,19 @@ def haproxy(path: str) -> Answers:
         return {"error": f"{path}: {error.strerror or error}", "frontends": {}, "backends": {}}
 
 
+def pools(path: str) -> Answers:
+    """Return PgBouncer's pools, or why there are none."""
+    try:
+        return pgbouncer.read(path, "", ASK_SECONDS)
+    except Refusal as error:
+        return {"error": str(error), "version": "", "pools": [], "databases": []}
+
+
+def audit(settings: Mapping[str, Any]) -> list[Answers]:
+    """Return the findings about this host's PostgreSQL server."""
+    return [to_dict(finding) for finding in member.inspect(settings["audit"])]
+
+
 def valkey_servers(answers: Answers) -> list[tuple[int, Any]]:
     """Return what the Valkey servers of this host answered."""
     return [answer for name, answer in answers.items() if name.startswith(VALKEY)]
@@ -116,17 +129,19 @@ class Readers:
         yield "work", OFTEN, note.inspect
         yield "disks", OFTEN, lambda: list(disks.closed())
         yield "host", RARELY, self.host
+        yield "firewall", SELDOM, partial(reading.lacks_firewall, briefly)
         if has("vip"):
             yield "addresses", OFTEN, partial(reading.addresses, briefly)
         if has("patroni"):
             yield "patroni", OFTEN, self.patroni
         if has("balancer"):
             yield "haproxy", OFTEN, partial(haproxy, self._settings["balancer"]["haproxy"])
-            yield "pgbouncer", OFTEN, self.pgbouncer
+            yield "pgbouncer", OFTEN, partial(pools, self._settings["balancer"]["pgbouncer"])
             yield "routes", SELDOM, self.routes
         if has("postgresql"):
             yield "postgresql", OFTEN, self.postgresql
             yield "replication", SELDOM, self.replication
+            yield "member", RARELY, partial(audit, self._settings["postgresql"])
             yield "guard", OFTEN, partial(read_json, GUARD, {})
         if has("fencing"):
             yield "fencing", OFTEN, self.fencing
@@ -155,13 +170,6 @@ class Readers:
             except PatroniError as error:
                 problem = str(error)
         raise Refusal(problem)
-
-    def pgbouncer(self) -> Answers:
-        """Return PgBouncer's pools, or why there are none."""
-        try:
-            return pgbouncer.read(self._settings["balancer"]["pgbouncer"], "", ASK_SECONDS)
-        except Refusal as error:
-            return {"error": str(error), "version": "", "pools": [], "databases": []}
 
     def routes(self) -> list[Answers]:
         """Return who answers behind each port of this balancer, and in how long."""
@@ -234,7 +242,7 @@ class Readers:
         except TimeoutError:
             return port, None
         except Refusal as error:
-            if error.problem.startswith("LOADING"):
+            if error.problem.startswith(("LOADING", "BUSY")):
                 return port, None
             raise
         finally:
@@ -325,6 +333,7 @@ class Collector:
             "host": "host",
             "balancer": "haproxy",
             "postgresql": "replication",
+            "member": "member",
             "valkey": "shards",
             "etcd": "etcd",
             "backup": "backup",
@@ -336,13 +345,13 @@ class Collector:
         if known("replication"):
             checks["postgresql"] = {"result": known("replication")}
         found = verdict.evaluate(self._model(answers), checks, tuple(self._settings["certificate_days"]))
-        found += [Finding(**line) for part in ("shards", "etcd", "backup") for line in known(part) or ()]
+        found += [Finding(**line) for part in ("member", "shards", "etcd", "backup") for line in known(part) or ()]
         return found, evaluated
 
     def _model(self, answers: Answers) -> Answers:
         """Return the screen of status.yml as far as this host knows it."""
         known, name = answers.get, self._settings["host"]
-        host = {"units": known("units", []), **(known("host") or {})}
+        host = {"units": known("units", []), "lacks_firewall": known("firewall"), **(known("host") or {})}
         cluster = known("patroni")
         reported = {"config": cluster["config"], **patroni.describe(cluster["cluster"], [])} if cluster else {}
         return model.build(

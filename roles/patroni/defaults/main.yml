@@ -52,6 +52,7 @@ patroni_host_parameters: {}
 patroni_extension_prefixes: []
 patroni_dynamic_config: {}
 patroni_purge: true
+patroni_reporting: false
 patroni_tags: {}
 
 # Who may connect, from where: over TLS only.

@@ -20,8 +20,9 @@ argument_specs:
           - Whether a commit waits for replicas. V(quorum) and V(synchronous) lose no acknowledged write when the primary is lost.
           - V(quorum) needs Patroni 4; older versions fall back to V(synchronous) with a warning.
           - V(asynchronous) may lose up to O(patroni_maximum_lag_on_failover) bytes of acknowledged writes.
+          - With V(remote_apply) a commit waits until all synchronous replicas have replayed it, so that it is visible on port 5002.
         type: str
-        choices: [quorum, synchronous, asynchronous]
+        choices: [quorum, synchronous, remote_apply, asynchronous]
         default: quorum
       patroni_synchronous_mode_strict:
         description: Whether writes stop when no replica can confirm them.
@@ -214,6 +215,12 @@ argument_specs:
         description: Whether keys of the dynamic configuration that the inventory does not declare are removed.
         type: bool
         default: true
+      patroni_reporting:
+        description:
+          - Whether this member is a reporting replica. It is never promoted, counted for a commit, or routed to by the balancers.
+          - Its queries may delay replay for an hour, and do not hold back vacuum on the primary.
+        type: bool
+        default: false
       patroni_tags:
         description: Patroni's tags of this host, such as C(nofailover) or C(nosync).
         type: dict
@@ -235,7 +242,7 @@ argument_specs:
         elements: str
         default: []
       patroni_users:
-        description: PostgreSQL users to have. Users that are not listed are left alone.
+        description: PostgreSQL users. They lose the attributes, memberships and settings that they do not declare. Other users are left alone.
         type: list
         elements: dict
         default: []
@@ -244,6 +251,10 @@ argument_specs:
             description: Name.
             type: str
             required: true
+          state:
+            description: V(absent) ends the user's sessions and drops it, unless it owns objects. The user is present if this is not given.
+            type: str
+            choices: [present, absent]
           password:
             description: Password. If not given, the secret C(postgresql_user_<name>) is made and used.
             type: str
@@ -260,17 +271,15 @@ argument_specs:
             description: Until when the password is good, as a timestamp of PostgreSQL. For ever if not given.
             type: str
           connection_limit:
-            description: How many connections it may have to the primary, or to a replica; V(-1) for any. Left as it is if not given.
+            description: How many connections it may have to the primary, or to a replica; unlimited if not given.
             type: int
           long_sessions:
             description:
               - Whether its sessions may hold a transaction open for as long as they like, as a daemon does that leads by a lock (Marten, Wolverine).
-              - V(false) takes that back. Left as it is if not given.
             type: bool
           settings:
             description:
-              - Settings of its sessions in every database (C(ALTER ROLE ... SET)), by name. A value of C(null) takes a setting back; those that are
-                not named are left alone.
+              - Settings of its sessions in every database (C(ALTER ROLE ... SET)), by name. Other settings are reset.
               - After a change the pools' connections are renewed, without an error for any client.
             type: dict
           database_settings:
@@ -287,16 +296,16 @@ argument_specs:
             type: str
             required: true
           owner:
-            description: Name of the owner.
+            description: Name of the owner; C(postgres) if not given.
             type: str
           users:
             description:
               - Users who may connect, beside the owner, the members of the owner's role and the users of O(patroni_databases[].access).
-              - A user who is taken out of the list keeps the right until C(REVOKE CONNECT). A name that PostgreSQL does not know has no effect.
+              - A user who is taken out of the list can no longer connect. A name that PostgreSQL does not know has no effect.
             type: list
             elements: str
           connection_limit:
-            description: How many connections it takes, on the primary and on each replica; V(-1) for any. Left as it is if not given.
+            description: How many connections it takes, on the primary and on each replica; unlimited if not given.
             type: int
           extensions:
             description: Names of extensions to have in it.
@@ -309,7 +318,7 @@ argument_specs:
           settings:
             description:
               - Settings of all sessions in it (C(ALTER DATABASE ... SET)), by name, such as C(search_path) or C(statement_timeout), which a
-                client of a transaction pool cannot set for itself. A value of C(null) takes a setting back; those that are not named are left alone.
+                client of a transaction pool cannot set for itself. Other settings are reset.
               - After a change the pools' connections are renewed, without an error for any client.
             type: dict
           access:

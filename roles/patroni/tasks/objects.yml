@@ -3,8 +3,14 @@
 # The module changes nothing on a replica, which includes every member of a standby cluster.
 - name: objects | Manage roles, databases, extensions, schemas and privileges
   holdfast.persistence.postgresql_objects:
-    roles: "{{ lookup('holdfast.persistence._reveal', cluster_plan.patroni.roles) if __patroni_cluster.leader == inventory_hostname else [] }}"
-    databases: "{{ cluster_plan.patroni.databases }}"
+    roles: >-
+      {{ [] if __patroni_cluster.leader in ansible_play_hosts | difference([inventory_hostname])
+         else lookup('holdfast.persistence._reveal', cluster_plan.patroni.roles) }}
+    require_primary: "{{ __patroni_cluster.leader not in ansible_play_hosts and not __patroni_cluster.standby }}"
+    spared_roles: "{{ [] if __options.confirm_retire | default('') == cluster_plan.name else cluster_plan.applications.retired_users }}"
+    keep_settings: "{{ cluster_plan.patroni.setting_names }}"
+    confirm_revoke: "{{ __options.confirm_revoke | default('') == cluster_plan.name }}"
+    databases: "{{ [] if __patroni_cluster.leader in ansible_play_hosts | difference([inventory_hostname]) else cluster_plan.patroni.databases }}"
     sql_files: "{{ dict(cluster_plan.patroni.sql_files | zip(query('ansible.builtin.file', *cluster_plan.patroni.sql_files))) }}"
     scripts:
       - name: PgBouncer's authentication function
@@ -39,3 +45,7 @@
       version {{ cluster_plan.platform.postgresql.version }}, TLS on, and {{ __patroni_cluster.leader }} as the only leader.
       See `patronictl -c /etc/patroni/config.yml list`. If there has been a failover, run the playbook again.
     quiet: true
+
+- name: objects | End the sessions of users that may not log in, and remove absent users
+  ansible.builtin.include_tasks: retire.yml
+  when: (cluster_plan.patroni.locked_users + cluster_plan.patroni.absent_users) | length > 0

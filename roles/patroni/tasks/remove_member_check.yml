@@ -2,9 +2,9 @@
 # SPDX-License-Identifier: Apache-2.0
 - name: remove_member_check | Refuse where too few replicas would confirm commits
   ansible.builtin.assert:
-    that: cluster_plan.patroni.synchronous_mode == 'asynchronous' or cluster_plan.groups.postgresql | length > cluster_plan.patroni.synchronous_node_count
+    that: cluster_plan.patroni.synchronous_mode == 'asynchronous' or cluster_plan.patroni.candidates | length > cluster_plan.patroni.synchronous_node_count
     fail_msg: >-
-      Nothing was changed. Without {{ remove_node_host }}, only {{ cluster_plan.groups.postgresql | join(', ') }} would be left, but each commit
+      Nothing was changed. Without {{ remove_node_host }}, only {{ cluster_plan.patroni.candidates | join(', ') }} would be left, but each commit
       waits for {{ cluster_plan.patroni.synchronous_node_count }} replica(s) (patroni_synchronous_mode {{ cluster_plan.patroni.synchronous_mode }}).
       Add a host first (site.yml), or lower patroni_synchronous_node_count.
     quiet: true

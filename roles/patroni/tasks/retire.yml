@@ -1,38 +1,32 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# Users of applications that are gone can't log in any more. They stay, as they may own data.
-- name: retire | Look for users of applications that are gone
-  community.postgresql.postgresql_query:
-    login_unix_socket: /var/run/postgresql
-    login_port: "{{ cluster_plan.ports.postgresql }}"
-    login_user: postgres
-    login_db: postgres
-    query: SELECT rolname AS name FROM pg_catalog.pg_roles WHERE rolcanlogin AND rolname = ANY (string_to_array(%(names)s, ','))
-    named_args:
-      names: "{{ cluster_plan.applications.retired_users | join(',') }}"
-  register: __patroni_retired
-  when: __patroni_cluster.leader | default('') == inventory_hostname and not __patroni_cluster.standby
+# __patroni_retiring: the users of applications that are gone. They are locked and not dropped, because they may own data.
+- name: retire | Lock or remove users, and end the sessions
+  module_defaults:
+    holdfast.persistence._postgresql_retire:
+      locked: "{{ cluster_plan.patroni.locked_users }}"
+      retired: "{{ __patroni_retiring | default([]) }}"
+      absent: "{{ cluster_plan.patroni.absent_users }}"
+      login_port: "{{ cluster_plan.ports.postgresql }}"
+      pools: "{{ cluster_plan.patroni.pools | combine({'password': lookup('holdfast.persistence._reveal', cluster_plan.pgbouncer_console_password)}) }}"
+  when: __patroni_cluster.leader is defined and not __patroni_cluster.standby
+  block:
+    - name: retire | Lock or remove the users on the primary
+      holdfast.persistence._postgresql_retire:
+      register: __patroni_retired
+      when: __patroni_cluster.leader == inventory_hostname
 
-- name: retire | Lock the users of applications that are gone
-  community.postgresql.postgresql_query:
-    login_unix_socket: /var/run/postgresql
-    login_port: "{{ cluster_plan.ports.postgresql }}"
-    login_user: postgres
-    login_db: postgres
-    query: ALTER ROLE "{{ item }}" NOLOGIN PASSWORD NULL
-  loop: "{{ __patroni_retired.query_result | default([]) | map(attribute='name') }}"
+    - name: retire | End the sessions on the replicas
+      holdfast.persistence._postgresql_retire:
+      when: __patroni_cluster.leader != inventory_hostname
 
-# Once nobody can come back, and of all of them: a killed run may have locked some before. Check mode takes back what a statement writes, but
-# an ended session stays ended.
-- name: retire | End the sessions of applications that are gone
-  community.postgresql.postgresql_query:
-    login_unix_socket: /var/run/postgresql
-    login_port: "{{ cluster_plan.ports.postgresql }}"
-    login_user: postgres
-    login_db: postgres
-    query: SELECT pg_catalog.pg_terminate_backend(pid) FROM pg_catalog.pg_stat_activity WHERE usename = ANY (string_to_array(%(names)s, ','))
-    named_args:
-      names: "{{ cluster_plan.applications.retired_users | join(',') }}"
-  register: __patroni_ended
-  changed_when: __patroni_ended.rowcount > 0
-  when: __patroni_retired.query_result is defined and not ansible_check_mode
+    # A later user of the same name must not get the old password.
+    - name: retire | Delete the generated passwords of absent users
+      ansible.builtin.file:
+        path: "{{ cluster_plan.secrets_dir }}/postgresql_user_{{ item | join }}"
+        state: absent
+      loop: "{{ cluster_plan.patroni.absent_users | product(['', '.next', '.previous']) }}"
+      delegate_to: localhost
+      vars:
+        ansible_become: false
+      when: __patroni_cluster.leader == inventory_hostname

@@ -9,4 +9,7 @@
     pools: >-
       {{ cluster_plan.patroni.pools | combine({'password': lookup('holdfast.persistence._reveal', cluster_plan.pgbouncer_console_password)})
          if cluster_plan.groups.balancer else omit }}
-  when: __patroni_cluster.leader | default('') == inventory_hostname and not __patroni_cluster.standby
+  # Without the primary, the replicas check that nothing would change.
+  when:
+    - __patroni_cluster.leader is defined and not __patroni_cluster.standby
+    - __patroni_cluster.leader not in ansible_play_hosts | difference([inventory_hostname])

@@ -13,6 +13,9 @@ __patroni_parameters:
   min_wal_size: 256MB
   # A replica that is gone must not fill the primary's disk.
   max_slot_wal_keep_size: 10GB
+  # Vacuum keeps the rows that replicas still read. A lock conflict delays replay for less than HAProxy tolerates.
+  hot_standby_feedback: "on"
+  max_standby_streaming_delay: 10s
   checkpoint_timeout: 15min
   # Archiving needs a restart to be turned on, but none to get a command.
   archive_mode: "on"

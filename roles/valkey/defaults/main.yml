@@ -30,6 +30,7 @@ valkey_min_replicas_to_write: 0
 valkey_migration: auto
 valkey_migration_keys_per_second: 0
 valkey_migration_max_p99: 0
+valkey_migration_max_key_mib: 64
 valkey_migration_check_room: true
 valkey_respread: true
 valkey_respread_after: 20

@@ -150,6 +150,10 @@ argument_specs:
         description: Milliseconds that the servers' 99th percentile may take while slots move; V(0) is no limit. Moves key by key.
         type: float
         default: 0
+      valkey_migration_max_key_mib:
+        description: Size in MiB of the largest key that may be moved, because moving a key blocks its server; V(0) for any.
+        type: int
+        default: 64
       valkey_migration_check_room:
         description: Whether slots stay where C(maxmemory) of their new owner has no room for the keys. V(false) is for caches that evict.
         type: bool

@@ -14,6 +14,7 @@
     migration: "{{ cluster_plan.valkey.migration }}"
     keys_per_second: "{{ cluster_plan.valkey.migration_keys_per_second or omit }}"
     max_p99: "{{ cluster_plan.valkey.migration_max_p99 or omit }}"
+    max_key_mib: "{{ cluster_plan.valkey.migration_max_key_mib }}"
     check_room: "{{ cluster_plan.valkey.migration_check_room }}"
   module_defaults:
     group/holdfast.persistence.valkey: "{{ lookup('holdfast.persistence._reveal', cluster_plan.valkey.connection) }}"

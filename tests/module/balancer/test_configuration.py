@@ -11,8 +11,7 @@ from .conftest import ROOT, render, run
 
 def local(text: str) -> str:
     """The configuration with what only a balancer has replaced: the script's path and the system user."""
-    script = str(ROOT / "roles/haproxy/files/hold.lua")
-    lines = text.replace("/etc/haproxy/hold.lua", script).splitlines(keepends=True)
+    lines = text.replace("lua-load /etc/haproxy", f"lua-load {ROOT}/roles/haproxy/files").splitlines(keepends=True)
     return "".join(line for line in lines if line.split() not in (["user", "haproxy"], ["group", "haproxy"]))
 
 

@@ -53,6 +53,10 @@ CAUSES: dict[str, list[Series]] = {
     # Each change of the timeline is told for ten minutes.
     "PostgreSQLFailedOver": [("patroni_postgres_timeline", 1, "1+1")],
     "PostgreSQLRestarted": [("patroni_postmaster_start_time", 1, "1+1"), ("patroni_postgres_running", 1, 1)],
+    "PostgreSQLSettingDrift": found("setting_drift", "warning"),
+    "PostgreSQLTablesAtRisk": found("unlogged_tables", "warning"),
+    "ValkeyRejectsWrites": found("writes_rejected"),
+    "FirewallNotLoaded": found("firewall_loaded"),
     "PostgreSQLSlotUnused": found("slot_active", "warning"),
     "PostgreSQLSlotKeepsWAL": found("slot_retained_wal"),
     "PostgreSQLArchivingFails": found("archiving"),

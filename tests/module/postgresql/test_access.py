@@ -10,7 +10,7 @@ from ansible_collections.holdfast.persistence.plugins.plugin_utils.applications.
 
 TABLES = """
 CREATE TABLE mt_streams (id int PRIMARY KEY, name text DEFAULT 'it''s');
-CREATE TABLE mt_events (id int, archived bool) PARTITION BY LIST (archived);
+CREATE TABLE mt_events (id int, archived bool DEFAULT false, PRIMARY KEY (id, archived)) PARTITION BY LIST (archived);
 CREATE TABLE mt_events_default PARTITION OF mt_events DEFAULT;
 CREATE SEQUENCE mt_events_sequence;
 CREATE FUNCTION mt_version() RETURNS int LANGUAGE plpgsql AS $$ BEGIN RETURN 1; END $$;
@@ -125,3 +125,13 @@ def test_a_database_closes_to_new_users_and_locks_nobody_out(connection):
         assert holders("postgres", "CONNECT") == {"a veteran", "a 100% guest", "a reader", "a maker"}
         assert holders("postgres", "TEMPORARY") == {"a veteran", "a 100% guest", "a reader"}
         assert (holders("template1", "CONNECT"), holders("template1", "TEMPORARY")) == ({"a veteran"}, set())
+
+
+def test_publication_of_a_keyless_table_is_rejected(connection):
+    statements = access.statements({"schema": "feed", "publication": "feed"}, "postgres")
+    with connection.transaction(force_rollback=True):
+        connection.execute("CREATE SCHEMA feed CREATE TABLE notes (text text)")
+        with pytest.raises(psycopg.Error, match=r"fail on feed\.notes"), connection.transaction():
+            connection.execute(";".join(statements))
+        connection.execute("ALTER TABLE feed.notes REPLICA IDENTITY FULL")
+        connection.execute(";".join([*statements, "DELETE FROM feed.notes"]))

@@ -251,3 +251,14 @@ def test_killed_at_any_moment_the_next_run_ends_the_same(running: Host) -> None:
         assert (again["changed"], entry(again)["restart"]) == (False, ["databases"])
         assert running.live("maxmemory-policy") == running.settings["maxmemory-policy"]
         assert f"reader{turn}" in running.ask("ACL", "LIST")
+
+
+@pytest.mark.parametrize(("name", "value"), [("maxmemory", "8mb"), ("maxclients", "1"), ("min-replicas-to-write", "1")])
+def test_limit_that_the_server_exceeds_is_rejected(host: Host, name: str, value: str) -> None:
+    run_module("_valkey_config", host.arguments())
+    host.start()
+    host.ask("SETRANGE", "data", str(16 << 20), "x")
+    before = host.config_file.read_text()
+    instance = {"port": host.port, "maxmemory": "64mb", "settings": {name: value}}
+    assert f"with {name}" in fail_module("_valkey_config", {**host.arguments(), "instances": [instance]})
+    assert (host.config_file.read_text(), host.ask("SET", "more", "data")) == (before, "OK")

@@ -13,6 +13,7 @@ import pytest
 import yaml
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.contract import model, names, usage, values
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.model import definitions
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.preflight import typed
 from hypothesis import given
 from hypothesis import strategies as st
@@ -128,7 +129,7 @@ def test_a_playbook_without_its_hosts_is_refused() -> None:
     needs = CONTRACTS["restore_valkey"]
     assert list(names.missing_hosts(needs, ["a", "b"], groups)) == []
     assert list(names.missing_hosts(needs, ["a"], groups)) == [
-        "there is no host in the group backup within --limit, so restore_valkey.yml would do nothing"
+        "there is no host in the group backup within --limit and outside cluster_hosts_down, so restore_valkey.yml would do nothing"
     ]
     assert list(names.missing_hosts(CONTRACTS["backup"], ["a"], {"valkey": ["a"]})) == [
         "there is no host in the group backup or postgresql, so backup.yml would do nothing"
@@ -149,7 +150,7 @@ def test_a_tag_without_its_hosts_is_refused() -> None:
     assert list(names.idle_tags(["etcd", "host", "all"], ["a"], groups)) == []
     assert list(names.idle_tags(["haproxy", "etcd", "valkey"], ["a"], groups)) == [
         "there is no host in the group balancer, so --tags haproxy would do nothing",
-        "there is no host in the group valkey within --limit, so --tags valkey would do nothing",
+        "there is no host in the group valkey within --limit and outside cluster_hosts_down, so --tags valkey would do nothing",
     ]
 
 
@@ -233,7 +234,7 @@ def test_a_misspelt_variable_of_a_role_is_refused_with_the_nearest(playbook: str
 @pytest.mark.parametrize(("old", "new"), [pair for c in CONTRACTS.values() for pair in c.renamed.items()])
 def test_an_old_name_answers_with_the_new_one(old: str, new: str) -> None:
     assert refused("status", old) == [f"{old} is called {new} now: use that name"]
-    assert any(new in contract.options for contract in CONTRACTS.values())
+    assert new in definitions.defaults() or any(new in contract.options for contract in CONTRACTS.values())
 
 
 def test_an_old_name_of_a_role_is_answered_with_its_successors() -> None:

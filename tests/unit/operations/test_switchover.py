@@ -30,8 +30,11 @@ def simulate(
     """Return the hosts that ran each step, and the last decision."""
     results: dict[str, dict[str, Any]] = {host: {} for host in HOSTS}
     results["db1"]["plan"] = {"previous_leader": "db1", "leader": leader, "unfit": {}}
-    options = {"switchover_ignored_balancers": ignored, "switchover_lock_delay": 12, "switchover_hold": 15}
-    run, ran = Run(options, {"postgresql": MEMBERS, "balancer": BALANCERS}, results, check), {}
+    options = {"switchover_lock_delay": 12, "switchover_hold": 15}
+    run, ran = (
+        Run(options, {"postgresql": MEMBERS, "balancer": BALANCERS, "__left_out": sorted(ignored)}, results, check),
+        {},
+    )
     for step, (name, result) in STEPS.items():
         ran[step] = {host for host in HOSTS if step in decide(run, host)["steps"]}
         for host in ran[step]:

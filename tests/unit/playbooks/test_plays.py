@@ -63,7 +63,9 @@ def test_plays_go_in_lock_step(play: Play, path: Path) -> None:
 @pytest.mark.parametrize(("play", "path"), [case for case in PLAYS if str(case.values[0]["hosts"]).startswith("all{{")])
 def test_a_play_for_all_hosts_leaves_out_those_that_are_not_ours(play: Play, path: Path) -> None:
     """They are in the groups standalone and application (docs/discovery.md)."""
-    assert play["hosts"].startswith("all{{ ['standalone', 'application', '__left_out'] | select('in', groups) | map("), path
+    assert play["hosts"].startswith(
+        "all{{ ['standalone', 'application', '__left_out'] | select('in', groups) | map("
+    ), path
 
 
 def tells_secrets(task: Task, around: object) -> bool:

@@ -18,6 +18,7 @@ SYSTEMD = "ansible.builtin.systemd_service"
 NOBODY_MISSES = {
     "chrony.service": "the kernel's clock runs on as it was last corrected",
     "holdfast-firewall.service": "it loads rules and ends; connections are not its own",
+    "holdfast-firewall-watch.service": "the rules stay loaded",
     "pgbackrest-server.service": "PostgreSQL asks again until a segment has arrived; only a new unit ends a running backup",
 }
 # Files whose loops restart nothing else.

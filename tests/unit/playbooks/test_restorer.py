@@ -26,6 +26,9 @@ DOWN = {"ansible_host": "127.0.0.1", "ansible_port": 1}
 def imported(folder: Path, program: str, backup: dict[str, object]) -> tuple[int, str, str]:
     """Run events_import.yml with a script as the backup program and a file as the user; return status, output, the user's state."""
     shutil.copytree(PLAYBOOKS, folder / "playbooks")
+    # The host is to fail during the run, and not at the check that precedes it.
+    contract = folder / "playbooks/_common/contract.yml"
+    contract.write_text(contract.read_text().replace("inventory_hostname in __contract.used", "false"))
     note = {"ansible.builtin.copy": {"content": "{{ __restorer }}", "dest": str(folder / "restorer")}}
     play = {"hosts": "postgresql", "gather_facts": False, "tasks": [note]}
     (folder / "playbooks/_common/restorer.yml").write_text(yaml.safe_dump([play]))

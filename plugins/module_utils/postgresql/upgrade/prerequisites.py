@@ -131,7 +131,7 @@ def moved(database: str, old: Sequence[Mapping[str, Any]], new: Sequence[Mapping
     return [
         Moved(database, item["kind"], item["name"], item["bytes"])
         for item in old
-        if now.get((item["kind"], item["name"])) != item["versions"]
+        if item.get("outdated") or now.get((item["kind"], item["name"])) != item["versions"]
     ]
 
 

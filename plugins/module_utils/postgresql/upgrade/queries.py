@@ -49,16 +49,22 @@ _VERSIONS = """(
     WHEN 100 THEN pg_database_collation_actual_version((SELECT oid FROM pg_database WHERE datname = current_database()))
     ELSE pg_collation_actual_version(collation_oid) END, ''), ' ')
   FROM unnest({keys}::oid[]) AS collation_oid WHERE collation_oid <> 0)"""
+# After an upgrade of the C library, both servers have its new version, and only the catalog has the one that sorted the index.
+_OUTDATED = """EXISTS (
+  SELECT FROM pg_collation l, pg_database d WHERE l.oid = ANY ({keys}::oid[]) AND d.datname = current_database() AND CASE l.oid
+    WHEN 100 THEN d.datcollversion <> pg_database_collation_actual_version(d.oid)
+    ELSE l.collversion <> pg_collation_actual_version(l.oid) END)"""
 
 SORTED = f"""
-SELECT coalesce(json_agg(json_build_object('kind', kind, 'name', name, 'bytes', bytes, 'versions', versions) ORDER BY name), '[]')
+SELECT coalesce(json_agg(sorted ORDER BY name), '[]') AS sorted
 FROM (
   SELECT 'index' AS kind, format('%I.%I', n.nspname, c.relname) AS name, pg_relation_size(c.oid) AS bytes,
-         {_VERSIONS.format(keys="i.indcollation")} AS versions
+         {_VERSIONS.format(keys="i.indcollation")} AS versions, {_OUTDATED.format(keys="i.indcollation")} AS outdated
   FROM pg_index i JOIN pg_class c ON c.oid = i.indexrelid JOIN pg_namespace n ON n.oid = c.relnamespace
   WHERE c.relkind = 'i' AND c.relpersistence <> 't' AND n.nspname NOT IN ('pg_catalog', 'pg_toast', 'information_schema')
   UNION ALL
-  SELECT 'partitions', format('%I.%I', n.nspname, c.relname), 0, {_VERSIONS.format(keys="p.partcollation")}
+  SELECT 'partitions', format('%I.%I', n.nspname, c.relname), 0, {_VERSIONS.format(keys="p.partcollation")},
+         {_OUTDATED.format(keys="p.partcollation")}
   FROM pg_partitioned_table p JOIN pg_class c ON c.oid = p.partrelid JOIN pg_namespace n ON n.oid = c.relnamespace
   WHERE p.partstrat = 'r'
 ) AS sorted WHERE versions <> ''"""
@@ -76,7 +82,7 @@ SELECT json_build_object(
   'collations', (SELECT coalesce(json_agg(format('%I.%I', n.nspname, c.collname)), '[]')
                  FROM pg_collation c JOIN pg_namespace n ON n.oid = c.collnamespace
                  WHERE c.collprovider IN ('c', 'i') AND c.collversion IS DISTINCT FROM pg_collation_actual_version(c.oid)
-                   AND c.collencoding IN (-1, (SELECT encoding FROM pg_database WHERE datname = current_database()))))"""
+                   AND c.collencoding IN (-1, (SELECT encoding FROM pg_database WHERE datname = current_database())))) AS stale"""
 
 # Extensions whose objects are still those of the older release.
 EXTENSIONS = """

@@ -87,7 +87,7 @@ class Server:
             remedy = "Name the password that the server still has in valkey_previous_passwords"
             raise Refusal(f"{self.where}: user {username} cannot log in ({error})", remedy) from error
         self._memory_path = os.path.join(run_dir, f"{port}.json")
-        info = self._link.info("server")
+        self.info = info = self._link.info("default")
         self.version = info["valkey_version"]
         self.memory = read_memory(self._memory_path, info["run_id"])
         pid = self._link.pid()
@@ -104,7 +104,7 @@ class Server:
 
     def filled(self) -> tuple[int, ...]:
         """Return the databases that hold keys."""
-        return tuple(sorted(parse_spaces(self._link.info("keyspace"))))
+        return tuple(sorted(parse_spaces(self.info)))
 
     def has_loaded(self, path: str, content: str | bytes) -> bool:
         """Return whether the process has loaded a file with this content.

@@ -89,7 +89,7 @@ class Running:
 
     live: its settings. removed: settings that left its file since it started. outdated: whether its program was replaced on disk.
     stale: files of TLS that it has not loaded as they are. acl_loaded: whether it has loaded the wished users and nobody changed
-    them since. filled: the databases that hold keys.
+    them since. filled: the databases that hold keys. info: its INFO.
     """
 
     version: str
@@ -99,6 +99,7 @@ class Running:
     stale: tuple[str, ...] = ()
     acl_loaded: bool = False
     filled: tuple[int, ...] = ()
+    info: Mapping[str, str] = field(default_factory=dict)
 
 
 @dataclass(frozen=True)
@@ -201,6 +202,7 @@ def change(desired: DesiredState, found: Found) -> Change:
         raise Refusal(f"valkey {desired.port}: this version of the server has no setting {name}", remedy)
     _check_databases(desired, server)
     plan = make_plan(desired.settings, server.live, parse_config(found.on_disk), server.removed, server.version)
+    _check_limits(desired.port, plan.live, server)
     return Change(
         live=plan.live,
         before={name: server.live[name] for name in plan.live},
@@ -208,6 +210,41 @@ def change(desired: DesiredState, found: Found) -> Change:
         removed=plan.removed,
         stale=server.stale,
     )
+
+
+def _check_limits(port: int, changes: Mapping[str, str], server: Running) -> None:
+    """Reject a stricter limit that the server already exceeds."""
+
+    def actual(name: str) -> int:
+        return int(server.info.get(name, 0))
+
+    def limits(name: str) -> tuple[int, int]:
+        old = server.live.get(name, "0")
+        return parse_size(old) or 0, parse_size(changes.get(name, old)) or 0
+
+    def reject(name: str, consequence: str, remedy: str) -> None:
+        raise Refusal(
+            f"valkey {port}: with {name} {changes[name]}, {consequence}", f"The server was not changed. {remedy}"
+        )
+
+    used, (old, new) = actual("used_memory") - actual("mem_not_counted_for_evict"), limits("maxmemory")
+    evicts = {**server.live, **changes}.get("maxmemory-policy", "").startswith("allkeys")
+    if 0 < new < min(used, old or used) and not evicts:
+        reject(
+            "maxmemory", f"writes would fail, because the server holds {used} bytes", "Delete keys or add a shard first"
+        )
+    clients, (old, new) = actual("connected_clients") + actual("cluster_connections"), limits("maxclients")
+    if 0 < new < old and new <= clients:
+        reject(
+            "maxclients", f"no client could connect, because {clients} connections are open", "Close connections first"
+        )
+    replicas, (old, new) = actual("connected_slaves"), limits("min-replicas-to-write")
+    if new > max(old, replicas) and server.info.get("role") == "master" and server.filled:
+        reject(
+            "min-replicas-to-write",
+            f"writes would fail, because {replicas} replicas are connected",
+            "Add replicas first",
+        )
 
 
 def _check_databases(desired: DesiredState, server: Running) -> None:

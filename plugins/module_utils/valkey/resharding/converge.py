@@ -18,7 +18,7 @@ from ..functions import Load
 from ..migration import Context, Limits, Outcome
 from ..shape import Plan, States
 from ..slots import Move
-from . import atomic, engines, memory_check
+from . import atomic, engines, large_keys, memory_check
 
 ROUNDS = 8
 # In which servers that disagree about an owner hear of each other.
@@ -33,6 +33,7 @@ MOVE_OPTIONS: dict[str, Any] = {
     "keys_per_second": {"type": "int", "no_log": False},
     "max_p99": {"type": "float"},
     "check_room": {"type": "bool", "default": True},
+    "max_key_mib": {"type": "int", "default": 64, "no_log": False},
     "wait_timeout": {"type": "float", "default": 120.0},
 }
 
@@ -140,20 +141,11 @@ class Converger:
                 time.sleep(POLL)
                 continue
             self._check(states, planner, plan)
-            plan = replace(plan, load=self._lacking(states, plan))
+            _check_key_sizes(self.cluster.fleet, states, plan.move, planner.names, self.params)
+            plan = replace(plan, load=_lacking(self.cluster.fleet, states, plan))
             if not self.report.before:
                 self._begin(states, planner, plan)
             return states, planner, plan
-
-    def _lacking(self, states: States, plan: Plan) -> tuple[Load, ...]:
-        """Return the libraries that nodes lack which are to get slots: whoever calls their functions would be refused there."""
-        targets = {move.target for move in (*plan.heal, *plan.move)}
-        if not targets:
-            return ()
-        endpoint_of = {state.id: endpoint for endpoint, state in states.items()}
-        owners = {s.id for s in states.values() if s.view.myself.is_primary and s.view.myself.slots}
-        found = functions.read(self.cluster.fleet, [endpoint_of[node] for node in sorted(owners | targets)])
-        return functions.plan({node: found[endpoint_of[node]] for node in owners | targets}, owners, targets)
 
     def _check(self, states: States, planner: Planning, plan: Plan) -> None:
         """Refuse what could not be carried out, before anything is touched. Raises Refusal."""
@@ -261,7 +253,53 @@ class Converger:
         self.report.add(outcome)
         self.report.done += [verb + line for line in slots.describe(shape.joined(outcome.done), planner.names)]
         self.cluster.agreement.agree(planner.staying(plan))
+        _check_no_failover(states, self.cluster.observe(), planner.names)
         return not outcome.remaining
+
+
+def _lacking(fleet: Fleet, states: States, plan: Plan) -> tuple[Load, ...]:
+    """Return the libraries that nodes lack which are to get slots: whoever calls their functions would be refused there."""
+    targets = {move.target for move in (*plan.heal, *plan.move)}
+    if not targets:
+        return ()
+    endpoint_of = {state.id: endpoint for endpoint, state in states.items()}
+    owners = {s.id for s in states.values() if s.view.myself.is_primary and s.view.myself.slots}
+    found = functions.read(fleet, [endpoint_of[node] for node in sorted(owners | targets)])
+    return functions.plan({node: found[endpoint_of[node]] for node in owners | targets}, owners, targets)
+
+
+def _check_key_sizes(
+    fleet: Fleet, states: States, moves: Sequence[Move], names: Mapping[str, str], params: Mapping[str, Any]
+) -> None:
+    """Raise Refusal if a slot that is to move holds a key above max_key_mib."""
+    limit = 0 if params["migration"] == engines.ATOMIC else params["max_key_mib"] << 20
+    found = {
+        f"{key.name!r} ({memory_check.mebibytes(key.size)}, slot {key.slot} on {names.get(state.id, state.id)})"
+        for endpoint, state in states.items()
+        if 0 < limit < state.server.used_memory and (own := [move for move in moves if move.source == state.id])
+        for key in large_keys.find(fleet.client(endpoint), state.server.filled, limit)
+        if any(move.first <= key.slot <= move.last for move in own)
+    }
+    if found:
+        raise Refusal(
+            f"moving these keys could block their server until it fails over: {', '.join(sorted(found)[:10])}",
+            f"The limit is {params['max_key_mib']} MiB. Split the keys, pin their slots, or raise both max_key_mib"
+            " (valkey_migration_max_key_mib) and the node timeout",
+        )
+
+
+def _check_no_failover(before: States, after: States, names: Mapping[str, str]) -> None:
+    """Raise Refusal if a replica was promoted while slots moved."""
+    promoted = [
+        names.get(state.id, state.id)
+        for endpoint, state in after.items()
+        if state.view.myself.is_primary and state.view.myself.slots and before[endpoint].view.myself.is_replica
+    ]
+    if promoted:
+        raise Refusal(
+            f"a shard failed over to {', '.join(promoted)} while slots were moving, so recent writes may be lost",
+            "Read the log of the former primary, then run again to finish",
+        )
 
 
 def _endpoints(moves: Sequence[Move], endpoint_of: Mapping[str, Endpoint]) -> list[Endpoint]:

@@ -1,0 +1,238 @@
+# SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
+"""Plan the statements that remove what declared roles and databases have, but are not declared to have. No I/O.
+
+The server keeps a record of the scopes that have matched their declaration before. Within them a revocation needs no confirmation.
+A scope is ("role", NAME), ("database", NAME), ("schema", DATABASE, NAME), or ("grant", DATABASE, SCHEMA, ROLE) for the privileges that
+were declared for a role. SCHEMA is empty for those on the database itself.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+
+from .. import own_users
+from . import access, admission
+from .objects import ATTRIBUTES, Change, Entry
+from .sql import identifier, literal
+
+Scope = tuple[str, ...]
+
+# As a setting, the record follows failovers, restores and pg_upgrade. This one reaches no application's session.
+RECORD = "holdfast.managed"
+RECORD_DATABASE = "template1"
+# From PostgreSQL 16 on, each grantor has a row, and the creator of a role gets one with only ADMIN OPTION ("Role Attributes").
+MEMBERSHIPS = """
+SELECT pg_get_userbyid(member) AS member, pg_get_userbyid(roleid) AS role,
+       CASE WHEN to_jsonb(m) ? 'set_option' THEN pg_get_userbyid(grantor) END AS grantor
+FROM pg_auth_members m WHERE NOT to_jsonb(m) @> '{"admin_option": true, "inherit_option": false, "set_option": false}' ORDER BY 1, 2"""
+# A superuser revokes as the owner, and so cannot revoke what another role has granted ("REVOKE", Notes).
+DATABASE_PRIVILEGES = """
+SELECT datname AS database, '' AS schema, 'DATABASE' AS kind, quote_ident(datname) AS object, '' AS creator,
+       pg_get_userbyid(grantee) AS role, array_agg(privilege_type) AS privileges
+FROM pg_database, aclexplode(datacl) WHERE grantee NOT IN (0, datdba) AND grantor = datdba GROUP BY datname, grantee ORDER BY 1, 6"""
+SCHEMA_PRIVILEGES = """
+SELECT current_database() AS database, nspname AS schema, kind, object, creator, pg_get_userbyid(grantee) AS role,
+       array_agg(privilege_type) AS privileges
+FROM pg_namespace n, LATERAL (
+  SELECT 'SCHEMA' AS kind, quote_ident(nspname) AS object, '' AS creator, nspowner AS owner, nspacl AS acl
+  UNION ALL
+  SELECT CASE relkind WHEN 'S' THEN 'SEQUENCE' ELSE 'TABLE' END, quote_ident(nspname) || '.' || quote_ident(relname), '', relowner, relacl
+  FROM pg_class WHERE relnamespace = n.oid
+  UNION ALL
+  SELECT CASE defaclobjtype WHEN 'S' THEN 'SEQUENCE' ELSE 'TABLE' END, '', pg_get_userbyid(defaclrole)::text, defaclrole, defaclacl
+  FROM pg_default_acl WHERE defaclnamespace = n.oid AND defaclobjtype IN ('r', 'S')) AS objects, aclexplode(acl)
+WHERE nspname = ANY (%s::text[]) AND grantee <> 0 AND (grantee <> owner OR creator <> '') AND grantor = owner
+GROUP BY 2, 3, 4, 5, 6 ORDER BY 2, 6, 3, 4"""
+# CREATE USER grants these unless told otherwise.
+_DEFAULT_ATTRIBUTES = ("LOGIN", "INHERIT")
+
+
+@dataclass(frozen=True)
+class Revocation:
+    """A change that needs no confirmation if all of its scopes are recorded, or if its grant is."""
+
+    change: Change
+    scopes: tuple[Scope, ...]
+    grant: Scope = ()
+    role: str = ""
+
+
+@dataclass(frozen=True)
+class Declaration:
+    """The roles and databases that are to have nothing else than what they declare, by name."""
+
+    roles: Mapping[str, Entry]
+    databases: Mapping[str, Entry]
+
+    def schemas(self) -> Iterator[tuple[str, Entry]]:
+        """Yield each entry of `access`, with the name of its database."""
+        return ((name, entry) for name, database in self.databases.items() for entry in database.get("access") or ())
+
+    def scopes(self) -> set[Scope]:
+        """Return what is declared."""
+        creators = [name for name, role in self.roles.items() if "CREATEDB" in _flags(role)]
+        return {
+            *(("role", name) for name in self.roles),
+            *(("database", name) for name in self.databases),
+            *(("grant", "postgres", "", name) for name in creators),
+            *(("grant", name, "", user) for name, one in self.databases.items() for user in admission.users(one)),
+            *(("schema", name, entry["schema"]) for name, entry in self.schemas()),
+            *(
+                ("grant", name, entry["schema"], user)
+                for name, entry in self.schemas()
+                for user in access.people_of(entry)
+            ),
+        }
+
+
+@dataclass
+class Consent:
+    """Separates the revocations to apply from those that are `pending` until the operator confirms them. spared roles lose nothing."""
+
+    recorded: frozenset[Scope]
+    confirmed: bool
+    spared: Collection[str] = ()
+    pending: list[Revocation] = field(default_factory=list)
+
+    def approve(self, revocations: Iterable[Revocation]) -> Iterator[Change]:
+        """Yield the changes to apply."""
+        for one in revocations:
+            if one.role in self.spared:
+                continue
+            if self.confirmed or one.grant in self.recorded or self.recorded.issuperset(one.scopes):
+                yield one.change
+            else:
+                self.pending.append(one)
+
+    def record(self, declared: Declaration) -> Iterator[Change]:
+        """Yield the change to the record, after all revocations have been through `approve`."""
+        unconfirmed = {scope for one in self.pending for scope in (*one.scopes, one.grant)} - self.recorded
+        dormant = {
+            scope
+            for scope in self.recorded
+            if scope[0] == "grant" and (scope[3] in self.spared or not _is_managed(declared, scope))
+        }
+        scopes = (declared.scopes() - unconfirmed) | dormant
+        if scopes != self.recorded:
+            value = literal(json.dumps(sorted(scopes), separators=(",", ":")))
+            yield Change(
+                "record the managed roles and databases",
+                f"ALTER ROLE CURRENT_USER IN DATABASE {RECORD_DATABASE} SET {RECORD} = {value}",
+            )
+
+
+def parse_record(settings: Mapping[tuple[str, str], Mapping[str, str]], user: str) -> frozenset[Scope]:
+    """Return the recorded scopes, given the result of defaults.parse and the name of the superuser."""
+    return frozenset(map(tuple, json.loads(settings.get((RECORD_DATABASE, user), {}).get(RECORD, "[]"))))
+
+
+def _is_managed(declared: Declaration, grant: Scope) -> bool:
+    """An undeclared database is left alone, and so is the CONNECT that an undeclared role has for the sake of CREATEDB."""
+    _kind, database, schema, role = grant
+    return database in declared.databases or ((database, schema) == ("postgres", "") and role in declared.roles)
+
+
+def _flags(role: Entry) -> set[str]:
+    return {str(flag).upper() for flag in role.get("flags") or ()}
+
+
+def of_roles(declared: Declaration, actual: Mapping[str, Entry], memberships: Iterable[Entry]) -> Iterator[Revocation]:
+    """Yield the resets of attributes, and the memberships to revoke. actual is as in objects.role_changes."""
+    for name, role in declared.roles.items():
+        if row := actual.get(name):
+            options = [
+                f"NO{flag}" if row[column] else flag
+                for flag, column in ATTRIBUTES.items()
+                if _flags(role).isdisjoint((flag, f"NO{flag}")) and row[column] != (flag in _DEFAULT_ATTRIBUTES)
+            ]
+            if role.get("connection_limit") is None and row["rolconnlimit"] != -1:
+                options.append("CONNECTION LIMIT -1")
+            if not role.get("expires") and not row["expires_as_declared"]:
+                options.append("VALID UNTIL 'infinity'")
+            if options:
+                change = Change(
+                    f"alter role {name}: {', '.join(options)}", f"ALTER ROLE {identifier(name)} {' '.join(options)}"
+                )
+                yield Revocation(change, (("role", name),))
+    for row in memberships:
+        name, group = row["member"], row["role"]
+        if name in declared.roles and group not in (declared.roles[name].get("member_of") or ()):
+            grantor = f" GRANTED BY {identifier(row['grantor'])} CASCADE" if row["grantor"] else ""
+            change = Change(
+                f"revoke {group} from {name}", f"REVOKE {identifier(group)} FROM {identifier(name)}{grantor}"
+            )
+            yield Revocation(change, (("role", name),))
+
+
+def of_databases(declared: Declaration, actual: Mapping[str, Entry], superuser: str) -> Iterator[Revocation]:
+    """Yield the resets of owners and connection limits. actual is as in objects.database_changes."""
+    for name in sorted(declared.databases.keys() & actual.keys()):
+        database, alter = declared.databases[name], f"ALTER DATABASE {identifier(name)}"
+        if not database.get("owner") and actual[name]["owner"] != superuser:
+            change = Change(f"alter database {name}: owner {superuser}", f"{alter} OWNER TO CURRENT_USER")
+            yield Revocation(change, (("database", name),), role=actual[name]["owner"])
+        if database.get("connection_limit") is None and actual[name]["connection_limit"] != -1:
+            change = Change(f"alter database {name}: no connection limit", f"{alter} CONNECTION LIMIT -1")
+            yield Revocation(change, (("database", name),))
+
+
+def of_settings(
+    declared: Declaration, actual: Mapping[tuple[str, str], Mapping[str, str]], keep: Iterable[Sequence[str]]
+) -> Iterator[Revocation]:
+    """Yield the resets of settings. actual is the result of defaults.parse; keep has the database, role and name of declared ones."""
+    kept = {(database, role, name.lower()) for database, role, name in keep}
+    for (database, role), settings in sorted(actual.items()):
+        if not (role in declared.roles if role else database in declared.databases):
+            continue
+        parts = [(kind, name) for kind, name in (("role", role), ("database", database)) if name]
+        target = " IN ".join(f"{kind.upper()} {identifier(name)}" for kind, name in parts)
+        for name in settings:
+            if (database, role, name.lower()) not in kept and not name.startswith("holdfast."):
+                description = f"reset {name} of {' in '.join(map(' '.join, parts))}"
+                yield Revocation(Change(description, f"ALTER {target} RESET {identifier(name)}"), (parts[0],))
+
+
+def managed_schemas(declared: Declaration, recorded: Iterable[Scope], database: str) -> list[str]:
+    """Return the schemas of a database that have an entry in `access`, or had one in the previous run."""
+    former = {scope[2] for scope in recorded if scope[:2] == ("grant", database) and scope[2]}
+    return sorted(former | {entry["schema"] for name, entry in declared.schemas() if name == database})
+
+
+def of_privileges(declared: Declaration, recorded: Collection[Scope], rows: Iterable[Entry]) -> Iterator[Revocation]:
+    """Yield the privileges to revoke, given the rows of DATABASE_PRIVILEGES or SCHEMA_PRIVILEGES."""
+    scopes = declared.scopes()
+    for row in rows:
+        database, schema, role = row["database"], row["schema"], row["role"]
+        grant, place = (
+            ("grant", database, schema, role),
+            ("schema", database, schema) if schema else ("database", database),
+        )
+        in_scope = grant in scopes or grant in recorded or (role in declared.roles and place in scopes)
+        if not (in_scope and _is_managed(declared, grant)) or (role in own_users.POSTGRESQL and not schema):
+            continue
+        extra = ", ".join(sorted(set(row["privileges"]) - (_allowed(declared, row) if grant in scopes else set())))
+        if not extra:
+            continue
+        if row["creator"]:
+            prefix = f"ALTER DEFAULT PRIVILEGES FOR ROLE {identifier(row['creator'])} IN SCHEMA {identifier(schema)} "
+            target, shown = f"{row['kind']}S", f"future {row['kind'].lower()}s of {row['creator']} in schema {schema}"
+        else:
+            prefix, target, shown = "", f"{row['kind']} {row['object']}", f"{row['kind'].lower()} {row['object']}"
+        description = f"revoke {extra} on {shown} from {role}" + (f" in {database}" if schema else "")
+        change = Change(description, f"{prefix}REVOKE {extra} ON {target} FROM {identifier(role)} CASCADE")
+        yield Revocation(change, (("role", role), place), grant, role)
+
+
+def _allowed(declared: Declaration, row: Entry) -> set[str]:
+    if not row["schema"]:
+        return {"CONNECT", "TEMPORARY"}
+    database = declared.databases[row["database"]]
+    return {
+        privilege
+        for entry in database["access"]
+        if entry["schema"] == row["schema"]
+        and row["creator"] in ("", entry.get("owner") or database.get("owner") or "postgres")
+        for privilege in access.privileges(entry, row["role"], row["kind"])
+    }

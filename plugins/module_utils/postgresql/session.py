@@ -1,0 +1,78 @@
+# SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
+"""A superuser's connection to the local server that supports check mode."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from typing import Any
+
+from ..refusal import Refusal
+from .objects import Change
+from .reader import find_driver, login
+
+LOGIN: dict[str, Any] = {
+    "login_unix_socket": {"type": "path", "default": "/var/run/postgresql"},
+    "login_port": {"type": "int", "default": 5432},
+    "login_user": {"type": "str", "default": "postgres"},
+}
+# An interrupted DROP DATABASE leaves the connection limit -2.
+DATABASES = "SELECT datname FROM pg_catalog.pg_database WHERE datallowconn AND datconnlimit <> -2 ORDER BY 1"
+
+
+class Session:
+    """A connection to one database. It appends the description of each change to a list."""
+
+    def __init__(self, connection: Any, check_mode: bool, changes: list[str]) -> None:
+        self._connection, self._check_mode, self._changes = connection, check_mode, changes
+
+    def query(self, sql: str, *parameters: Any) -> list[dict[str, Any]]:
+        """Return the rows of a statement."""
+        with self._connection.cursor() as cursor:
+            cursor.execute(sql, parameters or None)
+            columns = [column[0] for column in cursor.description or ()]
+            return [dict(zip(columns, row, strict=True)) for row in cursor.fetchall()] if columns else []
+
+    def inspect(self, sql: str, *parameters: Any) -> list[dict[str, Any]]:
+        """Return the rows of a catalog query, in which no function or operator of the database's users takes part."""
+        self.query("SET search_path = pg_catalog, pg_temp")
+        rows = self.query(sql, *parameters)
+        self.query("RESET search_path")
+        return rows
+
+    def apply(self, changes: Iterable[Change]) -> None:
+        """Run planned statements, except in check mode. Raises Refusal."""
+        for change in changes:
+            if not self._check_mode:
+                self._run(change.description, change.sql)
+            self._changes.append(change.description)
+
+    def converge(self, description: str, state: str, statements: Sequence[str]) -> None:
+        """Run idempotent statements in a transaction, and commit it only if the state has changed. Raises Refusal."""
+        self.query("BEGIN")
+        before = self.query(state)
+        for statement in statements:
+            self._run(description, statement)
+        changed = self.query(state) != before
+        self.query("COMMIT" if changed and not self._check_mode else "ROLLBACK")
+        self._changes += [description] if changed else []
+
+    def _run(self, description: str, sql: str) -> None:
+        try:
+            self.query(sql)
+        except find_driver().Error as error:
+            # The full message can quote the statement, which may contain a verifier.
+            reason = " ".join(filter(None, (error.diag.message_primary or str(error), error.diag.message_hint)))
+            raise Refusal(f"Cannot {description}: {reason}") from error
+
+
+@contextlib.contextmanager
+def connect(
+    params: Mapping[str, Any], database: str, changes: list[str], check_mode: bool = False
+) -> Iterator[Session]:
+    """Yield a session that the timeouts and defaults of an application's database do not affect. params are those of reader.login."""
+    connection = login(
+        params, database, options="-c statement_timeout=0 -c default_transaction_read_only=off -c role=none"
+    )
+    with contextlib.closing(connection):
+        yield Session(connection, check_mode, changes)

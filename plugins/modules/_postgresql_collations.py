@@ -1,0 +1,112 @@
+#!/usr/bin/python
+# Copyright: the holdfast.persistence authors
+# Apache License 2.0 (see LICENSE) or, at your option,
+# GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
+# SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
+"""Rebuild the indexes whose collation has changed."""
+
+from __future__ import annotations
+
+DOCUMENTATION = r"""
+module: _postgresql_collations
+short_description: Rebuild the indexes whose collation has changed
+version_added: 0.3.0
+author: The holdfast.persistence authors (@holdfast)
+description:
+  - This module is private to the collection. It can change or be removed in any release.
+  - Compares the collation versions in the catalogs with those of the installed libraries, and records the new ones after the rebuild.
+  - Indexes are rebuilt concurrently, except those of exclusion constraints. On a replica nothing is done.
+options:
+  login_unix_socket: {description: Directory of PostgreSQL's socket., type: path, default: /var/run/postgresql}
+  login_port: {description: Port of PostgreSQL., type: int, default: 5432}
+  login_user: {description: Superuser to log in as., type: str, default: postgres}
+attributes:
+  check_mode:
+    description: Lists the indexes.
+    support: full
+  diff_mode:
+    description: Lists the changes.
+    support: full
+"""
+
+EXAMPLES = r"""
+- name: Rebuild indexes after an upgrade of the C library
+  holdfast.persistence._postgresql_collations:
+
+- name: Do the same on another port
+  holdfast.persistence._postgresql_collations:
+    login_port: 5433
+"""
+
+RETURN = r"""
+changes:
+  description: What was changed, or would be in check mode.
+  type: list
+  elements: str
+  returned: success
+  sample: [rebuild public.names_pkey in orderdb]
+"""
+
+from ansible.module_utils.basic import AnsibleModule
+
+from ..module_utils.postgresql.objects import Change
+from ..module_utils.postgresql.reader import find_driver, one_line
+from ..module_utils.postgresql.session import DATABASES, LOGIN, Session, connect
+from ..module_utils.postgresql.sql import identifier
+from ..module_utils.postgresql.upgrade import queries
+from ..module_utils.refusal import Refusal
+
+# An interrupted rebuild leaves an invalid index with one of these suffixes (PostgreSQL manual, "Rebuilding Indexes Concurrently").
+INDEX = """
+SELECT indisexclusion AS exclusion, NOT indisvalid AND relname ~ '_cc(new|old)[0-9]*$' AS leftover
+FROM pg_index JOIN pg_class c ON c.oid = indexrelid WHERE indexrelid = %s::text::regclass"""
+
+
+def rebuild(module: AnsibleModule, session: Session, database: str) -> None:
+    """Rebuild the outdated indexes of a database, and record the new versions. Raises Refusal."""
+    session.inspect(
+        "SELECT set_config(name, '0', false) FROM pg_settings WHERE name IN ('lock_timeout', 'transaction_timeout')"
+    )
+    outdated = [item for item in session.inspect(queries.SORTED)[0]["sorted"] if item["outdated"]]
+    for name in (item["name"] for item in outdated if item["kind"] == "index"):
+        (index,) = session.inspect(INDEX, name)
+        how = "" if index["exclusion"] else "CONCURRENTLY"
+        verb, command = ("drop", "DROP") if index["leftover"] else ("rebuild", "REINDEX")
+        session.apply([Change(f"{verb} {name} in {database}", f"{command} INDEX {how} {name}")])
+    if partitioned := [item["name"] for item in outdated if item["kind"] == "partitions"]:
+        module.warn(
+            f"{', '.join(partitioned)} in {database} are partitioned by ranges of text, whose order may have changed."
+            " The old collation version stays recorded; see docs/runbooks/drift.md."
+        )
+        return
+    stale = session.inspect(queries.STALE)[0]["stale"]
+    statements = [f"ALTER COLLATION {name} REFRESH VERSION" for name in stale["collations"]]
+    statements += [f"ALTER DATABASE {identifier(database)} REFRESH COLLATION VERSION"] if stale["database"] else []
+    if statements:
+        session.apply([Change(f"record the collation versions of {database}", "; ".join(statements))])
+
+
+def run(module: AnsibleModule, changes: list[str]) -> None:
+    """Visit every database of a primary. Raises Refusal and the driver's errors."""
+    with connect(module.params, "postgres", changes) as session:
+        databases = session.inspect(f"SELECT datname FROM ({DATABASES}) AS open WHERE NOT pg_is_in_recovery()")
+    for row in databases:
+        with connect(module.params, row["datname"], changes, module.check_mode) as session:
+            rebuild(module, session, row["datname"])
+
+
+def main() -> None:
+    """Run the module."""
+    module = AnsibleModule(argument_spec=LOGIN, supports_check_mode=True)
+    changes: list[str] = []
+    try:
+        run(module, changes)
+    except (Refusal, find_driver().Error) as error:
+        module.fail_json(msg=one_line(error), changed=bool(changes))
+    module.exit_json(
+        changed=bool(changes), changes=changes, diff={"prepared": "".join(f"{line}\n" for line in changes)}
+    )
+
+
+if __name__ == "__main__":
+    main()

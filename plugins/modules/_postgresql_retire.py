@@ -1,0 +1,193 @@
+#!/usr/bin/python
+# Copyright: the holdfast.persistence authors
+# Apache License 2.0 (see LICENSE) or, at your option,
+# GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
+# SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
+"""Lock or remove PostgreSQL users, and end their sessions."""
+
+from __future__ import annotations
+
+DOCUMENTATION = r"""
+module: _postgresql_retire
+short_description: Lock or remove PostgreSQL users, and end their sessions
+version_added: 0.3.0
+author: The holdfast.persistence authors (@holdfast)
+description:
+  - This module is private to the collection. It can change or be removed in any release.
+  - PostgreSQL checks a role only at login, so sessions outlive C(NOLOGIN) and even C(DROP ROLE).
+  - Run it on the primary first, and then on every replica.
+options:
+  locked: {description: Users that may not log in., type: list, elements: str, default: []}
+  retired: {description: Users that also lose their password., type: list, elements: str, default: []}
+  absent: {description: "Users to drop. The module fails if one owns objects.", type: list, elements: str, default: []}
+  pools:
+    description: The PgBouncer instances from which the users are disconnected.
+    type: dict
+    suboptions:
+      hosts: {description: Their addresses by name., type: dict, required: true}
+      port: {description: Their port., type: int, default: 6432}
+      password: {description: Password of C(pgbouncer_console)., type: str, required: true}
+      ca_cert: {description: Path of the CA certificates., type: path, required: true}
+      client_cert: {description: Path of the client certificate and its key., type: path, required: true}
+  login_unix_socket: {description: Directory of PostgreSQL's socket., type: path, default: /var/run/postgresql}
+  login_port: {description: Port of PostgreSQL., type: int, default: 5432}
+  login_user: {description: Superuser to log in as., type: str, default: postgres}
+attributes:
+  check_mode:
+    description: No session is ended.
+    support: full
+  diff_mode:
+    description: Lists the changes.
+    support: full
+"""
+
+EXAMPLES = r"""
+- name: Lock a user
+  holdfast.persistence._postgresql_retire:
+    locked: [orders]
+
+- name: Remove a user
+  holdfast.persistence._postgresql_retire:
+    absent: [orders]
+"""
+
+RETURN = r"""
+changes:
+  description: What was changed, or would be in check mode.
+  type: list
+  elements: str
+  returned: success
+  sample: [drop role orders]
+"""
+
+import contextlib
+import time
+
+from ansible.module_utils.basic import AnsibleModule
+
+from ..module_utils.pgbouncer.remote import rows
+from ..module_utils.postgresql import reader
+from ..module_utils.postgresql.objects import Change
+from ..module_utils.postgresql.reader import find_driver, one_line
+from ..module_utils.postgresql.session import LOGIN, Session, connect
+from ..module_utils.postgresql.sql import identifier
+from ..module_utils.refusal import Refusal
+
+REPLAY_SECONDS = 30
+ROLES = "SELECT rolname, rolcanlogin, rolpassword IS NOT NULL AS has_password FROM pg_authid WHERE rolname = ANY (%s::text[])"
+# The session of a dropped role has an ID but no name.
+SESSIONS = """
+SELECT pid, coalesce(usename, 'a dropped role') AS name FROM pg_stat_activity
+WHERE backend_type IN ('client backend', 'walsender') AND (usename = ANY (%s::text[]) OR usesysid IS NOT NULL AND usename IS NULL)"""
+# Default privileges have an owner too, but they are not data.
+DEPENDENCIES = """
+SELECT coalesce(datname, 'postgres') AS database, count(*) FILTER (WHERE deptype = 'o' AND classid <> 'pg_default_acl'::regclass) AS owned
+FROM pg_shdepend LEFT JOIN pg_database d ON d.oid = dbid
+WHERE refclassid = 'pg_authid'::regclass AND refobjid = (SELECT oid FROM pg_authid WHERE rolname = %s) GROUP BY 1 ORDER BY 1"""
+
+
+def wait_until_locked(session: Session, users: list[str]) -> list[str]:
+    """Wait until a replica has replayed the primary's change, and return the users that can still log in."""
+    deadline = time.monotonic() + REPLAY_SECONDS
+    while (
+        left := [row["rolname"] for row in session.inspect(ROLES, users) if row["rolcanlogin"]]
+    ) and time.monotonic() < deadline:
+        time.sleep(0.2)
+    return left
+
+
+def disconnect_clients(module: AnsibleModule, users: list[str]) -> None:
+    """Disconnect the users from the pools. Clients that stay connected cannot run queries, so a failure is only a warning."""
+    pools = module.params["pools"]
+    for name, address in pools["hosts"].items():
+        try:
+            login = {"password": pools["password"], **reader.verified_tls(pools)}
+            with contextlib.closing(
+                reader.connect(address, pools["port"], "pgbouncer_console", "pgbouncer", **login)
+            ) as console:
+                for client in rows(console, "SHOW CLIENTS"):
+                    # PgBouncer 1.24 added both the ID and the command.
+                    if client["user"] in users and "id" in client:
+                        rows(console, f"KILL_CLIENT {client['id']}")
+        except find_driver().Error as error:
+            module.warn(
+                f"Clients may still be connected to PgBouncer on {name}, but cannot run queries: {one_line(error)}"
+            )
+
+
+def drop(module: AnsibleModule, session: Session, user: str, changes: list[str]) -> None:
+    """Drop a role and its privileges. Raises Refusal if it owns objects."""
+    found = session.inspect(DEPENDENCIES, user)
+    if owned := [f"{row['owned']} in {row['database']}" for row in found if row["owned"]]:
+        raise Refusal(
+            f"The user {user} is locked, but cannot be removed because it owns objects: {', '.join(owned)}",
+            f"Run REASSIGN OWNED BY {identifier(user)} TO another user in these databases, then run site.yml again",
+        )
+    for row in found:
+        with connect(module.params, row["database"], changes, module.check_mode) as inside:
+            inside.apply([Change(f"revoke all from {user} in {row['database']}", f"DROP OWNED BY {identifier(user)}")])
+    session.apply([Change(f"drop role {user}", f"DROP ROLE {identifier(user)}")])
+
+
+def run(module: AnsibleModule, changes: list[str]) -> None:
+    """Lock, disconnect and drop, in this order. Raises Refusal and the driver's errors."""
+    params = module.params
+    users = [*params["locked"], *params["retired"], *params["absent"]]
+    with connect(params, "postgres", changes, module.check_mode) as session:
+        replica = session.inspect("SELECT pg_is_in_recovery() AS replica")[0]["replica"]
+        unlocked = wait_until_locked(session, users) if replica and not module.check_mode else []
+        roles = {} if replica else {row["rolname"]: row for row in session.inspect(ROLES, users)}
+        for name, row in roles.items():
+            password = " PASSWORD NULL" if row["has_password"] and name not in params["locked"] else ""
+            if row["rolcanlogin"] or password:
+                session.apply([Change(f"lock role {name}", f"ALTER ROLE {identifier(name)} NOLOGIN{password}")])
+        session.apply(
+            Change(
+                f"end session {row['pid']} of {row['name']}",
+                f"SELECT pg_catalog.pg_terminate_backend({row['pid']}, 5000)",
+            )
+            for row in session.inspect(SESSIONS, users)
+        )
+        if changes and params["pools"] and not module.check_mode:
+            disconnect_clients(module, users)
+        if unlocked:
+            raise Refusal(
+                f"{', '.join(unlocked)} can still log in to this replica after {REPLAY_SECONDS} s",
+                "Run site.yml again, including the primary, when the replica has caught up",
+            )
+        for name in sorted(roles.keys() & params["absent"]):
+            drop(module, session, name, changes)
+
+
+def main() -> None:
+    """Run the module."""
+    names = {"type": "list", "elements": "str", "default": []}
+    pools = {
+        "hosts": {"type": "dict", "required": True},
+        "port": {"type": "int", "default": 6432},
+        "password": {"type": "str", "required": True, "no_log": True},
+        "ca_cert": {"type": "path", "required": True},
+        "client_cert": {"type": "path", "required": True},
+    }
+    module = AnsibleModule(
+        argument_spec={
+            "locked": names,
+            "retired": names,
+            "absent": names,
+            "pools": {"type": "dict", "options": pools},
+            **LOGIN,
+        },
+        supports_check_mode=True,
+    )
+    changes: list[str] = []
+    try:
+        run(module, changes)
+    except (Refusal, find_driver().Error) as error:
+        module.fail_json(msg=one_line(error), changed=bool(changes))
+    module.exit_json(
+        changed=bool(changes), changes=changes, diff={"prepared": "".join(f"{line}\n" for line in changes)}
+    )
+
+
+if __name__ == "__main__":
+    main()

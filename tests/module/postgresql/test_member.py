@@ -1,0 +1,44 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What check.yml and the metrics find on one real server."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from ansible_collections.holdfast.persistence.plugins.module_utils.status import member
+
+
+def found(cluster, **options: Any) -> dict[str, str]:
+    login = {"login_unix_socket": str(cluster.primary.folder), "login_port": cluster.primary.port}
+    return {one.rule: one.found for one in member.inspect({"name": "node1", **login, **options})}
+
+
+def test_only_another_value_is_drift(cluster) -> None:
+    assert (
+        found(
+            cluster, parameters={"work_mem": "4096kB", "fsync": False, "WAL_level": "Logical", "random_page_cost": 4.0}
+        )
+        == {}
+    )
+    assert found(cluster, parameters={"fsync": True}) == {"setting_drift": "off, from Patroni's configuration"}
+    cluster.primary.query("ALTER SYSTEM SET work_mem = '1GB'")
+    assert found(cluster) == {"setting_drift": "1GB, from ALTER SYSTEM"}
+    assert found(cluster, parameters={"work_mem": "1024MB"}) == {}
+    cluster.primary.query("ALTER SYSTEM RESET work_mem")
+
+
+def test_logins_and_tables_at_risk_are_named(cluster) -> None:
+    cluster.primary.query("CREATE DATABASE risky")
+    cluster.primary.query(
+        """CREATE USER declared; CREATE USER guest; CREATE PUBLICATION feed FOR ALL TABLES; CREATE UNLOGGED TABLE carts ();
+        CREATE TABLE notes (text text COLLATE "en-x-icu" UNIQUE); UPDATE pg_collation SET collversion = '1' WHERE collname = 'en-x-icu'""",
+        "risky",
+    )
+    assert {rule: text.rpartition(": ")[2] for rule, text in found(cluster, users=["declared"]).items()} == {
+        "undeclared_logins": "guest can log in",
+        "unlogged_tables": "public.carts",
+        "replica_identity": "public.notes",
+        "collation_version": "public.notes_text_key",
+    }
+    cluster.primary.query("DROP DATABASE risky WITH (FORCE)")
+    cluster.primary.query("DROP USER declared, guest")
