@@ -6,9 +6,16 @@
   ansible.builtin.import_playbook: _common/contract.yml
   vars:
     __playbook: remove_node
+    # The inventory that would remain is validated before any host is contacted.
+    __identify: false
 
 - name: Refuse an inventory that could not be, before anything changes
   ansible.builtin.import_playbook: _remove_node/inventory.yml
+
+- name: Identify the hosts
+  ansible.builtin.import_playbook: _common/contract.yml
+  vars:
+    __playbook: remove_node
 
 - name: Refuse while etcd takes no writes
   ansible.builtin.import_playbook: _common/check_etcd_alarms.yml

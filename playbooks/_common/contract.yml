@@ -30,7 +30,7 @@
     - name: Check that the host is reachable and belongs to this cluster
       holdfast.persistence._identify:
         peers: "{{ __contract.peers }}"
-      when: inventory_hostname in __contract.used
+      when: inventory_hostname in __contract.used and __identify | default(true)
 
     # The preflight must see a malformed inventory first, and export_inventory.yml has none yet. A restore resolves it with the facts.
     - name: Resolve the inventory

@@ -52,7 +52,7 @@ def test_requirements_list_what_the_controller_imports() -> None:
     plugins = [path for path in (ROOT / "plugins").iterdir() if path.name not in ("modules", "module_utils")]
     imported = imported_packages(file for directory in plugins for file in directory.rglob("*.py"))
     files = [file for top in ("roles", "playbooks") for glob in ("*.yml", "*.j2") for file in (ROOT / top).rglob(glob)]
-    words = {word for file in files for word in re.findall(r"\w+", file.read_text(encoding="utf-8"))}
+    words = {word for file in files for word in re.findall(r"\|\s*(?:\w+\.)*(\w+)", file.read_text(encoding="utf-8"))}
     for_filters = {package for name, package in FILTER_PACKAGES.items() if name in words}
     assert requirements("requirements.txt").keys() == {"ansible-core"} | (imported - ANSIBLE_CORE) | for_filters
 

@@ -121,4 +121,4 @@ def test_remove_node_refuses_before_it_reaches_a_host(tmp_path):
     # Accepted, it goes on to the hosts, which nobody can reach here.
     accepted = remove(tmp_path, 5, "-e", '{"preflight_skip_rules": ["etcd_members"]}')
     assert "site.yml would refuse" not in accepted.stdout
-    assert "UNREACHABLE" in accepted.stdout
+    assert "Cannot connect to node1" in accepted.stdout
