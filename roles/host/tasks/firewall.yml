@@ -11,7 +11,8 @@
 - name: firewall | Load or delete the rules
   holdfast.persistence._service:
     units: "{{ __host_configured.deferred }}"
-    absent_units: "{{ [] if cluster_plan.host.has_rules else ['holdfast-firewall-watch.service', 'holdfast-firewall-back.timer', 'holdfast-firewall.service'] }}"
+    absent_units: >-
+      {{ [] if cluster_plan.host.has_rules else ['holdfast-firewall-watch.service', 'holdfast-firewall-back.timer', 'holdfast-firewall.service'] }}
     absent_paths: "{{ [] if cluster_plan.host.has_rules else [__host_firewall_kept, __host_firewall_rules] }}"
 
 - name: firewall | Reload rules that were changed in the kernel
