@@ -25,6 +25,7 @@
         name: "{{ item }}"
         groups: __left_out
       loop: "{{ __contract.down }}"
+      # The group exists only in memory, for this run.
       changed_when: false
 
     - name: Check that the host is reachable and belongs to this cluster

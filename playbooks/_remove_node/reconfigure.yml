@@ -12,6 +12,7 @@
       ansible.builtin.add_host:
         name: "{{ __options.remove_node_host }}"
         groups: __left_out
+      # The group exists only in memory, for this run.
       changed_when: false
 
 - name: Certificates and rules of the network

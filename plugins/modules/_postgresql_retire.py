@@ -92,6 +92,7 @@ def wait_until_locked(session: Session, users: list[str]) -> list[str]:
     while (
         left := [row["rolname"] for row in session.inspect(ROLES, users) if row["rolcanlogin"]]
     ) and time.monotonic() < deadline:
+        # PostgreSQL sends no notification of replay.
         time.sleep(0.2)
     return left
 

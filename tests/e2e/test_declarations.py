@@ -142,12 +142,14 @@ def test_flushed_firewall_returns_or_is_reported(lab: Lab) -> None:
 def test_vacuum_does_not_cancel_a_report(lab: Lab) -> None:
     with lab.connect() as writer, lab.connect(database="orderdb_ro") as reader:
         writer.execute("CREATE TABLE sales AS SELECT generate_series(1, 1000) AS id")
+        # The replicas must have the table before the report starts.
         time.sleep(1)
         reader.execute("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT FROM sales")
         # The replica sends its feedback every wal_receiver_status_interval.
         time.sleep(11)
         writer.execute("DELETE FROM sales WHERE id % 2 = 0")
         writer.execute("VACUUM sales")
+        # Long enough for replay, and shorter than the delay that a conflict would cause.
         time.sleep(2)
         assert [lab.sql("SELECT count(*) FROM sales", "orderdb", host=host) for host in replicas(lab)] == ["500", "500"]
         assert reader.execute("SELECT count(*), pg_sleep(12)::text FROM sales").fetchone() == (1000, "")
@@ -161,6 +163,7 @@ def test_delayed_replica_gets_no_reads(lab: Lab) -> None:
     with suspended(lab, late, "startup"):
         lab.sql("SELECT pg_logical_emit_message(true, 'test', '')")
         assert routed(lab, 5001) == {late, other}
+        # haproxy_read_only_max_delay, and a few health checks.
         time.sleep(23)
         assert routed(lab, 5001) == {other}
     assert eventually(lambda: routed(lab, 5001), {late, other}.__eq__) == {late, other}
@@ -180,6 +183,7 @@ def test_remote_apply_shows_every_commit_on_port_5002(lab: Lab) -> None:
         (synchronous,) = set(replicas(lab)) - {late}
         with suspended(lab, synchronous, "startup"):
             writer.pgconn.send_query(b"INSERT INTO commits VALUES (20)")
+            # A commit that did not wait for replay would have finished by then.
             time.sleep(1)
             assert lab.sql("SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'SyncRep'") == "1"
         while writer.pgconn.get_result():

@@ -13,7 +13,7 @@ from harness.lab import Lab
 
 SETUP = """
 DEBIAN_FRONTEND=noninteractive apt-get install -qq --no-install-recommends openssh-server &&
-mkdir -p /root/.ssh && echo %s > /root/.ssh/authorized_keys && systemctl enable --now ssh"""
+mkdir -p ~/.ssh && echo %s > ~/.ssh/authorized_keys && systemctl enable --now ssh"""
 
 
 def over_ssh(lab: Lab) -> Lab:

@@ -10,7 +10,7 @@ from ..findings import Finding
 from ..metrics.exposition import Sample
 from ..postgresql.replication import REMEDIES
 
-# By engine. Those of host, member and balancer are judged on each host, those of the others on the one that speaks for the engine.
+# By engine. Those of host, member and balancer are checked on each host, those of the others on the one that speaks for the engine.
 RULES: dict[str, frozenset[str]] = {
     "host": frozenset({"service_runs", "restarts_held", "certificate_lasts", "firewall_loaded"}),
     "member": frozenset(
