@@ -228,6 +228,9 @@ SELECT json_build_object(
         FROM pg_db_role_setting s LEFT JOIN pg_database d ON d.oid = s.setdatabase WHERE s.setrole = a.oid)) ORDER BY rolname), '[]')
     FROM pg_authid a WHERE rolname !~ '^pg_'),
   'databases', (SELECT json_agg(json_build_object('name', datname, 'owner', pg_get_userbyid(datdba), 'connect', datallowconn,
+      'limit', datconnlimit,
+      'users', ARRAY(SELECT DISTINCT pg_get_userbyid(grantee) FROM aclexplode(datacl)
+        WHERE privilege_type = 'CONNECT' AND grantee <> 0 ORDER BY 1),
       'settings', (SELECT coalesce(json_agg(setconfig), '[]') FROM pg_db_role_setting
         WHERE setdatabase = d.oid AND setrole = 0)) ORDER BY datname)
     FROM pg_database d WHERE NOT datistemplate))

@@ -28,7 +28,7 @@ def plan(users: Iterable[Mapping[str, Any]], databases: Iterable[Mapping[str, An
     notes: list[Note] = []
     own = own_users.POSTGRESQL | set(reserved)
     found = [_user(user, notes) for user in users if user["name"] not in own]
-    held = [database for database in (_database(each, notes) for each in databases) if database]
+    held = [database for database in (_database(each, own, notes) for each in databases) if database]
     variables = {"patroni_users": found, "patroni_databases": held}
     return Part(variables={name: value for name, value in variables.items() if value}, notes=tuple(notes))
 
@@ -44,6 +44,8 @@ def _user(user: Mapping[str, Any], notes: list[Note]) -> dict[str, Any]:
         found["member_of"] = list(user["member_of"])
     if user["expires"] and user["expires"] != "infinity":
         found["expires"] = user["expires"]
+    if user["limit"] >= 0:
+        found["connection_limit"] = user["limit"]
     own, databases = _settings(user["settings"], f"of the user {user['name']}", notes)
     if own:
         found["settings"] = own
@@ -79,15 +81,6 @@ def _user_notes(user: Mapping[str, Any]) -> list[Note]:
                 f"{name} has no password now (another way to log in); the role gives it one",
             )
         )
-    if user["limit"] >= 0:
-        notes.append(
-            Note(
-                AREA,
-                "lost",
-                "patroni_users",
-                f"{name} has a connection limit of {user['limit']}; declare it, or confirm_revoke removes it",
-            )
-        )
     return notes
 
 
@@ -121,7 +114,7 @@ def settings_without_secrets(values: Iterable[str]) -> tuple[list[str], list[str
     return kept, hidden
 
 
-def _database(database: Mapping[str, Any], notes: list[Note]) -> dict[str, Any] | None:
+def _database(database: Mapping[str, Any], system_users: frozenset[str], notes: list[Note]) -> dict[str, Any] | None:
     name, owner = database["name"], database["owner"]
     found: dict[str, Any] = {"name": name}
     if owner != "postgres":
@@ -140,6 +133,11 @@ def _database(database: Mapping[str, Any], notes: list[Note]) -> dict[str, Any] 
         found["settings"] = settings
     if name == "postgres":
         return found if len(found) > 1 else None
+    # site.yml revokes what the inventory does not declare.
+    if users := [user for user in database.get("users", ()) if user not in {owner, *system_users}]:
+        found["users"] = users
+    if database.get("limit", -1) >= 0:
+        found["connection_limit"] = database["limit"]
     others = [
         schema["name"]
         for schema in database["schemas"]

@@ -43,7 +43,12 @@ WISH: dict[str, dict[str, Any]] = {
         "patroni_log_level": "WARNING",
         "patroni_watchdog": "off",
         "patroni_users": [
-            {"name": "analyst", "member_of": ["readers"], "settings": {"statement_timeout": "5min"}},
+            {
+                "name": "analyst",
+                "member_of": ["readers"],
+                "connection_limit": 5,
+                "settings": {"statement_timeout": "5min"},
+            },
             {
                 "name": "ledger",
                 "flags": ["LOGIN", "CREATEDB"],
@@ -59,14 +64,14 @@ WISH: dict[str, dict[str, Any]] = {
                 "schemas": ["books"],
                 "settings": {"work_mem": "64MB"},
             },
-            {"name": "reports", "owner": "ledger"},
+            {"name": "reports", "owner": "ledger", "users": ["analyst"], "connection_limit": 50},
         ],
     },
 }
 CONTENT = f"""
 CREATE ROLE readers NOLOGIN;
 CREATE ROLE ledger LOGIN CREATEDB PASSWORD '{SECRET}';
-CREATE ROLE analyst LOGIN PASSWORD '{SECRET}' IN ROLE readers;
+CREATE ROLE analyst LOGIN PASSWORD '{SECRET}' CONNECTION LIMIT 5 IN ROLE readers;
 CREATE ROLE rewinder LOGIN PASSWORD '{SECRET}';
 CREATE ROLE pgbouncer LOGIN PASSWORD '{SECRET}';
 ALTER ROLE analyst SET statement_timeout = '5min';
@@ -76,6 +81,8 @@ INSIDE = """
 CREATE EXTENSION pg_trgm;
 CREATE SCHEMA books AUTHORIZATION ledger;
 CREATE SCHEMA pgbouncer;
+GRANT CONNECT ON DATABASE reports TO analyst, pgbouncer;
+ALTER DATABASE reports CONNECTION LIMIT 50;
 ALTER DATABASE ledger SET work_mem = '64MB';
 ALTER ROLE ledger IN DATABASE ledger SET search_path = books, public;
 """
