@@ -17,6 +17,7 @@ from typing import Any
 from ..refusal import Refusal
 
 LEADER_ROLES = frozenset({"leader", "standby_leader"})
+REPORTING_TAGS = {"nofailover": True, "nosync": True, "noloadbalance": True}
 SYNCHRONOUS_ROLES = frozenset({"sync_standby", "quorum_standby"})
 # The states of a member that does its work: a leader is `running`; a replica is `streaming`, or `running` in Patroni 3.0,
 # or replays from the archive.
@@ -56,6 +57,11 @@ class Member:
     def is_synchronous(self) -> bool:
         """Whether a commit may count on it: a synchronous or quorum standby."""
         return self.role in SYNCHRONOUS_ROLES
+
+    @property
+    def is_reporting(self) -> bool:
+        """Whether it is never promoted, counted for a commit, or routed to."""
+        return all(self.tags.get(tag) for tag in REPORTING_TAGS)
 
     @property
     def is_healthy(self) -> bool:

@@ -226,6 +226,7 @@ def _members(patroni: PatroniView, declared: Declared, servers: list[Server]) ->
 
 def _replicas(primary: Server, servers: list[Server], patroni: PatroniView | None, limits: Limits) -> Iterator[Finding]:
     timelines = {member.name: member.timeline for member in patroni.cluster.members} if patroni else {}
+    reporting = {member.name for member in patroni.cluster.members if member.is_reporting} if patroni else set()
     for name in replica_names(primary, servers, patroni):
         server = next((server for server in servers if server.name == name), None)
         if server is not None and server.is_primary:
@@ -241,6 +242,9 @@ def _replicas(primary: Server, servers: list[Server], patroni: PatroniView | Non
             allowed = f"timeline {primary.timeline}, as {primary.name}"
             yield _broken("same_timeline", "critical", name, f"timeline {found}", allowed)
         behind, seconds = lag_of(primary, server, sender)
+        if name in reporting and server and server.received_lsn is not None and not server.replay_paused:
+            # Its queries may delay replay, so it only has to receive the WAL in time.
+            behind, seconds = max(0, primary.lsn - server.received_lsn), None
         yield from _over("lag_bytes", name, behind, limits.lag_bytes, "bytes behind the primary")
         yield from _over("lag_seconds", name, seconds, limits.lag_seconds, "seconds behind the primary")
 

@@ -430,6 +430,18 @@ def test_replay_is_stalled_only_when_it_stands_still_with_work_to_do(lsn, receiv
     assert stalled == (received > lsn and later_received > later_lsn and lsn == later_lsn)
 
 
+def test_reporting_replica_lags_only_if_it_does_not_receive():
+    def lag_rules(tags, **state):
+        servers = [primary(lsn=LSN + (1 << 30), slots=()), replica("node2", **state)]
+        found = evaluate(servers, view(member("node1"), member("node2", tags=tags)))
+        return [rule for rule, _severity, where in found if rule.startswith("lag_") and where == "node2"]
+
+    reporting = {"nofailover": True, "nosync": True, "noloadbalance": True}
+    assert lag_rules(reporting, received_lsn=LSN + (1 << 30)) == []
+    assert lag_rules(reporting, received_lsn=LSN) == ["lag_bytes"]
+    assert lag_rules({"nofailover": True}, received_lsn=LSN + (1 << 30)) == ["lag_bytes"]
+
+
 def test_a_summary_tells_roles_and_lags():
     servers = [primary(), replica("node2", lsn=LSN - 10), Server("node3", "node3:5432", error="refused")]
     shown = [(line["role"], line["lag_bytes"], line["sync_state"]) for line in summarize(servers, view())]
