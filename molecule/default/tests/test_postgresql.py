@@ -106,6 +106,10 @@ def test_one_user_cannot_take_all_from_the_others(lab: Lab) -> None:
     assert [lab.sql(f"SHOW {name}") for name in names] == ["0", "-1"]
 
 
+def test_rewind_runs_without_jit(lab: Lab) -> None:
+    assert lab.sql("SELECT rolconfig FROM pg_roles WHERE rolname = 'rewinder'") == "{jit=off}"
+
+
 def test_connections_are_reserved_for_the_tier(lab: Lab, node: str) -> None:
     # PostgreSQL 15 (bookworm) has neither the setting nor the role.
     reserves = int(lab.sql("SHOW server_version_num", host=node)) >= 160000

@@ -6,6 +6,7 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 
+from ...module_utils.patroni.cluster import REPORTING_TAGS
 from ...module_utils.postgresql import defaults
 from ...module_utils.refusal import Refusal
 from ..applications.pool_names import READ_ONLY_SUFFIX, SESSION_SUFFIX
@@ -43,7 +44,6 @@ MONITOR = {
     "connection_limit": 4,
     "member_of": ["pg_monitor"],
 }
-REPORTING_TAGS = {"nofailover": True, "nosync": True, "noloadbalance": True}
 REPORTING_PARAMETERS = {
     "hot_standby_feedback": "off",
     "max_standby_streaming_delay": "1h",
@@ -437,6 +437,8 @@ def _role_settings(host: Host) -> list[Plan]:
     found: list[Plan] = [
         {"name": name, "settings": unlimited} for name in _system_users(host) if name in ("postgres", "dumper")
     ]
+    # PostgreSQL would spend far longer on compiling pg_rewind's query than on running it (findings/pg_rewind_waits_for_jit.sh).
+    found.append({"name": "rewinder", "settings": {"jit": "off"}})
     found += only(host.monitored, {"name": MONITOR["name"], "settings": MONITOR_SETTINGS})
     for user in host.declared.lists["patroni_users"]:
         long = dict.fromkeys(timeouts, 0 if user["long_sessions"] else None) if "long_sessions" in user else {}

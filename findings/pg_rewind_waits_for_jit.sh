@@ -1,0 +1,46 @@
+#!/usr/bin/env bash
+# SPDX-License-Identifier: Apache-2.0
+# With the default settings, PostgreSQL compiles the query with which pg_rewind lists the source's files, and that takes much longer than
+# the query itself.
+#
+# PostgreSQL 17 of Debian 13, which is built with LLVM, on an empty cluster. The source server logged these durations:
+#   SEEN
+#
+# Requires root. Exits with 0 if the query takes at least five times as long with jit=on as with jit=off.
+set -euo pipefail
+
+root=$(cd "$(dirname "$0")/.." && pwd)
+work=$(mktemp -d /var/tmp/finding-XXXXXX)
+trap 'rm -rf "$work"' EXIT
+system=$(XDG_CACHE_HOME=$work "$root/tools/servers" trixie postgresql-17 bash dash coreutils grep sed)
+mkdir -p "$system/dev"
+for name in bin lib lib64; do [[ -e $system/$name ]] || ln -s "usr/$name" "$system/$name"; done
+install --directory --owner=65534 "$system/work"
+echo 'postgres:x:65534:65534::/work:/bin/sh' > "$system/etc/passwd"
+[[ -e $system/dev/null ]] || mknod --mode=0666 "$system/dev/null" c 1 3
+
+chroot --userspec=65534:65534 "$system" /usr/bin/env --ignore-environment /usr/bin/bash -euo pipefail << 'SCRIPT'
+export PATH=/usr/lib/postgresql/17/bin:/usr/bin PGHOST=/work
+cd /work
+postgres --version
+initdb --pgdata=source --auth=trust --data-checksums --no-sync --set=listen_addresses= --set=unix_socket_directories=/work \
+  --set=log_min_duration_statement=0 --set=wal_keep_size=64 --set=timezone=GMT --set=log_timezone=GMT > /dev/null
+cp --archive source target
+# The target continues on the first timeline, and the source starts a second one.
+pg_ctl --pgdata=target --log=target.log --silent start
+psql --quiet --command='CREATE TABLE diverged ()'
+pg_ctl --pgdata=target --silent stop
+touch source/standby.signal
+pg_ctl --pgdata=source --log=log --silent start
+trap 'pg_ctl --pgdata=source --mode=immediate --silent stop' EXIT
+pg_ctl --pgdata=source --silent promote
+psql --quiet --command=CHECKPOINT
+
+milliseconds() {
+  PGOPTIONS="-c jit=$1" pg_rewind --dry-run --target-pgdata=target --source-server=dbname=postgres >&2
+  grep 'WITH RECURSIVE files' log | tail --lines=1 | sed -E 's/.*duration: ([0-9]+).*/\1/'
+}
+off=$(milliseconds off) on=$(milliseconds on)
+echo "jit=off: $off ms, jit=on: $on ms"
+((on >= 5 * off))
+SCRIPT
