@@ -11,6 +11,8 @@ export ANSIBLE_CONFIG := $(CURDIR)/ansible.cfg
 export PATH := $(CURDIR)/.venv/bin:$(PATH)
 # Tests start thousands of processes, and without bytecode each one would compile the collection again.
 unexport PYTHONDONTWRITEBYTECODE
+# docs/testing.md describes what this changes. The full suite and the benchmarks run with the defaults.
+lint unit test e2e: export HOLDFAST_LAB_LIGHT ?= 1
 
 ANSIBLE_PLAYBOOK = ansible-playbook --inventory inventories/lab
 SHELL_FILES = $(shell grep --files-with-matches --extended-regexp '^\#!/bin/(ba)?sh|^\#!/usr/bin/env bash|^\# shellcheck shell' \
@@ -83,7 +85,7 @@ ifdef SELECT
 else
 	$(PYTEST) $(PARALLEL) --tier=e2e -m 'not lab and not sanity' tests/e2e tests/module
 	tools/alongside '$(PYTEST) tests/e2e/test_sanity.py' \
-		$(PYTEST) --verbose --tier=e2e -m lab --all-playbooks --durations=0 --durations-min=5 tests/e2e
+		$(PYTEST) --verbose --exitfirst --tier=e2e -m lab --all-playbooks --durations=0 --durations-min=5 tests/e2e
 endif
 
 e2e-full: bootstrap ## Run all other tests, resuming from tests/RESULTS.md; takes hours (SELECT=MARKERS, SINCE=COMMIT)

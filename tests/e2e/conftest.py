@@ -47,6 +47,17 @@ def lab(request: pytest.FixtureRequest, lab_manager: LabManager) -> Iterator[Lab
 
 
 @pytest.fixture
+def temporary_keys(lab: Lab) -> Iterator[None]:
+    """Empty Valkey after the test, so that the next test can use the same hosts."""
+    yield
+    for host in lab.addresses:
+        for port in (7001, 7002):
+            with lab.valkey_admin(host, port) as client:
+                if client.role()[0] == "master":
+                    client.flushall()
+
+
+@pytest.fixture
 def no_alerts(lab: Lab) -> Iterator[None]:
     """For planned work: if the lab is monitored, fail the test if an alert starts to fire during it."""
     started = time.monotonic()

@@ -111,6 +111,7 @@ def expand(lab: Lab, command: str, host: str) -> str:
 
 
 @pytest.mark.ci
+@pytest.mark.nondestructive
 def test_one_run_repairs_all_drift_and_the_next_needs_few_modules(lab: Lab) -> None:
     hosts = {name: lab.all_hosts[lab.leader() if one.host == "leader" else one.host] for name, one in DRIFTS.items()}
     probes = {name: expand(lab, drift.probe, drift.host) for name, drift in DRIFTS.items()}

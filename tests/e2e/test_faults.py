@@ -35,7 +35,7 @@ def test_one_fault_of_each_kind(lab: Lab, output: Path) -> None:
     assert campaign.fixed(lab.fault_targets(), [BY_NAME[name] for name in CI_FAULTS], output) == 0
 
 
-@pytest.mark.parametrize("name", [name for name in BY_NAME if name not in CI_FAULTS])
+@pytest.mark.parametrize("name", BY_NAME)
 def test_fault(lab: Lab, name: str, output: Path) -> None:
     assert campaign.fixed(lab.fault_targets(), [BY_NAME[name]], output) == 0
 

@@ -29,6 +29,8 @@ def back_up(lab: Lab, engine: str) -> str:
 
 
 @pytest.mark.ci
+@pytest.mark.nondestructive
+@pytest.mark.usefixtures("temporary_keys")
 def test_drill_restores_the_newest_backups(lab: Lab) -> None:
     valkey_load.fill(7001, 2000, 5, lab.valkey_login)
     newest = {engine: back_up(lab, engine) for engine in ("postgresql", "valkey")}

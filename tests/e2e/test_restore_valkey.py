@@ -46,6 +46,8 @@ def test_restore_requires_confirmation_and_an_empty_cluster(lab: Lab, backup: di
 
 
 @pytest.mark.ci
+@pytest.mark.nondestructive
+@pytest.mark.usefixtures("temporary_keys")
 def test_restore_and_rollback(lab: Lab, backup: dict[str, Any]) -> None:
     with valkey_load.cluster_client(7001, lab.valkey_login) as client:
         client.set("after", "the backup")

@@ -269,9 +269,11 @@ class Lab:
 
 def await_true(problem: Callable[[], str], seconds: float, pause: float = 0.2) -> float:
     """Wait until problem returns an empty text. Returns the seconds that took. Raises LabError with the last text."""
-    start = time.monotonic()
+    start = asked = time.monotonic()
     while found := problem():
         if time.monotonic() - start > seconds:
             raise LabError(f"after {seconds:.0f} s: {found}")
-        time.sleep(pause)
+        # On a busy machine, a slow check would otherwise take the CPU from the recovery that it waits for.
+        time.sleep(min(max(pause, time.monotonic() - asked), 6 * pause))
+        asked = time.monotonic()
     return time.monotonic() - start

@@ -15,7 +15,7 @@ from typing import Any
 import psycopg
 
 from faults.history import History, Operation, Outcome, Probe
-from faults.lab import Lab, Machine
+from faults.lab import PSQL, Lab, Machine
 
 ACCOUNTS = 8
 BALANCE = 100
@@ -28,6 +28,8 @@ PATIENCE = 60.0
 CONNECT = 5
 PROBE_PAUSE = 0.1
 PROBE_PATIENCE = 2.0
+# While a server is down, waiting for its socket costs much less than one `docker exec` after another.
+SESSION = f"for _try in $(seq 15); do [ -S /var/run/postgresql/.s.PGSQL.5432 ] && break; sleep 0.1; done; exec {PSQL}"
 
 # 25006 read-only transaction, 40P01 deadlock, 53100 disk full, 53300 no connection free: certainly nothing was done.
 # The client saw an error all the same: each is counted, and 25006 on a way to the primary is a broken promise (checker.check_read_only).
@@ -243,7 +245,7 @@ async def transactor(client: Client, first: int) -> None:
 def prober(machine: Machine, history: History, over: threading.Event) -> None:
     """Ask one server ten times a second whether it takes writes, past every network: by a shell on its host."""
     while not over.is_set():
-        command = ["docker", "exec", "--interactive", machine.container, "psql", "-XAtq", "-U", "postgres"]
+        command = ["docker", "exec", "--interactive", machine.container, "sh", "-c", SESSION]
         shell = subprocess.Popen(
             command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True, bufsize=1
         )

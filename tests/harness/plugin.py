@@ -89,6 +89,11 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
             )
     if wanted := config.getoption("tier"):
         deselect(config, items, [item for item in items if tier({m.name for m in item.iter_markers()}) != wanted])
+    if wanted == "e2e":
+        # Tests that can share a running lab come first, which saves restoring the snapshot.
+        items.sort(
+            key=lambda item: (not item.get_closest_marker("snapshot"), not item.get_closest_marker("nondestructive"))
+        )
     page = next((plugin for plugin in config.pluginmanager.get_plugins() if isinstance(plugin, ResultsPage)), None)
     if page:
         page.list_tests(items)

@@ -99,7 +99,8 @@ class Snapshot:
     def fingerprint(self) -> str:
         """Return a digest of everything in the checkout that the state is built from."""
         sources = [*(ROOT / source for source in SOURCES), *self.inventories, Path(inspect.getfile(self.prepare))]
-        digest = hashlib.sha256(repr([self.variables, self.parent and self.parent.fingerprint()]).encode())
+        light = bool(os.environ.get("HOLDFAST_LAB_LIGHT"))
+        digest = hashlib.sha256(repr([self.variables, light, self.parent and self.parent.fingerprint()]).encode())
         for source in sources:
             for path in sorted([source, *source.rglob("*")]):
                 if path.is_file() and "__pycache__" not in path.parts:

@@ -27,7 +27,7 @@ _ENVIRONMENT = jinja2.Environment(extensions=["jinja2.ext.do", "jinja2.ext.loopc
 
 def load(path: Path) -> Any:
     """Return the content of a YAML file; an empty or missing file is an empty mapping."""
-    return (yaml.safe_load(path.read_text(encoding="utf-8")) or {}) if path.exists() else {}
+    return (yaml.load(path.read_bytes(), yaml.CSafeLoader) or {}) if path.exists() else {}
 
 
 def specification(role: str) -> dict[str, dict[str, Any]]:
@@ -108,6 +108,7 @@ def kept_in(content: Any) -> Iterator[str]:
         yield from kept_in(inner)
 
 
+@cache
 def uses(path: Path) -> set[str]:
     """Return the names that a file of a role or playbook reads: YAML, or a template."""
     if path.suffix == ".yml" and "templates" not in path.parts:
