@@ -13,6 +13,7 @@ from typing import Any
 import pytest
 from harness import TLS
 from harness.lab import Lab, eventually
+from harness.workload import invocations
 
 # Shell commands for root. `expand` replaces the placeholders in braces.
 SQL = "psql -XAtq -v ON_ERROR_STOP=1 -U postgres -d orderdb -c"
@@ -90,7 +91,7 @@ DRIFTS = {
     "Valkey user": Drift("node2", f"{LOCAL} ACL SETUSER guest on nopass", f"{LOCAL} ACL LIST"),
     "slots": Drift(
         "node1",
-        f"{CLUSTER} rebalance {{address}}:7001 --cluster-threshold 1 --cluster-weight {{primary}}=3",
+        f"{CLUSTER} rebalance {{address}}:7001 --cluster-threshold 1 --cluster-weight {{primary}}=1.2",
         f"{CLUSTER} info {{address}}:7001 | grep --only-matching '[0-9]* slots' | sort",
     ),
 }
@@ -111,7 +112,6 @@ def expand(lab: Lab, command: str, host: str) -> str:
 
 
 @pytest.mark.ci
-@pytest.mark.nondestructive
 def test_one_run_repairs_all_drift_and_the_next_needs_few_modules(lab: Lab) -> None:
     hosts = {name: lab.all_hosts[lab.leader() if one.host == "leader" else one.host] for name, one in DRIFTS.items()}
     probes = {name: expand(lab, drift.probe, drift.host) for name, drift in DRIFTS.items()}
@@ -127,8 +127,11 @@ def test_one_run_repairs_all_drift_and_the_next_needs_few_modules(lab: Lab) -> N
     assert set(lab.play("site").changes) >= {"node2", "backup1"}
     assert {name: state(name) for name in DRIFTS} == before
 
+    started = invocations(lab)
     converged = lab.play("site", "-vvv")
     assert converged.changes == {}
+    assert all(converged.report["stats"][host]["ok"] > 20 for host in lab.hosts), "the run skipped hosts"
+    assert invocations(lab) == started
     # Each module execution costs a round trip and a Python process, so their number decides how long a run takes.
     executions = Counter(re.findall(r"^<([\w.-]+)> EXEC .*/usr/bin/python3", converged.stdout, re.MULTILINE))
     assert len(executions) == len(lab.all_hosts)

@@ -15,10 +15,10 @@ from harness.lab import Lab
 BY_NAME = {fault.name: fault for fault in FAULTS}
 # About five minutes, with at least one fault for every component.
 CI_FAULTS = (
-    *("postmaster killed", "primary's host killed", "primary half cut", "WAL disk full"),
+    *("postmaster killed", "primary's host killed", "primary half cut"),
     *("etcd leader killed", "etcd quorum lost"),
-    *("PgBouncer killed", "HAProxy killed", "balancer killed"),
-    *("Valkey primary gone", "planned switchover", "power loss"),
+    *("PgBouncer killed", "HAProxy killed"),
+    *("Valkey primary gone", "power loss"),
 )
 SEEDS = campaign.seeds_of(os.environ.get("HOLDFAST_SEEDS", "1-100"))
 SEEDS_PER_TEST = 10

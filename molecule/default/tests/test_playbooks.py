@@ -4,22 +4,7 @@
 from __future__ import annotations
 
 from harness.lab import Lab
-
-SERVICES = "etcd patroni pgbouncer haproxy keepalived valkey-server@7001 valkey-server@7002"
-
-
-def invocations(lab: Lab) -> dict[str, str]:
-    """Return what changes with every start of a service, on every host, the processes of PostgreSQL included."""
-    command = f"systemctl show --property=Id,InvocationID,MainPID {SERVICES}; stat -c %Y /var/lib/postgresql/*/*/postmaster.pid"
-    return {name: host.check_output(command) for name, host in lab.hosts.items()}
-
-
-def test_site_changes_and_restarts_nothing(lab: Lab) -> None:
-    before = invocations(lab)
-    done = lab.play("site")
-    assert done.changes == {}
-    assert all(done.report["stats"][host]["ok"] > 20 for host in lab.hosts), "the run skipped hosts"
-    assert invocations(lab) == before
+from harness.workload import invocations
 
 
 def test_check_passes(lab: Lab) -> None:
