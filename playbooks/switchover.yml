@@ -143,6 +143,13 @@
       delay: 0
       when: "'verify' in __switchover.steps"
 
+    - name: Warn about WAL that was not archived
+      ansible.builtin.debug:
+        msg: >-
+          WARNING: a backup host is down, so its WAL archive may lack the old primary's last segments.
+          When the host is back, run backup.yml to make PITR possible again.
+      when: "'verify' in __switchover.steps and groups.backup | default([]) | intersect(cluster_plan.hosts_down) | length > 0"
+
     - name: Report the result
       ansible.builtin.debug:
         msg: "{{ __switchover.summary }}"

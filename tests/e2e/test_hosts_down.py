@@ -144,6 +144,7 @@ def complete_after_the_return(outage: Outage, password: str) -> None:
     certificate = host.file(f"{TLS}/pgbackrest.pem").sha256sum
     for name in ("site", "rotate_certificates", "rotate_passwords"):
         lab.play(name, applications=APPLICATIONS)
+    lab.play("backup", applications=APPLICATIONS)
     assert host.file(f"{TLS}/pgbackrest.pem").sha256sum != certificate
     assert lab.secret("postgresql_user_shop") != password
     lab.wait_for_replicas()

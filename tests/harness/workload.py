@@ -119,5 +119,7 @@ def started(lab: Lab) -> dict[str, str]:
 def invocations(lab: Lab) -> dict[str, str]:
     """Return a text for each host that changes when PostgreSQL or any service of the stack restarts."""
     services = "etcd patroni pgbouncer haproxy keepalived valkey-server@7001 valkey-server@7002"
-    command = f"systemctl show --property=Id,InvocationID,MainPID {services}; head -1 /var/lib/postgresql/*/*/postmaster.pid"
+    command = (
+        f"systemctl show --property=Id,InvocationID,MainPID {services}; head -1 /var/lib/postgresql/*/*/postmaster.pid"
+    )
     return {name: host.check_output(command) for name, host in lab.hosts.items()}

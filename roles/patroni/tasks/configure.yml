@@ -37,6 +37,7 @@
       - {path: "{{ cluster_plan.patroni.data_dir | dirname }}", owner: postgres, only_if: "{{ __patroni_data.parent == '' }}"}
       - {path: "{{ cluster_plan.patroni.data_dir }}", owner: postgres, mode: "0700", only_if: "{{ __patroni_data.state == 'empty' }}"}
       - {path: "{{ cluster_plan.patroni.wal_dir }}", owner: postgres, mode: "0700", only_if: "{{ cluster_plan.patroni.wal_dir | length > 0 }}"}
+      - {path: /usr/local/lib/holdfast/unreachable-repositories, src: unreachable-repositories, mode: "0755"}
       - {path: /usr/local/lib/holdfast/restore-wal, src: restore-wal, mode: "0755"}
       - {path: /usr/local/lib/holdfast/archive-wal, src: archive-wal, mode: "0755"}
       - {path: /usr/local/lib/holdfast/copy-site, src: copy-site, mode: "0755"}

@@ -15,6 +15,7 @@
       - /etc/systemd/system/patroni.service.d/holdfast.conf
       - /usr/local/lib/holdfast/role-changed
       - /usr/local/lib/holdfast/restore-wal
+      - /usr/local/lib/holdfast/unreachable-repositories
       - /usr/local/lib/holdfast/archive-wal
       - /usr/local/lib/holdfast/copy-site
       - /run/patroni-guard

@@ -87,3 +87,21 @@ def test_histories_are_looked_for_beside_the_segment(primary: Primary) -> None:
     path = primary.data / "pg_wal" / "0000000E000000000000001C"
     done = subprocess.run(["sh", PROGRAM, "false", path], cwd="/", check=False, stdout=subprocess.DEVNULL)
     assert done.returncode == 0
+
+
+@pytest.mark.parametrize(
+    ("status", "waited", "unreachable", "archives"),
+    [("stopping", 60, "1", False), ("ready", 60, "1", True), ("stopping", 0, "1", True), ("stopping", 60, "", True)],
+)
+def test_only_a_shutdown_gives_up_on_a_repository_host(
+    tmp_path: Path, status: str, waited: int, unreachable: str, archives: bool
+) -> None:
+    segment = "000000010000000000000001"
+    ready = tmp_path / f"pg_wal/archive_status/{segment}.ready"
+    ready.parent.mkdir(parents=True)
+    subprocess.run(["touch", f"--date={waited} seconds ago", ready], check=True)
+    (tmp_path / "postmaster.pid").write_text(f"1\n{status}\n")
+    (tmp_path / "state-unreachable").write_text(unreachable)
+    environment = {"PATH": "/usr/bin:/bin", "HOLDFAST_STATE": str(tmp_path / "state")}
+    done = subprocess.run(["sh", PROGRAM, "true", f"pg_wal/{segment}"], cwd=tmp_path, env=environment, check=False)
+    assert (done.returncode == 0) is archives

@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import socket
 import subprocess
 from pathlib import Path
 
@@ -21,9 +22,11 @@ class Replica:
             path.mkdir()
         self._log = folder / "calls"
         self._state = folder / "state"
+        self.config = folder / "pgbackrest.conf"
+        self.config.write_text("repo1-path=/backups\n")
         fake = self._programs / "pgbackrest"
         fake.write_text(
-            f'#!/bin/sh\necho "$3" >> {self._log}\n[ -e {self.repository}/$3 ] || exit 1\ncp {self.repository}/$3 "$4"\n'
+            f'#!/bin/sh\necho "$3" $5 >> {self._log}\n[ -e {self.repository}/$3 ] || exit 1\ncp {self.repository}/$3 "$4"\n'
         )
         fake.chmod(0o755)
         (self.data / "standby.signal").touch()
@@ -36,7 +39,11 @@ class Replica:
         done = subprocess.run(
             ["sh", PROGRAM, "lab", name, "got"],
             cwd=self.data,
-            env={"PATH": f"{self._programs}:/usr/bin:/bin", "HOLDFAST_STATE": str(self._state)},
+            env={
+                "PATH": f"{self._programs}:/usr/bin:/bin",
+                "HOLDFAST_STATE": str(self._state),
+                "PGBACKREST_CONFIG": str(self.config),
+            },
             check=False,
         )
         return done.returncode == 0
@@ -88,3 +95,26 @@ def test_outside_of_standby_mode_nothing_is_held_back(replica: Replica) -> None:
     assert replica.ask(SEGMENT)
     assert not replica.ask(NEXT)
     assert replica.calls == [SEGMENT, NEXT]
+
+
+@pytest.mark.parametrize(
+    ("listening", "standby", "second", "calls"),
+    [
+        pytest.param(True, True, "repo2-type=s3", [HISTORY], id="reachable"),
+        pytest.param(False, True, "", [], id="down"),
+        pytest.param(False, True, "repo2-type=s3", [HISTORY, "--repo=2"], id="down, with another repository"),
+        pytest.param(False, False, "", [HISTORY], id="down during a restore"),
+    ],
+)
+def test_standby_does_not_wait_for_a_repository_host(
+    replica: Replica, listening: bool, standby: bool, second: str, calls: list[str]
+) -> None:
+    if not standby:
+        (replica.data / "standby.signal").unlink()
+    with socket.socket() as server:
+        server.bind(("127.0.0.1", 0))
+        if listening:
+            server.listen()
+        replica.config.write_text(f"repo1-host=127.0.0.1\nrepo1-host-port={server.getsockname()[1]}\n{second}\n")
+        assert not replica.ask(HISTORY)
+    assert replica.calls == calls
