@@ -384,6 +384,7 @@ def dying(after):
         export.psql.compress = original
 
 
+@pytest.mark.full
 def test_imports_that_are_killed_ten_times_end_with_every_event_once(server, store):
     server.make("source", f"{NEW}/guid")
     grow(server, "source", 30_000)

@@ -67,6 +67,7 @@ def connect(tier: Tier, bouncer: Bouncer, user: str = OWNER) -> psycopg.Connecti
 
 
 @pytest.mark.parametrize("name", DRIVERS)
+@pytest.mark.full
 def test_a_driver_is_right_on_its_pool_and_after_a_migration_that_renews_it(tier, bouncer, inspect, name):
     install_python()
 
@@ -154,6 +155,7 @@ def test_who_asks_a_pool_without_a_server_does_not_wait_for_one(tier, bouncer):
     assert answer["seconds"] < 60
 
 
+@pytest.mark.full
 def test_drivers_go_through_a_switchover_and_the_loss_of_the_primary():
     install_python()
     chosen = [

@@ -330,6 +330,7 @@ def test_killed_backups_leave_nothing_that_looks_good(tmp_path: Path) -> None:
         assert not [name for name in store.names(str(tmp_path), "valkey") if name.endswith(".partial")]
 
 
+@pytest.mark.full
 def test_killed_restores_go_on(backup: tuple[Path, str, dict[str, int]], tmp_path: Path) -> None:
     """Killed again and again, then run to the end by a budget of a moment: all is there, nothing runs any more."""
     chance = random.Random(11)

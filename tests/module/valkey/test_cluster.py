@@ -207,6 +207,7 @@ def test_servers_that_wait_for_long_form_at_once() -> None:
     assert any(more() < 4 for _attempt in range(3))
 
 
+@pytest.mark.full
 def test_many_servers_with_tls_are_not_hurried() -> None:
     """At the pace of a small cluster, or with a brief timeout, they declare each other failed on a busy machine."""
     with ValkeyServers("8.1", 30, secure=True) as servers, ThreadPoolExecutor() as beside:
