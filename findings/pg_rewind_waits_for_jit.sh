@@ -3,8 +3,8 @@
 # With the default settings, PostgreSQL compiles the query with which pg_rewind lists the source's files, and that takes much longer than
 # the query itself.
 #
-# PostgreSQL 17 of Debian 13, which is built with LLVM, on an empty cluster. The source server logged these durations:
-#   SEEN
+# PostgreSQL 17.12 of Debian 13, which is built with LLVM, on an empty cluster. The source server logged these durations:
+#   jit=off: 14 ms, jit=on: 801 ms
 #
 # Requires root. Exits with 0 if the query takes at least five times as long with jit=on as with jit=off.
 set -euo pipefail
@@ -22,7 +22,7 @@ echo 'postgres:x:65534:65534::/work:/bin/sh' > "$system/etc/passwd"
 chroot --userspec=65534:65534 "$system" /usr/bin/env --ignore-environment /usr/bin/bash -euo pipefail << 'SCRIPT'
 export PATH=/usr/lib/postgresql/17/bin:/usr/bin PGHOST=/work
 cd /work
-postgres --version
+postgres --version | grep -F 17.12
 initdb --pgdata=source --auth=trust --data-checksums --no-sync --set=listen_addresses= --set=unix_socket_directories=/work \
   --set=log_min_duration_statement=0 --set=wal_keep_size=64 --set=timezone=GMT --set=log_timezone=GMT > /dev/null
 cp --archive source target
