@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
+import valkey_load
 from run_module import fail_module, run_module
 from valkey_servers import ValkeyServers, wait_for
 
@@ -61,3 +62,19 @@ def test_slot_with_a_large_key_moves_only_on_request(servers: ValkeyServers) -> 
     assert "slot 3300" in fail_module("valkey_slots", options)
     assert run_module("valkey_slots", {**options, "max_key_mib": 100}, check=True)["changed"]
     assert servers.cli(port, "DEL", KEY).strip() == "1"
+
+
+def test_failover_during_a_move_is_an_error() -> None:
+    with ValkeyServers("8.1", 6) as servers, ThreadPoolExecutor(1) as pool:
+        run_module("valkey_cluster", {"nodes": servers.nodes(), "replicas": 1})
+        roles = {port: reply.split() for port, reply in servers.all("ROLE").items()}
+        replicas = {int(role[2]): port for port, role in roles.items() if role[0] == "slave"}
+        source, target, bystander = sorted(replicas)
+        valkey_load.fill(source, 3000, 5, {})
+        weights = {f"127.0.0.1:{port}": weight for port, weight in ((source, 1), (target, 3), (bystander, 2))}
+        before = servers.cli(target, "DBSIZE")
+        move = pool.submit(fail_module, "valkey_slots", {"port": source, "weights": weights, "keys_per_second": 100})
+        wait_for(lambda: servers.cli(target, "DBSIZE") != before)
+        servers.cli(replicas[bystander], "CLUSTER", "FAILOVER", "TAKEOVER")
+        assert f"failed over to 127.0.0.1:{replicas[bystander]}" in move.result()
+        assert valkey_load.missing(source, 3000, 5, {}) == []
