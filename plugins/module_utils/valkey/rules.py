@@ -12,11 +12,9 @@ from . import databases, functions, ranges
 from .connection import Endpoint
 from .placement import crowded, survivable
 from .shape import Declared, State, States, names_of
-from .topology import parse_spaces
+from .topology import FULL, parse_spaces
 
 WRITE_SETTINGS = ("min-replicas-to-write", "stop-writes-on-bgsave-error", "save")
-# After a rejected write, closing that client's buffers can leave a server just below its limit.
-FULL = 0.98
 CONVERGE = "Run site.yml (or valkey_cluster), which repairs it"
 LOAD = "Load the right code there: FUNCTION LOAD REPLACE, see the runbook valkey-functions"
 

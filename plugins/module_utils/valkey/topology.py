@@ -19,6 +19,8 @@ from .ranges import Ranges, SlotRange
 
 MIGRATING = "migrating"
 IMPORTING = "importing"
+# The share of maxmemory at which a server is full. An eviction or a closed client can leave it just below its limit.
+FULL = 0.98
 
 
 def _unknown(command: str, text: str) -> Refusal:

@@ -262,3 +262,32 @@ def test_limit_that_the_server_exceeds_is_rejected(host: Host, name: str, value:
     instance = {"port": host.port, "maxmemory": "64mb", "settings": {name: value}}
     assert f"with {name}" in fail_module("_valkey_config", {**host.arguments(), "instances": [instance]})
     assert (host.config_file.read_text(), host.ask("SET", "more", "data")) == (before, "OK")
+
+
+@pytest.mark.parametrize("expires", [True, False])
+def test_volatile_cache_shrinks_only_if_its_keys_expire(host: Host, expires: bool) -> None:
+    host.settings["maxmemory-policy"] = "volatile-lru"
+    run_module("_valkey_config", host.arguments())
+    host.start()
+    host.ask("SETRANGE", "data", str(16 << 20), "x")
+    host.ask("SET", "session", "x", "EX", "600")
+    arguments = {**host.arguments(), "instances": [{"port": host.port, "maxmemory": "8mb"}]}
+    if expires:
+        host.ask("EXPIRE", "data", "600")
+        assert run_module("_valkey_config", arguments)["changed"]
+    else:
+        assert "writes would fail" in fail_module("_valkey_config", arguments)
+    assert host.ask("SET", "more", "data") == "OK"
+
+
+def test_eviction_is_not_turned_off_on_a_full_cache(host: Host) -> None:
+    def arguments(policy: str, limit: str) -> dict[str, Any]:
+        instance = {"port": host.port, "maxmemory": limit, "settings": {"maxmemory-policy": policy}}
+        return {**host.arguments(), "instances": [instance]}
+
+    run_module("_valkey_config", arguments("allkeys-lru", "32mb"))
+    host.start()
+    host.ask("EVAL", "for key = 1, 1500 do redis.call('SETRANGE', key, 30000, 'x') end", "0")
+    assert "with maxmemory-policy noeviction" in fail_module("_valkey_config", arguments("noeviction", "32mb"))
+    assert run_module("_valkey_config", arguments("noeviction", "64mb"))["changed"]
+    assert host.ask("SET", "more", "data") == "OK"

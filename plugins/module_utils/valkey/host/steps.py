@@ -14,6 +14,7 @@ from typing import Any
 
 from ...refusal import Refusal
 from .. import databases
+from ..topology import FULL, parse_spaces
 from .config import (
     changed_users,
     check_apart,
@@ -228,10 +229,18 @@ def _check_limits(port: int, changes: Mapping[str, str], server: Running) -> Non
         )
 
     used, (old, new) = actual("used_memory") - actual("mem_not_counted_for_evict"), limits("maxmemory")
-    evicts = {**server.live, **changes}.get("maxmemory-policy", "").startswith("allkeys")
-    if 0 < new < min(used, old or used) and not evicts:
+    # INFO does not say how much memory the keys without a TTL take.
+    all_expire = all(space.keys == space.ends for space in parse_spaces(server.info).values())
+    evicted, evicts = (
+        settings.get("maxmemory-policy", "").startswith(("allkeys", "volatile") if all_expire else "allkeys")
+        for settings in (server.live, {**server.live, **changes})
+    )
+    lowered = not 0 < old <= new
+    if new and used >= FULL * new and not evicts and (lowered or evicted):
         reject(
-            "maxmemory", f"writes would fail, because the server holds {used} bytes", "Delete keys or add a shard first"
+            "maxmemory" if lowered else "maxmemory-policy",
+            f"writes would fail, because the server holds {used} bytes",
+            "Choose a higher maxmemory, or first delete keys or add a shard",
         )
     clients, (old, new) = actual("connected_clients") + actual("cluster_connections"), limits("maxclients")
     if 0 < new < old and new <= clients:
