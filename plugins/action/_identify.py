@@ -17,12 +17,15 @@ from ..modules._identify import DOCUMENTATION
 from ..plugin_utils.arguments import documented
 from ..plugin_utils.model import variables
 
-# Hosts of release 0.2 have the name only in the configuration of their services.
-READ_NAME = r"""{
-  sed 's/^/cluster=/' /etc/holdfast/cluster-name ||
+# Hosts of release 0.2 have the name only in the configuration of their services, and in certificates from the internal CA.
+READ_NAME = r"""(
+  sed 's/^/cluster=/' /etc/holdfast/cluster-name && exit
   sed -nE 's/^scope: "(.*)"$/cluster=\1/p; s/^# HAProxy (.*): TCP to.*/cluster=\1/p; s/^tls-server-auth=pgbackrest-.*=/cluster=/p' \
     /etc/patroni/config.yml /etc/haproxy/haproxy.cfg /etc/pgbackrest.conf
-} 2>/dev/null; true"""
+  for file in {tls}/valkey.pem {tls}/etcd.pem; do
+    openssl x509 -in "$file" -noout -issuer -subject -nameopt RFC2253 | paste -s | sed -n 's/.* persistence CA,.*,O=/cluster=/p'
+  done
+) 2>/dev/null; true"""
 # A refused connection also proves that the host is running.
 PROBE = "(said=$(LC_ALL=C timeout 5 bash -c {} 2>&1) || case $said in *refused*) ;; *) echo silent={};; esac) &"
 # A port of each group that the firewall opens to the cluster's hosts.
@@ -37,7 +40,8 @@ class ActionModule(ActionBase):
         _spec, options = self.validate_argument_spec(documented(DOCUMENTATION))
         host, own = task_vars["inventory_hostname"], variables.of_host(self._loader, task_vars)
         try:
-            found = next(iter(self._values(READ_NAME, "cluster")), "")
+            script = READ_NAME.format(tls=shlex.quote(str(own["cluster_tls_dir"])))
+            found = next(iter(self._values(script, "cluster")), "")
             if found and found != str(own["cluster_name"]):
                 raise Refusal(
                     f"{host} belongs to the cluster '{found}', but cluster_name is '{own['cluster_name']}'",
