@@ -59,7 +59,14 @@
       holdfast.persistence.valkey_replication_check:
         nodes: "{{ cluster_plan.valkey.nodes }}"
         replicas: "{{ cluster_plan.valkey.replicas }}"
-        fail_on: critical
+        fail_on: "{{ 'none' if cluster_plan.down.valkey else 'critical' }}"
+      register: __replication
+      # A host that is down causes other critical findings, which waiting cannot resolve.
+      until:
+        - __replication is succeeded
+        - __replication.findings | selectattr('severity', 'eq', 'critical') | selectattr('rule', 'in', __awaited) | length == 0
+      vars:
+        __awaited: [replica_lag, replica_link_down, slots_uncovered]
       retries: 120
       delay: 1
       when: not ansible_check_mode

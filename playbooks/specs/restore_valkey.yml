@@ -31,4 +31,4 @@ argument_specs:
         default: 1000
 # Groups without whose hosts it would do nothing: one of each list.
 needs: [[backup], [valkey]]
-hosts: {uses: [first backup host], requires: [first backup host, valkey]}
+hosts: {uses: [first backup host], requires: [first backup host]}

@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+import valkey_load
 from event_stores import DATA, without_rows
 from harness import ROOT, TLS, azurite
 from harness.lab import Lab, eventually
@@ -21,6 +22,7 @@ from harness.ssh import over_ssh
 
 ROWS = re.findall(r"^\| `(\w+)\.yml` \| (\w+) \| (\w+) \|", (ROOT / "docs/hosts_down.md").read_text(), re.MULTILINE)
 APPLICATIONS = [{"name": "shop", "databases": ["shopdb"]}]
+KEYS = [f"key{number}" for number in range(30)]
 BUCKET = {
     "name": "s3",
     "type": "s3",
@@ -89,7 +91,12 @@ def move_data(outage: Outage, directory: Path) -> None:
     """Run the playbooks that need the backup host."""
     lab = outage.lab
     lab.sql("CREATE TABLE marks AS SELECT 'before' AS name", "orderdb")
-    outage.play("backup")
+    with valkey_load.cluster_client(7001, {**lab.valkey_login, "host": lab.addresses[lab.leader()]}) as client:
+        client.mset_nonatomic(dict.fromkeys(KEYS, "before"))
+        outage.play("backup")
+        client.mset_nonatomic(dict.fromkeys(KEYS, "after"))
+        outage.play("restore_valkey", confirm_restore=lab.cluster, restore_existing="flush")
+        assert set(client.mget_nonatomic(KEYS)) == {"before"}
     outage.play("restore_drill", restore_drill_engines="postgresql")
     outage.play("restore_logical", restore_database="orderdb", restore_into="copied")
     assert lab.sql("TABLE marks", "copied") == "before"
@@ -186,6 +193,10 @@ def test_every_playbook_finishes_or_stops_at_once(outage: Outage, tmp_path: Path
     complete_after_the_return(outage, password)
     if has_backups:
         assert lab.sql("TABLE marks", "orderdb", host=outage.host) == "before"
+        for port in (7001, 7002):
+            with lab.valkey_admin(outage.host, port) as client:
+                client.readonly()
+                assert {client.get(key) for key in client.scan_iter()} == {"before"}
     outage.power("kill")
     outage.stops("destroy", confirm_destroy=lab.cluster, destroy_secrets=True)
     outage.play("destroy", confirm_destroy=lab.cluster)

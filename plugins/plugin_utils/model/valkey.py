@@ -43,11 +43,12 @@ def plan(cluster: Cluster, host: Host) -> Plan:
     """Return the section. Only a Valkey host gets the configuration."""
     staying, listed = nodes(cluster, host), host["groups"].get("valkey", ())
     passwords = secrets.user_passwords(host, "valkey_users", "valkey_user_")
+    running = [node for node in staying if node["host"] not in host["cluster_hosts_down"]]
     common = {
         "connection": connection(host),
         "nodes": staying,
         "declared_passwords": passwords,
-        "endpoints": [f"{uri_host(node['address'])}:{node['port']}" for node in staying],
+        "endpoints": [f"{uri_host(node['address'])}:{node['port']}" for node in running],
         "generated_users": [name for name, reference in passwords.items() if reference[secrets.KEY] == "generated"],
     }
     if not host.runs("valkey"):
