@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A PgBouncer setting that requires a restart is applied without refusing clients or moving the virtual IP."""
+"""PgBouncer restarts and HAProxy reloads without disturbing clients or moving the virtual IP."""
 
 from __future__ import annotations
 
@@ -80,3 +80,14 @@ def test_pgbouncer_restart_refuses_no_client_and_keeps_the_virtual_ip(lab: Lab) 
     # Reverting the setting takes a single run.
     configure(lab)
     assert configure(lab).changes == {}
+
+
+def test_haproxy_reload_keeps_sessions_on_replicas(lab: Lab) -> None:
+    """The old process runs no more health checks, so it must not conclude that the replicas have fallen behind."""
+    with Ledger.pooled(lab, pause=0.1) as ledger, lab.connect(port=5001) as reader, lab.connect(port=5002) as other:
+        for host in lab.hosts.values():
+            host.check_output("systemctl reload haproxy")
+        # Longer than haproxy_read_only_max_delay.
+        reader.execute("SELECT pg_sleep(25)")
+        other.execute("SELECT 1")
+    assert (ledger.errors, ledger.lost()) == ([], [])

@@ -151,6 +151,27 @@ def test_agents_and_check_playbook_report_the_same_findings(lab: Lab) -> None:
     assert lab.hosts[lab.leader()].run("holdfast-check").rc == 1
 
 
+def test_drift_and_rejected_writes_raise_alerts(lab: Lab, prometheus: Prometheus) -> None:
+    replica = max(set(lab.hosts) - {lab.leader()})
+    expected = {"PostgreSQLSettingDrift", "PostgreSQLTablesAtRisk", "FirewallNotLoaded", "ValkeyRejectsWrites"}
+
+    def raised() -> set[str]:
+        """Include pending alerts, because two of them fire only after 15 minutes."""
+        return expected & {labels["alertname"] for labels in prometheus.series("ALERTS")}
+
+    assert raised() == set()
+    lab.sql("ALTER SYSTEM SET work_mem = '77MB'; SELECT pg_reload_conf()", host=replica)
+    lab.sql("CREATE UNLOGGED TABLE carts ()", "orderdb")
+    lab.hosts[replica].check_output("systemctl stop holdfast-firewall-watch && nft delete table inet holdfast")
+    for host, port in itertools.product(lab.hosts, (7001, 7002)):
+        with lab.valkey_admin(host, port) as client:
+            client.config_set("maxmemory", 1)
+    # The agents inspect settings and tables when they start, and then every few minutes.
+    for shell in lab.hosts.values():
+        shell.check_output("systemctl restart holdfast-metrics")
+    assert eventually(raised, expected.__eq__, CALM) == expected
+
+
 @pytest.mark.nondestructive
 def test_report_includes_trends_from_prometheus(lab: Lab, tmp_path: Path) -> None:
     page = tmp_path / "report.html"

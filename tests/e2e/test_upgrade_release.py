@@ -23,6 +23,7 @@ pytestmark = pytest.mark.snapshot(upgrades.OLD_RELEASE)
 CLIENTS = 8
 # A client is disconnected when its balancer reboots, and again when the virtual IP moves on.
 DISCONNECTS = 2
+INDEX_FILE = "SELECT pg_relation_filenode('words_pkey')"
 
 
 def cut_power_during_unpacking(lab: Lab) -> None:
@@ -41,6 +42,16 @@ def cut_power_during_unpacking(lab: Lab) -> None:
     assert lab.backup.check_output("dpkg --audit || true") != ""
 
 
+def create_collated_index(lab: Lab) -> str:
+    """Create an index whose order depends on the version of the C library, and return its file node."""
+    for host in lab.hosts.values():
+        host.check_output("echo 'en_US.UTF-8 UTF-8' >> /etc/locale.gen && locale-gen")
+    lab.sql(
+        "CREATE COLLATION english (locale = 'en_US.UTF-8'); CREATE TABLE words (word text COLLATE english PRIMARY KEY)"
+    )
+    return lab.sql(INDEX_FILE)
+
+
 @pytest.mark.nondestructive
 def test_invalid_target_release_is_rejected(lab: Lab) -> None:
     workload.refused(lab, "upgrade_to is missing", "upgrade_release")
@@ -51,6 +62,7 @@ def test_invalid_target_release_is_rejected(lab: Lab) -> None:
 def test_rolling_upgrade_loses_no_write(lab: Lab, kills: int) -> None:
     upgrades.allow_reboots(lab)
     workload.data(lab)
+    index_file = create_collated_index(lab)
     started = time.time()
     with (
         Ledger.pooled(lab, clients=CLIENTS, pause=0.1) as ledger,
@@ -77,6 +89,12 @@ def test_rolling_upgrade_loses_no_write(lab: Lab, kills: int) -> None:
         assert not host.file("/etc/holdfast/upgrading").exists
         assert host.check_output("dpkg --audit") == ""
         assert host.file("/usr/sbin/policy-rc.d").contains("invoke-rc.d")
+
+    assert lab.sql(INDEX_FILE) != index_file
+    assert (
+        lab.sql("SELECT collversion = pg_collation_actual_version(oid) FROM pg_collation WHERE collname = 'english'")
+        == "t"
+    )
 
     workload.unchanged(lab)
     workload.check(lab, "critical")
