@@ -149,9 +149,10 @@ def test_vacuum_does_not_cancel_a_report(lab: Lab) -> None:
         time.sleep(11)
         writer.execute("DELETE FROM sales WHERE id % 2 = 0")
         writer.execute("VACUUM sales")
+        writer.execute("INSERT INTO sales VALUES (0)")
         # Long enough for replay, and shorter than the delay that a conflict would cause.
         time.sleep(2)
-        assert [lab.sql("SELECT count(*) FROM sales", "orderdb", host=host) for host in replicas(lab)] == ["500", "500"]
+        assert [lab.sql("SELECT count(*) FROM sales", "orderdb", host=host) for host in replicas(lab)] == ["501", "501"]
         assert reader.execute("SELECT count(*), pg_sleep(12)::text FROM sales").fetchone() == (1000, "")
         reader.execute("COMMIT")
         writer.execute("DROP TABLE sales")
