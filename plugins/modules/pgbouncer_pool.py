@@ -208,7 +208,7 @@ from ansible.module_utils.basic import AnsibleModule
 from ..module_utils.files.content import make_folders
 from ..module_utils.pgbouncer.local import connect, is_paused, predecessors
 from ..module_utils.pgbouncer.pause import quoted
-from ..module_utils.pgbouncer.renew import known, renew
+from ..module_utils.pgbouncer.renew import known, reconnect, to_renew
 from ..module_utils.programs.layout import path_of, start_of
 from ..module_utils.refusal import Refusal
 
@@ -323,13 +323,13 @@ def resume(module: AnsibleModule, before: bool, is_held: bool) -> None:
         command(module.params, "RESUME")
 
 
-def reconnect(params: dict[str, Any], act: bool) -> dict[str, Any]:
+def renew_pools(params: dict[str, Any], act: bool) -> dict[str, Any]:
     """Renew connections; return what the module tells of it. Raises Refusal."""
     with connect(params["socket"], params["user"], params["timeout"]) as console:
         databases = console.rows("SHOW DATABASES")
-        names = renew(console.rows, [params["database"]], act=act)
-        if params["renew"] and act:
-            console.rows("RECONNECT")
+        names = to_renew(databases, console.rows("SHOW POOLS"), params["database"])
+        if act:
+            reconnect(console.rows, [""] if params["renew"] else names)
     return {
         "renewed": names,
         "pending": wait_closed(params, names) if act else [],
@@ -360,7 +360,7 @@ def run(module: AnsibleModule) -> dict[str, Any]:
     reported: dict[str, Any] = {"renewed": [], "pending": [], "known": True}
     after = before
     if desired == "reconnected":
-        reported = reconnect(module.params, act)
+        reported = renew_pools(module.params, act)
         changed = bool(reported["renewed"]) or module.params["renew"]
     elif desired == "resumed":
         changed, after = before or is_held, False

@@ -131,6 +131,9 @@ class Pools:
 
 def rows(connection: Any, command: str) -> list[dict[str, Any]]:
     """Run a command on a console; return its rows. Raises the driver's errors."""
+    # psycopg 3 would prepare a command that is repeated, and the console supports only simple queries.
+    if hasattr(connection, "prepare_threshold"):
+        connection.prepare_threshold = None
     with connection.cursor() as cursor:
         cursor.execute(command)
         columns = [column[0] for column in cursor.description or ()]

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Which pools get new connections to PostgreSQL when something of a database has changed that a connection remembers. No I/O.
+"""Give pools new connections to PostgreSQL after a change that existing connections would not see.
 
 A connection keeps settings of its database and role as they were when it was made, and the plans of statements that PgBouncer has prepared
 in it. Sessions are left alone: RECONNECT would end them in the middle (server_fast_close), and a client that wants the new settings can
@@ -8,12 +8,18 @@ connect again. Source: PgBouncer's manual, "RECONNECT", "WAIT_CLOSE", "server_fa
 
 from __future__ import annotations
 
+import time
 from collections.abc import Iterable, Mapping
 from typing import Any, TypeAlias
 
 from .pause import Ask, kinds, quoted
 
 Row: TypeAlias = Mapping[str, Any]
+
+POLL_SECONDS = 0.01
+# A pool that is filling up starts its logins in quick succession.
+QUIET_SECONDS = 0.25
+LOGIN_WAIT_SECONDS = 5.0
 
 
 def known(databases: Iterable[Row], database: str) -> bool:
@@ -30,13 +36,33 @@ def to_renew(databases: Iterable[Row], pools: Iterable[Row], database: str = "")
     return [name for name in kinds(pools).shared if not database or leads_to.get(name, name) == database]
 
 
-def renew(ask: Ask, databases: Iterable[str], *, act: bool = True) -> list[str]:
+def renew(ask: Ask, databases: Iterable[str]) -> list[str]:
     """Give the pools of databases in PostgreSQL ("" for all) new connections; return the names of the pools.
 
-    Parameters: ask, runs a command on the console; act, false to tell the names alone. Raises what ask raises.
+    Parameters: ask, runs a command on the console. Raises what ask raises.
     """
     known_names, pools = list(ask("SHOW DATABASES")), list(ask("SHOW POOLS"))
     names = sorted({name for database in databases for name in to_renew(known_names, pools, database)})
-    for name in names if act else ():
-        ask(f"RECONNECT {quoted(name)}")
+    reconnect(ask, names)
     return names
+
+
+def reconnect(ask: Ask, names: Iterable[str]) -> None:
+    """Issue RECONNECT for each of PgBouncer's databases ("" for all) when it is not logging in to the server. Raises what ask raises.
+
+    An interrupted login counts as failed, and PgBouncer then rejects clients (findings/pgbouncer_reconnect_fails_clients.sh).
+    The wait is bounded, because a login lasts for as long as there is no primary.
+    """
+    started = time.monotonic()
+    last_login = dict.fromkeys(names, started)
+    while last_login:
+        busy = {name for row in ask("SHOW POOLS") if int(row["sv_login"]) for name in (row["database"], "")}
+        now = time.monotonic()
+        last_login.update(dict.fromkeys(busy & last_login.keys(), now))
+        name = min(last_login, key=last_login.__getitem__)
+        # The required interval shrinks to zero, so that a pool that is never quiet for long is still caught between two logins.
+        if now - last_login[name] > QUIET_SECONDS * (1 - (now - started) / LOGIN_WAIT_SECONDS):
+            ask(f"RECONNECT {quoted(name)}" if name else "RECONNECT")
+            del last_login[name]
+        else:
+            time.sleep(POLL_SECONDS)

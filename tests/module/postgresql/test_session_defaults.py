@@ -3,6 +3,8 @@
 
 from __future__ import annotations
 
+from concurrent.futures import ThreadPoolExecutor
+
 import psycopg
 import pytest
 from drivers.tier import DATABASE, OWNER, Bouncer, Tier
@@ -161,3 +163,20 @@ def test_a_renewal_waits_for_a_transaction_no_longer_than_asked_and_spares_sessi
         assert show(session, "search_path") == "pg_catalog"
     unknown = run_module("pgbouncer_pool", {**words, "database": "ordrdb"})
     assert (unknown["renewed"], unknown["known"], unknown["changed"]) == ([], False, False)
+
+
+@pytest.mark.parametrize("sessions", [False, True], ids=["shared pools", "all pools"])
+def test_renewal_during_a_server_login_fails_no_client(tier, bouncer, sessions):
+    options = {"state": "reconnected", "socket": bouncer.socket, "user": USER, "renew": sessions}
+    with connect(tier, bouncer) as first, connect(tier, bouncer) as second, ThreadPoolExecutor(1) as pool:
+        tier.execute("ALTER SYSTEM SET pre_auth_delay = 1")
+        tier.execute("SELECT pg_reload_conf()")
+        try:
+            run_module("pgbouncer_pool", options)
+            waiting = pool.submit(first.execute, "SELECT 1")
+            run_module("pgbouncer_pool", options)
+            assert second.execute("SELECT 2").fetchone() == (2,)
+            assert waiting.result().fetchone() == (1,)
+        finally:
+            tier.execute("ALTER SYSTEM RESET pre_auth_delay")
+            tier.execute("SELECT pg_reload_conf()")
