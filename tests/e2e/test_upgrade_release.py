@@ -16,6 +16,7 @@ from harness import upgrades, workload
 from harness.lab import Lab
 from harness.ledger import Ledger
 from harness.playbook import seeded_random
+from harness.snapshots import wait_until_healthy
 from harness.upgrades import NEW_SUITE
 
 pytestmark = pytest.mark.snapshot(upgrades.OLD_RELEASE)
@@ -46,6 +47,9 @@ def create_collated_index(lab: Lab) -> str:
     """Create an index whose order depends on the version of the C library, and return its file node."""
     for host in lab.hosts.values():
         host.check_output("echo 'en_US.UTF-8 UTF-8' >> /etc/locale.gen && locale-gen")
+    # The C library reads the locale archive once, so a running server does not see the new locale.
+    lab.hosts["node1"].check_output(f"patronictl -c /etc/patroni/config.yml restart --force {lab.cluster}")
+    wait_until_healthy(lab)
     lab.sql(
         "CREATE COLLATION english (locale = 'en_US.UTF-8'); CREATE TABLE words (word text COLLATE english PRIMARY KEY)"
     )
