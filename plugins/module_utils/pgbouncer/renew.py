@@ -65,4 +65,5 @@ def reconnect(ask: Ask, names: Iterable[str]) -> None:
             ask(f"RECONNECT {quoted(name)}" if name else "RECONNECT")
             del last_login[name]
         else:
+            # PgBouncer has no command that waits for a login to finish.
             time.sleep(POLL_SECONDS)
