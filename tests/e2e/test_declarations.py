@@ -141,7 +141,7 @@ def test_flushed_firewall_returns_or_is_reported(lab: Lab) -> None:
 @pytest.mark.nondestructive
 def test_vacuum_does_not_cancel_a_report(lab: Lab) -> None:
     with lab.connect() as writer, lab.connect(database="orderdb_ro") as reader:
-        writer.execute("CREATE TABLE sales AS SELECT generate_series(1, 1000) AS id")
+        writer.execute("CREATE TABLE sales WITH (vacuum_truncate = off) AS SELECT generate_series(1, 1000) AS id")
         # The replicas must have the table before the report starts.
         time.sleep(1)
         reader.execute("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT FROM sales")
@@ -156,6 +156,21 @@ def test_vacuum_does_not_cancel_a_report(lab: Lab) -> None:
         assert reader.execute("SELECT count(*), pg_sleep(12)::text FROM sales").fetchone() == (1000, "")
         reader.execute("COMMIT")
         writer.execute("DROP TABLE sales")
+
+
+@pytest.mark.nondestructive
+def test_truncation_by_vacuum_cancels_a_report(lab: Lab) -> None:
+    with lab.connect() as writer, lab.connect(database="orderdb_ro") as reader:
+        # A bulk load leaves empty pages at the end (findings/postgresql_vacuum_after_load_cancels_standby.sh).
+        writer.execute("CREATE TABLE loaded AS SELECT generate_series(1, 1000) AS id")
+        time.sleep(1)
+        reader.execute("BEGIN; SELECT FROM loaded")
+        writer.execute("VACUUM loaded")
+        # Replay must resume within haproxy_read_only_max_delay, or every client of the replica is disconnected.
+        with pytest.raises(psycopg.errors.SerializationFailure, match="relation lock"):
+            reader.execute("SELECT pg_sleep(15)")
+        reader.execute("ROLLBACK")
+        writer.execute("DROP TABLE loaded")
 
 
 @pytest.mark.nondestructive
