@@ -10,7 +10,7 @@ from unittest import mock
 
 import pytest
 from faults.watch import Prometheus
-from harness.lab import Lab
+from harness.lab import Lab, eventually
 from harness.plugin import HAS_FAILED, LAB_NAME
 from harness.snapshots import INSTALLED, LabManager
 
@@ -55,6 +55,26 @@ def temporary_keys(lab: Lab) -> Iterator[None]:
             with lab.valkey_admin(host, port) as client:
                 if client.role()[0] == "master":
                     client.flushall()
+
+
+@pytest.fixture
+def replica_routes(lab: Lab) -> None:
+    """Wait until every balancer routes reads to the replicas and not to the primary.
+
+    After a boot, the primary is a replica until it is promoted. HAProxy closes its read-only sessions a few health checks later.
+    """
+    backends, replicas = ("read_only_members", "synchronous_members"), set(lab.hosts) - {lab.leader()}
+    expected = {(host, backend, name) for host in lab.hosts for backend in backends for name in replicas}
+
+    def routes() -> set[tuple[str, str, str]]:
+        return {
+            (host, row["pxname"], row["svname"])
+            for host in lab.hosts
+            for row in lab.haproxy_statistics(host)
+            if row["pxname"] in backends and row["svname"] != "BACKEND" and row["status"].startswith("UP")
+        }
+
+    assert eventually(routes, expected.__eq__, 30) == expected
 
 
 @pytest.fixture

@@ -8,6 +8,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 import psycopg
+import pytest
 from harness.lab import Lab, eventually
 from harness.ledger import Ledger
 from harness.playbook import Run
@@ -82,6 +83,7 @@ def test_pgbouncer_restart_refuses_no_client_and_keeps_the_virtual_ip(lab: Lab) 
     assert configure(lab).changes == {}
 
 
+@pytest.mark.usefixtures("replica_routes")
 def test_haproxy_reload_keeps_sessions_on_replicas(lab: Lab) -> None:
     """The old process runs no more health checks, so it must not conclude that the replicas have fallen behind."""
     with Ledger.pooled(lab, pause=0.1) as ledger, lab.connect(port=5001) as reader, lab.connect(port=5002) as other:

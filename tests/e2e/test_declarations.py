@@ -139,6 +139,7 @@ def test_flushed_firewall_returns_or_is_reported(lab: Lab) -> None:
 
 
 @pytest.mark.nondestructive
+@pytest.mark.usefixtures("replica_routes")
 def test_vacuum_does_not_cancel_a_report(lab: Lab) -> None:
     with lab.connect() as writer, lab.connect(database="orderdb_ro") as reader:
         writer.execute("CREATE TABLE sales WITH (vacuum_truncate = off) AS SELECT generate_series(1, 1000) AS id")
@@ -159,6 +160,7 @@ def test_vacuum_does_not_cancel_a_report(lab: Lab) -> None:
 
 
 @pytest.mark.nondestructive
+@pytest.mark.usefixtures("replica_routes")
 def test_truncation_by_vacuum_cancels_a_report(lab: Lab) -> None:
     with lab.connect() as writer, lab.connect(database="orderdb_ro") as reader:
         # A bulk load leaves empty pages at the end (findings/postgresql_vacuum_after_load_cancels_standby.sh).
@@ -174,6 +176,7 @@ def test_truncation_by_vacuum_cancels_a_report(lab: Lab) -> None:
 
 
 @pytest.mark.nondestructive
+@pytest.mark.usefixtures("replica_routes")
 def test_delayed_replica_gets_no_reads(lab: Lab) -> None:
     late, other = replicas(lab)
     with suspended(lab, late, "startup"):

@@ -3,12 +3,15 @@
 
 from __future__ import annotations
 
+import csv
 import functools
 import json
 import os
+import ssl
 import subprocess
 import tempfile
 import time
+import urllib.request
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -110,6 +113,20 @@ class Lab:
         """A shell on the backup host."""
         (host,) = (host for name, host in self.all_hosts.items() if name not in self.addresses)
         return host
+
+    def haproxy_page(self, host: str, path: str) -> str:
+        """Return a page from the statistics port of a host's HAProxy."""
+        context = ssl.create_default_context(cafile=str(self.certificate_authority))
+        context.load_cert_chain(*self.client_certificate)
+        opener = urllib.request.build_opener(
+            urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=context)
+        )
+        with opener.open(f"https://{self.addresses[host]}:7000/{path}", timeout=30) as response:
+            return str(response.read().decode())
+
+    def haproxy_statistics(self, host: str) -> list[dict[str, str]]:
+        """Return the rows of HAProxy's `show stat`: one for each frontend, backend and server."""
+        return list(csv.DictReader(self.haproxy_page(host, ";csv").removeprefix("# ").splitlines()))
 
     def fault_targets(self) -> FaultTargets:
         """Return the lab as tests/faults needs it to inject faults. All hosts must be running."""

@@ -4,11 +4,7 @@
 from __future__ import annotations
 
 import contextlib
-import csv
-import io
 import re
-import ssl
-import urllib.request
 from typing import Any
 
 import psycopg
@@ -87,24 +83,11 @@ def test_virtual_address_is_on_one_host(lab: Lab) -> None:
     assert len(found) == 1, found
 
 
-def page(lab: Lab, node: str, path: str) -> str:
-    certificate, key = lab.client_certificate
-    context = ssl.create_default_context(cafile=str(lab.certificate_authority))
-    context.load_cert_chain(certificate, key)
-    opener = urllib.request.build_opener(urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=context))
-    with opener.open(f"https://{lab.addresses[node]}:7000/{path}", timeout=30) as response:
-        return str(response.read().decode())
-
-
-def statistics(lab: Lab, node: str) -> list[dict[str, str]]:
-    return list(csv.DictReader(io.StringIO(page(lab, node, ";csv").removeprefix("# "))))
-
-
 def test_haproxy_limits_each_port_and_has_room_beside_them(lab: Lab, node: str) -> None:
-    limits = {row["pxname"]: int(row["slim"]) for row in statistics(lab, node) if row["svname"] == "FRONTEND"}
+    limits = {row["pxname"]: int(row["slim"]) for row in lab.haproxy_statistics(node) if row["svname"] == "FRONTEND"}
     del limits["liveness"]
     assert limits == {"read_write": 4000, "read_only": 4000, "synchronous": 4000, "statistics": 100}
-    (process,) = re.findall(r"^haproxy_process_max_connections (\d+)$", page(lab, node, "metrics"), re.MULTILINE)
+    (process,) = re.findall(r"^haproxy_process_max_connections (\d+)$", lab.haproxy_page(node, "metrics"), re.MULTILINE)
     descriptors = int(lab.hosts[node].check_output("prlimit --pid 1 --nofile --noheadings --output HARD"))
     # No service gets more descriptors than systemd has, which in a container may be too few for all ports at once.
     assert int(process) > min(sum(limits.values()), (descriptors - 1000) // 2)
@@ -121,7 +104,7 @@ def test_one_user_cannot_take_all_clients_of_pgbouncer(lab: Lab, node: str) -> N
 def servers_up(lab: Lab, node: str) -> dict[str, set[str]]:
     """Return the servers that each backend uses."""
     up: dict[str, set[str]] = {}
-    for row in statistics(lab, node):
+    for row in lab.haproxy_statistics(node):
         if row["svname"] in lab.addresses:
             up.setdefault(row["pxname"], set()).update({row["svname"]} if row["status"].startswith("UP") else set())
     return up
