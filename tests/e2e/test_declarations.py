@@ -165,6 +165,7 @@ def test_truncation_by_vacuum_cancels_a_report(lab: Lab) -> None:
     with lab.connect() as writer, lab.connect(database="orderdb_ro") as reader:
         # A bulk load leaves empty pages at the end (findings/postgresql_vacuum_after_load_cancels_standby.sh).
         writer.execute("CREATE TABLE loaded AS SELECT generate_series(1, 1000) AS id")
+        # The replicas must have the table before the report starts.
         time.sleep(1)
         reader.execute("BEGIN; SELECT FROM loaded")
         writer.execute("VACUUM loaded")
