@@ -45,7 +45,8 @@ def digest(lab: Lab) -> object:
 
 
 def upgrade_without_client_errors(lab: Lab) -> None:
-    with workload.applications(lab):
+    # A login can wait for the whole pause, which upgrade_hold limits to 110 s. Its length depends on the machine.
+    with workload.applications(lab, connect_timeout=120):
         started = time.time()
         done = upgrade(lab)
         print(f"upgraded to PostgreSQL {server_version(lab)} with {GIB:g} GiB in {time.time() - started:.0f} s")

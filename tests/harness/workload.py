@@ -35,7 +35,7 @@ def data(lab: Lab) -> None:
 
 
 @contextmanager
-def applications(lab: Lab, *, logins: bool = True) -> Iterator[None]:
+def applications(lab: Lab, *, logins: bool = True, connect_timeout: int = 30) -> Iterator[None]:
     """Run the workload during a block, and assert that no client receives an error or loses a write.
 
     The workload consists of pooled writers, pgbench, a Valkey client, and a client that reconnects for every transaction with the
@@ -43,7 +43,9 @@ def applications(lab: Lab, *, logins: bool = True) -> Iterator[None]:
     """
 
     def log_in() -> psycopg.Connection[Any]:
-        return lab.connect(password=lab.secret(f"postgresql_user_{lab.environment['PGUSER']}"), connect_timeout=30)
+        return lab.connect(
+            password=lab.secret(f"postgresql_user_{lab.environment['PGUSER']}"), connect_timeout=connect_timeout
+        )
 
     # PgBouncer 1.18 in Debian 12 does not support prepared statements.
     prepared = lab.suite != "bookworm"
