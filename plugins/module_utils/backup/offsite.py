@@ -184,8 +184,7 @@ class Target:
                 f"made without the present secret offsite_{self.name}",
                 "Fetch another copy. If you know where this one comes from, fetch it with --trust",
             )
-        os.rename(partial, final)
-        return final
+        return store.publish(partial)
 
 
 def _keyed_digest(key: str, engine: str, folder: str) -> str:

@@ -47,13 +47,16 @@ def finish(partial: str, manifest: Manifest) -> str:
 
     Files are the manifest's; each must have been written already.
     """
-    text = manifests.dump(manifest)
-    for folder, _folders, names in os.walk(partial):
+    replace_file(os.path.join(partial, manifests.FILE_NAME), manifests.dump(manifest), mode=0o640)
+    return publish(partial)
+
+
+def publish(partial: str) -> str:
+    """Flush a complete backup to disk, then give it its final name, and return that path. Raises OSError."""
+    for directory, _directories, names in os.walk(partial):
         for name in names:
-            sync(os.path.join(folder, name))
-        sync(folder)
-    path = os.path.join(partial, manifests.FILE_NAME)
-    replace_file(path, text, mode=0o640)
+            sync(os.path.join(directory, name))
+        sync(directory)
     final = partial.removesuffix(manifests.PARTIAL)
     os.rename(partial, final)
     sync(os.path.dirname(final))

@@ -13,6 +13,7 @@ from functools import cached_property
 from pathlib import Path
 from typing import Any
 
+from ...module_utils.files.content import sync
 from ...module_utils.refusal import Refusal
 from ...module_utils.tls.ca import digests
 from .secrets import KEY
@@ -74,6 +75,8 @@ def _write_once(path: str, value: str) -> None:
             os.link(temporary, path)
     finally:
         os.unlink(temporary)
+    # A host may use the secret next, so its name must survive a power failure too.
+    sync(os.path.dirname(path))
 
 
 class Secrets:

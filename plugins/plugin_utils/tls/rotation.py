@@ -16,6 +16,7 @@ import os
 from collections.abc import Iterable
 from dataclasses import dataclass
 
+from ...module_utils.files.content import sync
 from ...module_utils.refusal import Refusals
 from . import passphrase
 from .certificates import (
@@ -141,6 +142,7 @@ class Rotation:
         self._texts.append(f"issue by the new authority for {OWNERS[name]}")
         if not self._check_mode:
             os.replace(self._path(name + ".key.next"), self._path(name + ".key"))
+            sync(self._folder)
 
     def _finish(self, name: str, authority: Authority) -> None:
         path = self._path(name + ".crt.previous")
@@ -176,6 +178,7 @@ class Rotation:
         if os.path.exists(self._path(name)):
             self._texts.append(f"delete {name}")
             os.unlink(self._path(name))
+            sync(self._folder)
 
 
 def strangers(

@@ -17,6 +17,7 @@ import tempfile
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
+from ...module_utils.files.content import sync
 from ...module_utils.refusal import Refusal, Refusals
 from . import passphrase, revocation
 from .certificates import (
@@ -409,6 +410,8 @@ def write_together(contents: Mapping[str, bytes]) -> None:
                 os.fsync(handle)
         for path, temporary in temporaries.items():
             os.replace(temporary, path)
+        for directory in {os.path.dirname(path) for path in contents}:
+            sync(directory)
     except BaseException:
         for temporary in temporaries.values():
             with contextlib.suppress(FileNotFoundError):
