@@ -10,7 +10,7 @@ import contextlib
 import time
 
 from ..module_utils.refusal import Refusal
-from ..plugin_utils.model import machine, monitoring, variables
+from ..plugin_utils.model import boot, machine, monitoring, variables
 from ..plugin_utils.preflight import clock
 from ..plugin_utils.remote import RemoteAction
 
@@ -53,6 +53,8 @@ class ActionModule(RemoteAction):
         for option, name in (("postgresql_data_dirs", "patroni_data_dir"), ("etcd_data_dirs", "etcd_data_dir")):
             with contextlib.suppress(Refusal):
                 options[option] = [own[name]] if own.is_given(name) else []
+        with contextlib.suppress(Refusal, AttributeError, LookupError, TypeError):
+            options["paths"] = boot.probed_paths(variables.host(task_vars["inventory_hostname"], own))
         if "monitoring" in task_vars.get("group_names", ()):
             with contextlib.suppress(Refusal, LookupError, TypeError, ValueError):
                 options["targets"] = self._targets(task_vars)
@@ -78,7 +80,8 @@ class ActionModule(RemoteAction):
 
 def wanted_packages(name, own):
     """Return the option `wanted` for a host. It is empty if it has every package or the preflight is about to reject it."""
-    if "cluster_platform" not in own:
+    # apt cannot plan an installation until the role `host` has finished an interrupted one.
+    if "cluster_platform" not in own or own.facts.dpkg_interrupted:
         return {}
     try:
         host = variables.host(name, own)

@@ -2,7 +2,7 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Action plugin that checks that a host is reachable and belongs to this cluster."""
+"""Action plugin that checks that a host is reachable, belongs to this cluster, and has its data mounted."""
 
 from __future__ import annotations
 
@@ -12,6 +12,7 @@ import shlex
 from ansible.errors import AnsibleActionFail, AnsibleConnectionFailure
 from ansible.plugins.action import ActionBase
 
+from ..module_utils.files import mounts
 from ..module_utils.refusal import Refusal
 from ..modules._identify import DOCUMENTATION
 from ..plugin_utils.arguments import documented
@@ -26,6 +27,9 @@ READ_NAME = r"""(
     openssl x509 -in "$file" -noout -issuer -subject -nameopt RFC2253 | paste -s | sed -n 's/.* persistence CA,.*,O=/cluster=/p'
   done
 ) 2>/dev/null; true"""
+# The same check as mounts.missing, without the cost of starting Python.
+READ_MOUNTS = rf"""sed -n 's/%%/%/g; s/^{mounts.ASSERTION}//p' {mounts.DROP_IN.format("*")} 2>/dev/null | sort -u |
+  while read -r path; do findmnt --nocanonicalize --mountpoint "$path" >/dev/null || echo "unmounted=$path"; done"""
 # A refused connection also proves that the host is running.
 PROBE = "(said=$(LC_ALL=C timeout 5 bash -c {} 2>&1) || case $said in *refused*) ;; *) echo silent={};; esac) &"
 # A port of each group that the firewall opens to the cluster's hosts.
@@ -41,12 +45,15 @@ class ActionModule(ActionBase):
         host, own = task_vars["inventory_hostname"], variables.of_host(self._loader, task_vars)
         try:
             script = READ_NAME.format(tls=shlex.quote(str(own["cluster_tls_dir"])))
-            found = next(iter(self._values(script, "cluster")), "")
+            output = self._shell_output(f"{script}; {READ_MOUNTS}")
+            found = next(iter(values(output, "cluster")), "")
             if found and found != str(own["cluster_name"]):
                 raise Refusal(
                     f"{host} belongs to the cluster '{found}', but cluster_name is '{own['cluster_name']}'",
                     "Correct the inventory. To reuse the host, first run remove_node.yml or destroy.yml for its own cluster",
                 )
+            if unmounted := ", ".join(values(output, "unmounted")):
+                raise Refusal(f"{unmounted} on {host} held the cluster's data and is not mounted", mounts.REMEDY)
             # The firewalls of the others do not admit a new host yet.
             if found and options["peers"] and (silent := self._silent(options["peers"], task_vars)):
                 raise Refusal(
@@ -64,12 +71,11 @@ class ActionModule(ActionBase):
             raise AnsibleActionFail(f"Nothing was changed. {error}.") from None
         return {**result, "changed": False, "cluster": found}
 
-    def _values(self, script, key):
-        """Run a script, and return the values of its KEY=VALUE lines. A login can print other lines."""
+    def _shell_output(self, script):
         done = self._low_level_execute_command(script)
         if done["rc"]:
             raise AnsibleConnectionFailure(done["stderr"] + done["stdout"])
-        return re.findall(rf"^{key}=(\S+)", done["stdout"], re.MULTILINE)
+        return done["stdout"]
 
     def _silent(self, peers, task_vars):
         cluster, probes = variables.of_inventory(self._loader, task_vars), []
@@ -80,7 +86,12 @@ class ActionModule(ActionBase):
                 probes.append(
                     PROBE.format(shlex.quote(f": </dev/tcp/{peer.address}/{ports[0]}"), shlex.quote(peer.name))
                 )
-        return sorted(self._values(" ".join([*probes, "wait"]), "silent"))
+        return sorted(values(self._shell_output(" ".join([*probes, "wait"])), "silent"))
+
+
+def values(output, key):
+    """Return the values of the KEY=VALUE lines in a script's output. A login can print other lines."""
+    return re.findall(rf"^{key}=(.*\S)", output, re.MULTILINE)
 
 
 def remedy(own, hosts):

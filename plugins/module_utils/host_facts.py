@@ -71,6 +71,12 @@ def installed_packages(status: str) -> list[str]:
     return re.findall(r"^Package: (\S+)\n(?:.+\n)*?Status: \S+ \S+ installed$", status, re.MULTILINE)
 
 
+def dpkg_interrupted(status: str, journal: list[str]) -> bool:
+    """Return whether dpkg has unfinished work, given its status file and the names in its directory `updates`."""
+    unfinished = re.search(r"^Status: \S+ \S+ (half-|unpacked|triggers-)", status, re.MULTILINE)
+    return bool(unfinished) or any(name.isdigit() for name in journal)
+
+
 def memory_mib(meminfo: str, cgroup_limit: str) -> int:
     """Return the memory a host may use, in MiB: /proc/meminfo's total, or the control group's limit if lower."""
     match = re.search(r"^MemTotal:\s+(\d+) kB", meminfo, re.MULTILINE)

@@ -267,6 +267,7 @@ managed:
   sample: {packages: [patroni], users: [pgbouncer], files: [], pgbouncer_user: pgbouncer, closed_ports: true}
   contains:
     packages: {description: The installed packages., type: list, elements: str}
+    dpkg_interrupted: {description: Whether an installation of packages is unfinished., type: bool}
     users: {description: Those of the collection's system users that exist., type: list, elements: str}
     files: {description: Those files of the roles C(host) and C(monitoring) that mark an earlier run., type: list, elements: str}
     pgbouncer_user: {description: Owner of PgBouncer's key., type: str}
@@ -294,6 +295,7 @@ from ansible.module_utils.basic import AnsibleModule
 
 from ..module_utils import host_facts
 from ..module_utils.apt.probe import unavailable
+from ..module_utils.files import mounts
 from ..module_utils.running import finished
 from ..module_utils.tls.ca import digests
 
@@ -455,13 +457,10 @@ def filesystem(path):
     existing = path
     while not os.path.exists(existing):
         existing = os.path.dirname(existing)
-    mount = os.path.realpath(existing)
-    while not os.path.ismount(mount):
-        mount = os.path.dirname(mount)
     room = os.statvfs(existing)
     return {
         "path": path,
-        "mount": mount,
+        "mount": mounts.containing(path),
         "free_mib": room.f_bavail * room.f_frsize // _MIB,
         "size_mib": room.f_blocks * room.f_frsize // _MIB,
         "read_only": bool(room.f_flag & os.ST_RDONLY),
@@ -558,9 +557,11 @@ def managed(etc, tls_dir):
     """Return the state of what the roles manage."""
     key, policy = os.path.join(tls_dir, "pgbouncer.pem"), read_text("/usr/sbin/policy-rc.d")
     owner = os.stat(key).st_uid if os.path.exists(key) else -1
+    status = read_text("/var/lib/dpkg/status")
     rules = read_text(os.path.join(etc, "holdfast/firewall.nft"))
     return {
-        "packages": host_facts.installed_packages(read_text("/var/lib/dpkg/status")),
+        "packages": host_facts.installed_packages(status),
+        "dpkg_interrupted": host_facts.dpkg_interrupted(status, names("/var/lib/dpkg/updates")),
         "users": [name for name in ("pgbouncer", "holdfast-backup") if user_id(name) is not None],
         "files": sorted(path for pattern in MARKERS for path in glob.glob(os.path.join(etc, pattern))),
         "pgbouncer_user": next((name for name in ("postgres", "pgbouncer") if user_id(name) == owner), ""),
@@ -576,7 +577,9 @@ def probe(parameters):
     """Return everything but the clock's readings."""
     configured = patroni(parameters["etc"])
     data_dirs = [*parameters["postgresql_data_dirs"], *filter(None, [configured["data_dir"]])]
-    measured = [*parameters["paths"], *parameters["postgresql_data_dirs"], *parameters["etcd_data_dirs"]]
+    measured = [*parameters["paths"], *data_dirs, *parameters["etcd_data_dirs"]]
+    # A major version or an instance can have a file system of its own.
+    measured += [path for engine in ("postgresql", "etcd", "valkey") for path in folders(parameters[f"{engine}_root"])]
     return {
         "os": host_facts.os_release(read_text("/etc/os-release")),
         "architecture": platform.machine(),

@@ -3,11 +3,18 @@
 
 from __future__ import annotations
 
+import glob
 import os
 import re
 from typing import NamedTuple
 
+from .content import read_text
+
 TABLE = "/proc/self/mounts"
+# These drop-ins are also the record of the file systems that hold the cluster's data.
+DROP_IN = "/etc/systemd/system/{}.d/holdfast-boot.conf"
+ASSERTION = "AssertPathIsMountPoint="
+REMEDY = f"Mount the file system and run site.yml. If you have moved the data, delete {DROP_IN.format('*')} first"
 
 
 class Mount(NamedTuple):
@@ -22,6 +29,22 @@ def read() -> list[Mount]:
     """Return all mounts, the oldest first. Raises OSError."""
     with open(TABLE, "rb") as stream:
         return [Mount(*map(_plain, line.split()[:3])) for line in stream]
+
+
+def containing(path: str) -> str:
+    """Return the mount point of the file system that holds a path, which need not exist.
+
+    os.path.ismount would count Btrfs subvolumes and miss bind mounts, unlike systemd.
+    """
+    real = f"{os.path.realpath(path)}/"
+    return max((one.path for one in read() if real.startswith(f"{one.path}/")), key=len, default="/")
+
+
+def missing() -> list[str]:
+    """Return the mount points that held the cluster's data and have nothing mounted now."""
+    lines = (line for path in glob.glob(DROP_IN.format("*")) for line in read_text(path).splitlines())
+    required = {line.removeprefix(ASSERTION).replace("%%", "%") for line in lines if line.startswith(ASSERTION)}
+    return sorted(required - {one.path for one in read()})
 
 
 def _plain(field: bytes) -> str:

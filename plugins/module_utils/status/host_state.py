@@ -7,6 +7,7 @@ import os
 from collections.abc import Mapping
 from typing import Any
 
+from ..files import mounts
 from ..progress import note
 from ..progress.work import to_dict
 from ..running import Run
@@ -28,6 +29,7 @@ def inspect(run: Run, options: Mapping[str, Any]) -> dict[str, Any]:
         "certificates": reading.certificates(run, folder),
         "restarted_by": reading.restarters(run, units) if options["held"] else [],
         "lacks_firewall": reading.lacks_firewall(run),
+        "missing_mounts": mounts.missing(),
         "authorities": reading.authorities(os.path.join(folder, "ca.crt")),
         "client_authorities": reading.authorities(os.path.join(folder, "both-ca.crt")),
         "work": [to_dict(work) for work in note.inspect()],

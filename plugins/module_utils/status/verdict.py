@@ -7,6 +7,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 from urllib.parse import urlsplit
 
+from ..files import mounts
 from ..findings import Finding, by_severity
 
 Model = Mapping[str, Any]
@@ -59,6 +60,9 @@ def _hosts(hosts: Iterable[Model], certificate_days: tuple[int, int]) -> Iterato
                 "Ansible reaches the host",
                 "Start the host or repair its network; if the host is lost for good, run remove_node.yml.",
             )
+        for path in host.get("missing_mounts", ()):
+            expected = "the file system that held the cluster's data"
+            yield Finding("data_mounted", "critical", name, f"{path} is not mounted", expected, f"{mounts.REMEDY}.")
         for unit in host["units"]:
             if unit["state"] != "active":
                 yield Finding(

@@ -41,6 +41,11 @@ def repositories(host: Host) -> list[Plan]:
     return listed
 
 
+def repository_directories(host: Host) -> list[str]:
+    """Return the directories of the repositories that are on the host's own file systems."""
+    return unique(entry["path"] for entry in repositories(host) if entry["direct"] and entry["type"] in LOCAL_TYPES)
+
+
 def _without_secrets(entry: Values) -> Plan:
     def given(key: str) -> Plan:
         return secrets.variable("pgbackrest_repositories", entry["name"], key)
@@ -62,14 +67,13 @@ def pgbackrest_plan(cluster: Cluster, host: Host) -> Plan:
     standby = {"prefer": "prefer" if platform["pgbackrest"]["prefer_standby"] else "n", "always": "y", "never": "n"}
     # On a member, the role patroni updates PostgreSQL. A backup host has its servers only for drills.
     sets = ["pgbackrest", *only(not host.runs("postgresql"), "backup", "backup_postgresql", "backup_valkey", "offsite")]
-    directories = unique(entry["path"] for entry in listed if entry["direct"] and entry["type"] in LOCAL_TYPES)
     down = [entry["name"] for entry in listed if entry["host"] in host["cluster_hosts_down"]]
     # pgBackRest creates and checks the stanza in all of a host's repositories at once. Only members use those of other hosts.
     available = host.archiving and not (down and host.runs("postgresql"))
     return {
         "repositories": [_without_secrets(entry) for entry in listed],
         "own_repositories": own,
-        "directories": [{"path": path, "owner": "postgres", "mode": "0750"} for path in directories],
+        "directories": [{"path": path, "owner": "postgres", "mode": "0750"} for path in repository_directories(host)],
         "sources": sources,
         "without_down": _without_down(host, sources),
         # The TLS server does not start without an authorized client.

@@ -4,7 +4,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import cached_property
 from typing import Any, TypeVar
 
@@ -54,12 +54,17 @@ class Facts:
     rules_drifted: bool = False
     foreign_policy: bool = False
     legacy_authentication: bool = False
+    dpkg_interrupted: bool = False
+    # The mount point of each probed path.
+    mounts: Mapping[str, str] = field(default_factory=dict)
 
     @classmethod
     def from_probe(cls, probe: Values) -> Facts:
         """Return the facts in a result of host_probe."""
         hardware = (probe["memory_total_mib"], probe["cpus_total"], probe["architecture"])
-        return cls(probe["os"]["codename"], *hardware, probe["python"], probe["postgresql_version"], **probe["managed"])
+        versions = (probe["python"], probe["postgresql_version"])
+        mounts = {one["path"]: one["mount"] for one in probe["filesystems"]}
+        return cls(probe["os"]["codename"], *hardware, *versions, **probe["managed"], mounts=mounts)
 
     def as_ansible_facts(self) -> Plan:
         """Return the facts that inventory variables can use, under Ansible's names."""

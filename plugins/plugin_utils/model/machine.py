@@ -8,6 +8,7 @@ import shlex
 from collections.abc import Iterable, Iterator
 
 from ..preflight.model import VALKEY_BUS_OFFSET, VALKEY_EXPORTER_OFFSET
+from . import boot
 from .cluster import Cluster, Host, Plan, only, unique
 
 FIREWALL_RULES = "/etc/holdfast/firewall.nft"
@@ -25,6 +26,7 @@ def plan(cluster: Cluster, host: Host) -> Plan:
     sets = host["cluster_platform"]["packages"]
     return {
         "missing_packages": missing_packages(host),
+        "dpkg_interrupted": host.facts.dpkg_interrupted,
         "removable_packages": unique(
             name for one in _package_sets(host) if one not in ("common", "time", "firewall") for name in sets[one]
         ),
@@ -50,6 +52,7 @@ def plan(cluster: Cluster, host: Host) -> Plan:
         "had_rules": FIREWALL_RULES in host.facts.files,
         "rules_drifted": host.facts.rules_drifted and (closes or host["host_firewall"]),
         "management_ports": _management_ports(host),
+        **boot.plan(host, host.facts.mounts),
         **_firewall(cluster, host),
     }
 

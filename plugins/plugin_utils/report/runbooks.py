@@ -6,7 +6,14 @@ from __future__ import annotations
 FOLDER = "docs/runbooks"
 RULES = {
     "host-lost": ("host_reachable",),
-    "service-down": ("service_runs", "program_current", "server_reachable", "check_ran", "backups_answer"),
+    "service-down": (
+        "service_runs",
+        "data_mounted",
+        "program_current",
+        "server_reachable",
+        "check_ran",
+        "backups_answer",
+    ),
     "no-primary": ("one_primary", "one_leader", "patroni_answers"),
     "two-primaries": ("split_brain",),
     "commits-hang": ("commits_can_end", "synchronous_standbys", "synchronous_mode"),

@@ -10,7 +10,7 @@
 
 - name: Install packages and create users
   ansible.builtin.include_tasks: packages.yml
-  when: (cluster_plan.host.missing_packages + cluster_plan.host.missing_users) | length > 0
+  when: (cluster_plan.host.missing_packages + cluster_plan.host.missing_users) | length > 0 or cluster_plan.host.dpkg_interrupted
 
 - name: Configure the host
   holdfast.persistence._service:
@@ -27,6 +27,7 @@
         template: createcluster.conf.j2
         only_if: "{{ 'postgresql' in group_names or 'backup' in group_names }}"
       - "{{ cluster_plan.host.exporter_conditions }}"
+      - "{{ cluster_plan.host.drop_ins }}"
       - {path: /etc/needrestart/conf.d/holdfast.conf, template: needrestart.conf.j2, only_if: "{{ cluster_plan.host.hold_restarts }}"}
       - path: /usr/sbin/policy-rc.d
         template: policy-rc.d.j2
@@ -36,6 +37,7 @@
       - path: /etc/chrony/chrony.conf
         template: chrony.conf.j2
         only_if: "{{ cluster_plan.host.time_sync and cluster_plan.host.time_servers | length > 0 }}"
+    absent_paths: "{{ cluster_plan.host.obsolete_drop_ins + ['/etc/systemd/system-preset/10-holdfast.preset'] }}"
     kernel_settings: "{{ cluster_plan.host.sysctl | combine(cluster_plan.host.hugepages) }}"
     units:
       - {name: chrony.service, enabled: true, restart_on: [/etc/chrony/chrony.conf], only_if: "{{ cluster_plan.host.time_sync }}"}

@@ -1,5 +1,9 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
+- name: packages | Finish an interrupted installation
+  ansible.builtin.include_tasks: repair.yml
+  when: cluster_plan.host.dpkg_interrupted and not ansible_check_mode
+
 - name: packages | Install the missing packages
   when: cluster_plan.host.missing_packages | length > 0
   block:
@@ -10,6 +14,9 @@
             template: createcluster.conf.j2
             only_if: "{{ 'postgresql' in group_names or 'backup' in group_names }}"
           - "{{ cluster_plan.host.exporter_conditions }}"
+          # The roles enable these once they are configured. Until then, a reboot would start Debian's default instances.
+          - path: /etc/systemd/system-preset/10-holdfast.preset
+            lines: [disable etcd.service, disable valkey-server.service, disable pgbouncer.service, disable haproxy.service]
 
     # With policy-rc.d 101, nothing starts before it is configured. The lists are always updated, because images ship with empty ones
     # that have a recent time stamp.

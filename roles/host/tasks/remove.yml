@@ -20,3 +20,8 @@
       - /run/holdfast-bytecode
       - "{{ __host_firewall_kept }}"
       - /var/lib/holdfast/settled.json
+      - /etc/systemd/system-preset/10-holdfast.preset
+
+- name: remove | Delete the boot settings of the services
+  holdfast.persistence._service:
+    absent_paths: "{{ cluster_plan.host.drop_ins | map(attribute='path') + cluster_plan.host.obsolete_drop_ins }}"

@@ -1,0 +1,77 @@
+# SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
+"""How the services of a host start at boot: the mounts that they require, and how they restart. No I/O.
+
+These settings have a drop-in of their own, so that changing them restarts no service. A role's drop-in overrides them.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from pathlib import PurePosixPath
+
+from ...module_utils.files.mounts import ASSERTION, DROP_IN
+from ..preflight.machine import DATA_PATHS
+from .backup import repository_directories
+from .cluster import Host, Plan, only, unique
+
+# A name that ends with a dash applies to all units with that prefix (systemd.unit(5)).
+JOBS = "holdfast-backup-.service"
+# The OOM killer chooses the largest process, which on a converged host would be Valkey and not the query at fault.
+PROTECTED = ("valkey-server@.service", "pgbouncer.service", "haproxy.service", "keepalived.service")
+
+
+def probed_paths(host: Host) -> list[str]:
+    """Return the directories whose file systems the probe must find, other than those that depend on its facts."""
+    wal = only(host.runs("postgresql") and host.wal_dir, host.wal_dir)
+    return unique([*DATA_PATHS.values(), *wal, *_backups(host)])
+
+
+def plan(host: Host, mounts: Mapping[str, str]) -> Plan:
+    """Return the drop-ins to write, and the paths of those to delete. mounts has the mount point of each probed path."""
+    balancer, member = host.runs("balancer"), host.runs("postgresql")
+    valkey = [f"{DATA_PATHS['valkey']}/{port}" for port in host.valkey_ports]
+    # Whether the host has each unit, and the unit's data directories.
+    units: dict[str, tuple[object, list[str]]] = {
+        "etcd.service": (host.runs("etcd"), [host["etcd_data_dir"]]),
+        "patroni.service": (member, [host["patroni_data_dir"], *only(host.wal_dir, host.wal_dir)]),
+        "valkey-server@.service": (valkey, valkey),
+        "pgbouncer.service": (balancer, []),
+        "haproxy.service": (balancer, []),
+        "keepalived.service": (balancer and host["cluster_vip"], []),
+        "pgbackrest-server.service": (host.runs_pgbackrest, repository_directories(host)),
+        JOBS: (host.runs_backup_jobs, _backups(host)),
+        "prometheus.service": (host.runs("monitoring"), [DATA_PATHS["monitoring"]]),
+        "prometheus-alertmanager.service": (host.runs("monitoring"), [DATA_PATHS["monitoring"]]),
+        "prometheus-node-exporter.service": (host.monitored, []),
+        "prometheus-postgres-exporter.service": (host.monitored and member, []),
+    }
+    return {
+        "drop_ins": [
+            {"path": DROP_IN.format(unit), "lines": _lines(unit, {mount_point(path, mounts) for path in directories})}
+            for unit, (present, directories) in units.items()
+            if present
+        ],
+        "obsolete_drop_ins": [DROP_IN.format(unit) for unit, (present, _directories) in units.items() if not present],
+    }
+
+
+def mount_point(directory: str, mounts: Mapping[str, str]) -> str:
+    """Return the mount point of a directory, which is that of its nearest probed ancestor."""
+    ancestors = [path for path in mounts if PurePosixPath(directory).is_relative_to(path)]
+    return mounts[max(ancestors, key=len)] if ancestors else "/"
+
+
+def _backups(host: Host) -> list[str]:
+    return [*repository_directories(host), *only(host.runs_backup_jobs, host["backup_dir"])]
+
+
+def _lines(unit: str, mounts: set[str]) -> list[str]:
+    lines = ["# Managed by Ansible (holdfast.persistence.host).", "[Unit]"]
+    for mount in sorted(path.replace("%", "%%") for path in mounts - {"/"}):
+        # The first waits for a mount in /etc/fstab. The second also covers one that systemd does not know.
+        lines += [f'RequiresMountsFor="{mount}"', f"{ASSERTION}{mount}"]
+    if unit == JOBS:
+        return lines
+    # By default, systemd gives up after five failed starts, and stops a unit if the kernel kills any of its processes.
+    lines += ["StartLimitIntervalSec=0", "[Service]", "RestartSec=500ms", "OOMPolicy=continue"]
+    return [*lines, *only(unit in PROTECTED, "OOMScoreAdjust=-500")]
