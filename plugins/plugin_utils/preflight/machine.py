@@ -27,8 +27,8 @@ _VALKEY_UNITS = {
     "gb": 1024 * _MIB,
 }
 
-# What the kernel, etcd, HAProxy, connections and fork-time copies need beside the limits, of the whole memory.
-_USABLE = 0.9
+# What the kernel, etcd, HAProxy and connections need beside the limits, of the whole memory.
+USABLE_MEMORY = 0.9
 
 _OLDEST_PYTHON = (3, 11)
 
@@ -169,15 +169,20 @@ def _time_remedy(probe: Probe, will_be: bool) -> str:
     return "set host_time_sync to true, or install chrony and let it reach its servers"
 
 
-@rule("memory", reads=("patroni_host_parameters", "patroni_memory", "valkey_instances", "valkey_memory_fraction"))
+@rule(
+    "memory",
+    "memory_forks",
+    reads=("patroni_host_parameters", "patroni_memory", "valkey_instances", "valkey_memory_fraction"),
+)
 def memory(inventory: Inventory) -> Iterator[Problem]:
     """Refuse limits of Valkey and PostgreSQL that together exceed what a host has."""
     for host, probe in inventory.probed():
         if not probe.memory_mib:
             continue
-        parts = [*_valkey_limits(host, probe.memory_mib), *_postgresql_buffers(host)]
+        valkey = dict(valkey_limits(host.variables, probe.memory_mib)) if "valkey" in host.groups else {}
+        parts = [*valkey.items(), *_postgresql_buffers(host, probe.memory_mib)]
         total = sum(size for _name, size in parts)
-        usable = probe.memory_mib * _USABLE
+        usable = probe.memory_mib * USABLE_MEMORY
         if total > usable:
             listed = ", ".join(f"{name} {size:.0f} MiB" for name, size in parts)
             yield _problem(
@@ -188,13 +193,23 @@ def memory(inventory: Inventory) -> Iterator[Problem]:
                 f"{usable:.0f} MiB, nine tenths of the host's {probe.memory_mib} MiB",
                 "lower the limits, move a service to another host, or give the host more memory",
             )
+        elif "postgresql" in host.groups and (peak := total + sum(valkey.values())) > usable:
+            yield Problem(
+                rule="memory_forks",
+                hosts=(host.name,),
+                subject="memory limits",
+                found=f"up to {peak:.0f} MiB, because Valkey's memory use can double during a snapshot or an AOF rewrite",
+                allowed=f"{usable:.0f} MiB on a host that also runs PostgreSQL",
+                remedy="lower valkey_memory_fraction, maxmemory or shared_buffers, or add memory",
+                warning=True,
+            )
 
 
-def _valkey_limits(host: Host, memory_mib: int) -> Iterator[tuple[str, float]]:
-    """An instance without a limit of its own gets an equal part of `valkey_memory_fraction`."""
-    fraction = as_float(host.value("valkey_memory_fraction"))
-    instances = host.value("valkey_instances", [])
-    if "valkey" not in host.groups or not isinstance(instances, list):
+def valkey_limits(variables: Mapping[str, Any], memory_mib: int) -> Iterator[tuple[str, float]]:
+    """Yield the name and maxmemory in MiB of each instance. The default is an equal part of `valkey_memory_fraction`."""
+    fraction = as_float(variables.get("valkey_memory_fraction"))
+    instances = variables.get("valkey_instances")
+    if not isinstance(instances, list):
         return
     for instance in instances:
         if isinstance(instance, Mapping):
@@ -204,12 +219,12 @@ def _valkey_limits(host: Host, memory_mib: int) -> Iterator[tuple[str, float]]:
                 yield f"Valkey {instance.get('port')}", size
 
 
-def _postgresql_buffers(host: Host) -> Iterator[tuple[str, float]]:
+def _postgresql_buffers(host: Host, memory_mib: int) -> Iterator[tuple[str, float]]:
     """As the role `patroni` does it: the operator's own value, else a quarter of `patroni_memory`."""
     if "postgresql" not in host.groups:
         return
-    planned = as_int(host.value("patroni_memory"))
-    size: float | None = max(128, planned // 4) if planned else None
+    planned = as_int(host.value("patroni_memory")) or memory_mib
+    size: float | None = max(128, planned // 4)
     for variable in ("patroni_parameters", "patroni_host_parameters"):
         parameters = host.value(variable)
         if isinstance(parameters, Mapping) and "shared_buffers" in parameters:

@@ -165,6 +165,13 @@ argument_specs:
         description: Memory that PostgreSQL may plan with on this host, in MiB; 0 for all of it. Set it where other services share the host.
         type: int
         default: 0
+      patroni_process_memory:
+        description:
+          - Limit in MiB for the private memory of each PostgreSQL process. A query that exceeds it fails, and the server keeps running.
+          - With V(0), the limit is 90% of the host's memory less C(shared_buffers) and Valkey's limits, but at least 1024.
+          - A change applies when Patroni restarts.
+        type: int
+        default: 0
       patroni_max_connections:
         description: Connections that PostgreSQL takes (C(max_connections)); pools in front need far fewer than there are clients.
         type: int
