@@ -47,7 +47,11 @@ class ActionModule(RemoteAction):
     def _from_inventory(self, task_vars):
         """Return the options that follow from the inventory. The preflight reports variables that cannot be evaluated."""
         own, options = variables.of_host(self._loader, task_vars), {}
-        for option, name in (("tls_dir", "cluster_tls_dir"), ("initdb", "patroni_initdb")):
+        for option, name in (
+            ("tls_dir", "cluster_tls_dir"),
+            ("initdb", "patroni_initdb"),
+            ("watchdog_device", "patroni_watchdog_device"),
+        ):
             with contextlib.suppress(Refusal):
                 options[option] = own[name]
         for option, name in (("postgresql_data_dirs", "patroni_data_dir"), ("etcd_data_dirs", "etcd_data_dir")):

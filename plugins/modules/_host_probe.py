@@ -62,6 +62,10 @@ options:
     description: Folder of the host's certificates.
     type: path
     default: /etc/ssl/holdfast
+  watchdog_device:
+    description: The watchdog device to inspect.
+    type: path
+    default: /dev/watchdog
   initdb:
     description: Options of C(initdb) as the role C(patroni) takes them. The host is asked for the locales that they name.
     type: raw
@@ -274,6 +278,7 @@ managed:
     closed_ports: {description: Whether the firewall rules close the internal ports without C(host_firewall)., type: bool}
     rules_drifted: {description: Whether the active firewall rules differ from their file., type: bool}
     foreign_policy: {description: Whether C(/usr/sbin/policy-rc.d) exists and belongs to someone else., type: bool}
+    watchdog: {description: Whether O(watchdog_device) is present and in use., type: dict}
     legacy_authentication: {description: Whether PostgreSQL still accepts the certificates of release 0.1., type: bool}
 """
 
@@ -296,6 +301,7 @@ from ansible.module_utils.basic import AnsibleModule
 from ..module_utils import host_facts
 from ..module_utils.apt.probe import unavailable
 from ..module_utils.files import mounts
+from ..module_utils.kernel import watchdog
 from ..module_utils.running import finished
 from ..module_utils.tls.ca import digests
 
@@ -553,7 +559,7 @@ def user_id(name):
         return None
 
 
-def managed(etc, tls_dir):
+def managed(etc, tls_dir, watchdog_device):
     """Return the state of what the roles manage."""
     key, policy = os.path.join(tls_dir, "pgbouncer.pem"), read_text("/usr/sbin/policy-rc.d")
     owner = os.stat(key).st_uid if os.path.exists(key) else -1
@@ -569,6 +575,7 @@ def managed(etc, tls_dir):
         # The unit stays active if someone changes the rules in the kernel.
         "rules_drifted": bool(rules) and os.path.exists(COMPARE_RULES) and finished([COMPARE_RULES]).returncode != 0,
         "foreign_policy": bool(policy) and not OWN_POLICY.match(policy),
+        "watchdog": watchdog.inspect(watchdog_device),
         "legacy_authentication": LEGACY_RULE in read_text(os.path.join(etc, "patroni/config.yml")),
     }
 
@@ -588,7 +595,7 @@ def probe(parameters):
         "memory_total_mib": host_facts.memory_mib(read_text("/proc/meminfo"), ""),
         "cpus": len(os.sched_getaffinity(0)),
         "cpus_total": os.cpu_count(),
-        "managed": managed(parameters["etc"], parameters["tls_dir"]),
+        "managed": managed(parameters["etc"], parameters["tls_dir"], parameters["watchdog_device"]),
         "systemd": read_text("/proc/1/comm").strip() == "systemd",
         "container": container(),
         "interfaces": interfaces(),
@@ -647,6 +654,7 @@ def main():
             "valkey_root": {"type": "path", "default": "/var/lib/valkey"},
             "etc": {"type": "path", "default": "/etc"},
             "tls_dir": {"type": "path", "default": "/etc/ssl/holdfast"},
+            "watchdog_device": {"type": "path", "default": watchdog.DEFAULT_DEVICE},
             "initdb": {"type": "raw", "default": []},
             "targets": {"type": "list", "elements": "dict", "default": []},
             "check_packages": {"type": "bool", "default": False},

@@ -8,6 +8,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from ..files import mounts
+from ..kernel import watchdog
 from ..progress import note
 from ..progress.work import to_dict
 from ..running import Run
@@ -16,6 +17,7 @@ from . import reading
 ARGUMENTS: dict[str, Any] = {
     "units": {"type": "list", "elements": "str", "default": []},
     "held": {"type": "bool", "default": False},
+    "watchdog": {"type": "str", "default": ""},
     "certificates": {"type": "path", "default": "/etc/ssl/holdfast"},
 }
 
@@ -30,7 +32,16 @@ def inspect(run: Run, options: Mapping[str, Any]) -> dict[str, Any]:
         "restarted_by": reading.restarters(run, units) if options["held"] else [],
         "lacks_firewall": reading.lacks_firewall(run),
         "missing_mounts": mounts.missing(),
+        "watchdog": _watchdog(options["watchdog"]) if options["watchdog"] else "",
         "authorities": reading.authorities(os.path.join(folder, "ca.crt")),
         "client_authorities": reading.authorities(os.path.join(folder, "both-ca.crt")),
         "work": [to_dict(work) for work in note.inspect()],
     }
+
+
+def _watchdog(device: str) -> str:
+    """Patroni arms the watchdog only while it holds the leader lock."""
+    found = watchdog.inspect(device)
+    if found.get("holder") == "patroni":
+        return "armed"
+    return "ready" if found.get("owner") == "postgres" and not found["holder"] else "unavailable"

@@ -114,6 +114,7 @@ def _host(name: str, address: str, answer: Answer, shown: Answer, own: Answer) -
         "restarted_by": list(result.get("restarted_by", [])),
         "lacks_firewall": bool(result.get("lacks_firewall")),
         "missing_mounts": list(result.get("missing_mounts", [])),
+        "watchdog": result.get("watchdog", ""),
         "served": dict((shown.get("result") or {}).get("problems", {})),
         "addresses": list(result.get("addresses", [])),
         "work": list(result.get("work", [])),

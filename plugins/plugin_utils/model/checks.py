@@ -41,6 +41,7 @@ def plan(cluster: Cluster, host: Host) -> Plan:
         queries["etcd"] = etcd.connection(cluster, host)
     if host.runs("postgresql"):
         queries |= _postgresql(cluster, host)
+        queries["host"]["watchdog"] = "" if host["patroni_watchdog"] == "off" else host["patroni_watchdog_device"]
     if host.runs("valkey"):
         nodes, connection = valkey.nodes(cluster, host), valkey.connection(host)
         candidates = {"host": [node["address"] for node in nodes], "port": [node["port"] for node in nodes]}

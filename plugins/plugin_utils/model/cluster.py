@@ -55,6 +55,7 @@ class Facts:
     foreign_policy: bool = False
     legacy_authentication: bool = False
     dpkg_interrupted: bool = False
+    watchdog: Values = field(default_factory=dict)
     # The mount point of each probed path.
     mounts: Mapping[str, str] = field(default_factory=dict)
 

@@ -140,6 +140,7 @@ def _configuration(cluster: Cluster, host: Host, facts: Facts) -> Plan:
         # standby_cluster is set at bootstrap. After that only promote_cluster.yml and demote_cluster.yml add or remove it.
         "standby_dynamic": {**dynamic, "standby_cluster": standby} if host["patroni_standby_cluster"] else dynamic,
         "local_parameters": local,
+        "enables_watchdog": host["patroni_watchdog"] == "required" and facts.watchdog.get("owner") != "postgres",
         "process_memory": int(host["patroni_process_memory"]) or _spare_memory(host, facts, local),
         "all_parameters": {**dynamic["postgresql"]["parameters"], **local},
         "hba_rules": _hba(cluster, host, strict),

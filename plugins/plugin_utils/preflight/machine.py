@@ -233,6 +233,36 @@ def _postgresql_buffers(host: Host, memory_mib: int) -> Iterator[tuple[str, floa
         yield "shared_buffers", size
 
 
+@rule("watchdog", reads=("patroni_watchdog", "patroni_watchdog_device"))
+def watchdogs(inventory: Inventory) -> Iterator[Problem]:
+    """Reject a required watchdog that Patroni cannot use, because the member could never be the primary."""
+    for host, probe in inventory.probed():
+        if "postgresql" in host.groups and host.value("patroni_watchdog") == "required":
+            found, remedy = _watchdog_obstacle(probe)
+            if found:
+                yield _problem(
+                    "watchdog",
+                    host,
+                    "patroni_watchdog",
+                    f"required, but {host.value('patroni_watchdog_device')} {found}",
+                    "a device that Patroni can arm and disarm",
+                    f"{remedy}, or set patroni_watchdog to off",
+                )
+
+
+def _watchdog_obstacle(probe: Probe) -> tuple[str, str]:
+    device = probe.watchdog
+    if not device.get("present") and probe.container:
+        return "is missing in this container", "use a virtual or physical machine"
+    if not device.get("present") and not device.get("softdog"):
+        return "is missing, and softdog cannot provide it", "load the device's driver, install a kernel with softdog"
+    if device.get("holder", "") not in ("", "patroni"):
+        return f"is in use by {device['holder']}", "release the device (for systemd, RuntimeWatchdogSec=off)"
+    if device.get("nowayout"):
+        return "cannot be disarmed, so a switchover would reset the host", "load its driver with nowayout=0"
+    return "", ""
+
+
 @rule("disk_read_only", "disk_space", reads=("etcd_data_dir", "patroni_data_dir"))
 def disks(inventory: Inventory) -> Iterator[Problem]:
     """Refuse data paths on file systems that are read-only or nearly full."""

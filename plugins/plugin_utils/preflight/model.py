@@ -162,6 +162,7 @@ class Probe:
     postgresql_programs: frozenset[str] = frozenset()
     unreached: tuple[Unreached, ...] = ()
     recovering: bool = False
+    watchdog: Mapping[str, Any] = field(default_factory=dict)
 
     @classmethod
     def from_result(cls, result: Mapping[str, Any]) -> Probe:
@@ -190,6 +191,7 @@ class Probe:
             secrets=frozenset(result["secrets"]),
             missing_locales=tuple(result["missing_locales"]),
             address=result["address"],
+            watchdog=result["managed"]["watchdog"],
             recovering=bool(result.get("recovery")),
             postgresql_version=result["postgresql_version"],
             postgresql_programs=frozenset(result["postgresql_programs"]),

@@ -44,6 +44,12 @@ GOODBYE = b"X\0\0\0\4"
 MEBIBYTE = 1 << 20
 REQUEST_SECONDS = 2.0
 KILL_SECONDS = 3.0
+# PostgreSQL has been killed, so a reset would only take down the host's other services. The guard's sandbox has no devices,
+# and the device is busy until Patroni has exited. If this fails, the journal has the reason and the watchdog resets the host.
+DISARM = [
+    *("systemd-run", "--quiet", "--collect", "--property=Restart=on-failure", "--property=RestartSec=500ms"),
+    *("/usr/local/lib/holdfast/watchdog", "disarm"),
+]
 # What a clock may be set by without harm; daemons that discipline it slew by less within a look.
 CLOCK_STEP_SECONDS = 1.0
 # Keys of a guard that is gone do not stay.
@@ -223,7 +229,7 @@ class Host:
             time.sleep(0.1)
         return True
 
-    def stop(self, stuck: bool) -> None:
+    def stop(self, stuck: bool, watchdog: dict[str, Any]) -> None:
         """Stop Patroni and PostgreSQL, orderly where that is possible, by force where it lasts too long or is of no use."""
         group = self._group()
         if stuck:
@@ -233,6 +239,8 @@ class Host:
             self._kill_servers(group)
             if not self.stopped_within(KILL_SECONDS):
                 self._systemctl("kill", "--signal=KILL", UNIT)
+                if watchdog.get("mode", "off") != "off":
+                    subprocess.run([*DISARM, watchdog["device"]], timeout=30, check=False)
         # Patroni ends without PostgreSQL where that does not stop.
         self._kill_servers(group)
 
@@ -413,7 +421,7 @@ class Guard(Surroundings):
         begun = time.monotonic()
         self._memory = guard.leave(self._memory, now())
         self._record.write("out", self._memory.left)
-        self._host.stop(verdict.stuck)
+        self._host.stop(verdict.stuck, watchdog=self._config.get("watchdog", {}))
         self._free(keys)
         print(f"this host does not lead any more, after {time.monotonic() - begun:.1f} s", flush=True)
 
@@ -434,7 +442,7 @@ class Guard(Surroundings):
             # A guard that was killed while it stopped Patroni, or a person who started it.
             leader = keys.get(agent.LEADER)
             if leader is not None and leader.value == self._name and verdict.sick:
-                self._host.stop(verdict.stuck)
+                self._host.stop(verdict.stuck, watchdog=self._config.get("watchdog", {}))
                 self._free(keys)
             else:
                 self._record.write("returning", self._memory.left)

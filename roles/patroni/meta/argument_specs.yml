@@ -47,7 +47,8 @@ argument_specs:
       patroni_watchdog:
         description:
           - Whether Patroni resets the host when it can't give up leadership in time.
-          - With V(automatic) it uses O(patroni_watchdog_device) where the host has one; with V(required) only a member with one leads.
+          - With V(automatic) it uses O(patroni_watchdog_device) where the host has one.
+          - With V(required), softdog is loaded on hosts without a device, and a member without a working watchdog cannot be the primary.
         type: str
         choices: ["off", automatic, required]
         default: automatic

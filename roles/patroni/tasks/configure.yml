@@ -5,7 +5,7 @@
   ansible.builtin.include_tasks: validate.yml
   when: >-
     cluster_plan.patroni.standby_cluster | length > 0 or cluster_plan.patroni.fencing_program | length > 0
-    or cluster_plan.tls.revoked | length > 0 or not cluster_plan.platform.patroni.quorum
+    or cluster_plan.tls.revoked | length > 0 or not cluster_plan.platform.patroni.quorum or cluster_plan.patroni.enables_watchdog
 
 - name: configure | Check that the data directory belongs to this cluster
   holdfast.persistence._patroni_data_directory:
@@ -41,6 +41,7 @@
       - {path: /usr/local/lib/holdfast/restore-wal, src: restore-wal, mode: "0755"}
       - {path: /usr/local/lib/holdfast/archive-wal, src: archive-wal, mode: "0755"}
       - {path: /usr/local/lib/holdfast/copy-site, src: copy-site, mode: "0755"}
+      - {path: /usr/local/lib/holdfast/watchdog, src: watchdog, mode: "0755"}
       - {path: /usr/local/lib/holdfast/role-changed, src: role-changed, mode: "0755"}
       - {path: /etc/systemd/system/patroni.service.d/holdfast.conf, template: holdfast.conf.j2}
       - path: /etc/patroni/config.yml
@@ -62,3 +63,4 @@
         only_if: "{{ __patroni_start | default(true) }}"
     programs: "{{ cluster_plan.patroni.programs if __patroni_start | default(true) else [] }}"
   register: __patroni_configured
+  throttle: "{{ 1 if cluster_plan.patroni.enables_watchdog else 0 }}"

@@ -42,3 +42,9 @@
   ansible.builtin.slurp:
     src: "{{ cluster_plan.tls_dir }}/revoked.crl"
   when: cluster_plan.tls.revoked | length > 0 and not ansible_check_mode
+
+# No member requires the watchdog until all of them have it.
+- name: validate | Load softdog if necessary, and give Patroni the watchdog device
+  ansible.builtin.script: watchdog required {{ cluster_plan.patroni.watchdog_device | quote }}
+  any_errors_fatal: true
+  when: cluster_plan.patroni.enables_watchdog

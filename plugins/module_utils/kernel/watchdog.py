@@ -1,0 +1,46 @@
+# SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
+"""The state of a watchdog device, which is found without opening it, because that would arm it."""
+
+from __future__ import annotations
+
+import contextlib
+import glob
+import os
+from pathlib import Path
+from typing import Any
+
+from ..files import disk
+from ..files.content import read_text
+
+# This is an alias of /dev/watchdog0 (Documentation/watchdog/watchdog-kernel-api.rst).
+DEFAULT_DEVICE = "/dev/watchdog"
+
+
+def inspect(device: str) -> dict[str, Any]:
+    """Return `present`, and for a missing device `softdog`: whether loading that module would provide it.
+
+    A device that is present has `owner`, `holder` (the name of the process that has it open, if any) and `nowayout`.
+    """
+    if not Path(device).is_char_device():
+        modules = read_text(f"/lib/modules/{os.uname().release}/modules.dep")
+        return {"present": False, "softdog": "/softdog.ko" in modules and _name(device) == "watchdog0"}
+    name = _name(os.path.realpath(device))
+    return {
+        "present": True,
+        "owner": disk.read(os.path.realpath(device)).owner,
+        "holder": _holder(name),
+        "nowayout": read_text(f"/sys/class/watchdog/{name}/nowayout").strip() == "1",
+    }
+
+
+def _name(device: str) -> str:
+    return "watchdog0" if device == DEFAULT_DEVICE else device.removeprefix("/dev/")
+
+
+def _holder(name: str) -> str:
+    for descriptor in glob.iglob("/proc/[0-9]*/fd/*"):
+        # A process can close a file or exit at any time.
+        with contextlib.suppress(OSError):
+            if _name(os.readlink(descriptor)) == name:
+                return read_text(f"{Path(descriptor).parents[1]}/comm").strip()
+    return ""
