@@ -110,6 +110,7 @@ class ActionModule(ActionBase):
             "options": {**task_vars.get("__options", {}), **chosen},
             "down": [name for name in policies.select(["all", "every host"], groups) if name in (*down, *lost)],
             "used": used,
+            "lock_hosts": policies.lock_hosts(groups, [*down, *lost]),
             "peers": [name for name in used if name not in selected and policy.limit == "running"],
         }
 

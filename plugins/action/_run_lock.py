@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import contextlib
 import getpass
+import json
 import os
 import shlex
 import socket
@@ -60,6 +61,12 @@ class ActionModule(RemoteAction):
         for descriptor in (0, 1, 2):
             os.dup2(nowhere, descriptor)
         mine = f"grep -qsF {shlex.quote(identity)} {shlex.quote(path)}"
+        # A reboot empties /run. A host that has left the cluster is not locked again, and `set -C` keeps another run's lock.
+        note = shlex.quote(json.dumps({"id": identity, "who": who(main)}))
+        restore = (
+            f"test -e /etc/holdfast/cluster-name && install -d {shlex.quote(os.path.dirname(path))}"
+            f" && set -C && printf '%s\\n' {note} > {shlex.quote(path)}"
+        )
         due = time.monotonic() + RENEWED_AFTER
         while lives(main):
             time.sleep(0.5)
@@ -67,7 +74,7 @@ class ActionModule(RemoteAction):
                 due = time.monotonic() + RENEWED_AFTER
                 # A host that is away for a moment is asked again; one that is away for longer has let the lock go.
                 with contextlib.suppress(Exception):
-                    self._low_level_execute_command(f"{mine} && touch {shlex.quote(path)}")
+                    self._low_level_execute_command(f"if {mine}; then touch {shlex.quote(path)}; else {restore}; fi")
         with contextlib.suppress(Exception):
             self._low_level_execute_command(f"{mine} && rm -f {shlex.quote(path)}")
 

@@ -65,7 +65,8 @@ class Run:
         """One line for each failed task, followed by standard error."""
         lines = [
             f"{host}: {task}: {result.get('msg') or result}\n"
-            for host, task, result in self.results
+            for host, task, whole in self.results
+            for result in (whole, *(item for item in whole.get("results", ()) if isinstance(item, dict)))
             if result.get("failed") or result.get("unreachable")
         ]
         return "".join(lines) + self.stderr

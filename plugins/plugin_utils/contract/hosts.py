@@ -57,6 +57,11 @@ def problems(
         yield f"{playbook}.yml also needs {', '.join(excluded)}. Run it without --limit, and list hosts that are down in cluster_hosts_down"
 
 
+def lock_hosts(groups: Groups, down: Collection[str]) -> list[str]:
+    """Return the hosts that hold the run lock: the first three that are running, etcd's members before the others."""
+    return [name for name in dict.fromkeys([*groups.get("etcd", ()), *select(["all"], groups)]) if name not in down][:3]
+
+
 def postponed(groups: Groups, down: Collection[str]) -> list[str]:
     """Return what the roles do not do on the other hosts while these are down."""
     steps = {

@@ -1,0 +1,4 @@
+---
+# SPDX-License-Identifier: Apache-2.0
+bugfixes:
+  - The run lock holds across reboots, and for runs whose ``--limit`` excludes the first three etcd hosts.
