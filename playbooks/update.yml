@@ -51,3 +51,8 @@
 
 - name: Valkey
   ansible.builtin.import_playbook: _update/valkey.yml
+
+- name: Reboot the hosts that need it
+  ansible.builtin.import_playbook: _reboot/all.yml
+  tags: [always]
+  when: __options.update_reboot == 'auto'

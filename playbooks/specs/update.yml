@@ -11,8 +11,13 @@ argument_specs:
         description: Whether packages are upgraded; false only restarts what waits for a restart.
         type: bool
         default: true
+      update_reboot:
+        description: With auto, the hosts that need a reboot are rebooted afterward, as by reboot.yml.
+        type: str
+        choices: [never, auto]
+        default: never
 # Playbooks that this one runs, whose variables it takes as well.
-includes: [switchover]
+includes: [reboot, switchover]
 # What --tags may name.
 tags: [balancer, etcd, patroni, pgbackrest, valkey]
 # Groups without whose hosts it would do nothing: one of each list.

@@ -20,7 +20,7 @@ description:
 options:
   _terms:
     description: The operation.
-    choices: [balancer_update, clone, disaster_recovery, postgresql_upgrade, primary_restart, release_upgrade, renumber, switchover]
+    choices: [balancer_update, clone, disaster_recovery, postgresql_upgrade, primary_restart, reboot, release_upgrade, renumber, switchover]
     required: true
 """
 
@@ -45,6 +45,7 @@ from ..plugin_utils.operations import (
     disaster_recovery,
     postgresql_upgrade,
     primary_restart,
+    reboot,
     release_upgrade,
     renumber,
     switchover,
@@ -59,6 +60,7 @@ OPERATIONS = {
         disaster_recovery,
         postgresql_upgrade,
         primary_restart,
+        reboot,
         release_upgrade,
         renumber,
         switchover,

@@ -31,9 +31,10 @@ options:
       - With V(joined) the cluster knows the member. Where no member of a cluster answers there is nothing to join, see RV(cluster_found).
       - With V(voting) it counts for the quorum. Its server has to run; the promotion waits until it has caught up.
       - With V(moved) the cluster knows the member at O(peer_url), wherever it was before. Its server has to start with that address next.
+      - With V(follower) it is not the leader. The leadership moves to the first other voter in O(endpoints). Added in 0.3.0.
       - With V(absent) the cluster does not know it. Its server ends; data stays on its host and is of no more use.
     type: str
-    choices: [joined, voting, moved, absent]
+    choices: [joined, voting, moved, follower, absent]
     required: true
   data_dir:
     description:
@@ -128,6 +129,7 @@ starts_as:
 
 import os
 import time
+from dataclasses import replace
 from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
@@ -142,6 +144,7 @@ from ..module_utils.etcd.client import (
     patiently,
 )
 from ..module_utils.etcd.cluster import Cluster
+from ..module_utils.etcd.leadership import move_away
 from ..module_utils.etcd.membership import DesiredState, Step, find, has_started, initial_cluster, plan
 from ..module_utils.etcd.observe import read_cluster
 from ..module_utils.refusal import Refusal
@@ -225,6 +228,23 @@ def result(cluster: Cluster, desired: DesiredState, steps: tuple[Step, ...]) -> 
     }
 
 
+def step_down(module: AnsibleModule, cluster: Cluster, desired: DesiredState) -> dict[str, Any]:
+    """Move the leadership away from the member, and return the module's result. Raises EtcdError and Refusal."""
+    connection, member = from_params(module.params), find(cluster, desired)
+    if member is None or not member.client_urls:
+        raise Refusal(f"{desired.name} is not a running member of the cluster")
+
+    def connect(endpoint: str) -> Client:
+        client = Client(replace(connection, endpoints=(endpoint,)))
+        if connection.username:
+            client.log_in()
+        return client
+
+    target = move_away(connect, member.client_urls[0], connection.endpoints, module.check_mode)
+    steps = [f"transfer the leadership to {target}"] if target else []
+    return {**result(cluster, desired, ()), "changed": bool(steps), "steps": steps}
+
+
 def run(module: AnsibleModule) -> dict[str, Any]:
     """Read, plan, act, read again; return the result of the module. Raises EtcdError and Refusal."""
     params = module.params
@@ -241,6 +261,8 @@ def run(module: AnsibleModule) -> dict[str, Any]:
         if desired.state != "joined":
             raise
         return {"changed": False, "cluster_found": False, "steps": [], "voting": False, "starts_as": ""}
+    if params["state"] == "follower":
+        return step_down(module, before, desired)
     steps = plan(before, desired)
     if not steps or module.check_mode:
         diff = {"before": shown(before), "after": expected(before, desired, steps)}
@@ -260,7 +282,7 @@ def main() -> None:
         | {
             "name": {"type": "str", "required": True},
             "peer_url": {"type": "str", "required": True},
-            "state": {"type": "str", "choices": ["joined", "voting", "moved", "absent"], "required": True},
+            "state": {"type": "str", "choices": ["joined", "voting", "moved", "follower", "absent"], "required": True},
             "data_dir": {"type": "path"},
             "spare": {"type": "int", "default": 1},
             "patience": {"type": "float", "default": 60},

@@ -13,6 +13,7 @@ from harness import INVENTORIES, TLS
 from harness.lab import Lab, eventually
 from harness.snapshots import create_hosts
 from harness.ssh import over_ssh
+from harness.upgrades import allow_reboots
 from harness.workload import check, data, refused, started
 
 pytestmark = pytest.mark.ci
@@ -81,6 +82,10 @@ def test_maintenance_restarts_nothing_and_keeps_clients_working(lab: Lab, tmp_pa
     processes, password = started(lab), lab.secret("postgresql_user_orderuser")
     certificate = lab.hosts["node1"].file(f"{TLS}/postgresql.pem").sha256sum
     assert lab.play("update").changes == {}
+    allow_reboots(lab)
+    lab.backup.check_output("touch /run/reboot-required")
+    lab.play("reboot")
+    assert not lab.backup.file("/run/reboot-required").exists
     lab.play("reclaim_etcd")
     with lab.connect() as connection:
         connection.execute("SELECT 1")

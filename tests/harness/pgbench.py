@@ -57,6 +57,15 @@ class Pgbench:
         done = subprocess.run(command, env=_environment(lab), capture_output=True, text=True, check=False)
         assert done.returncode == 0, done.stderr
 
+    @staticmethod
+    def burst(lab: Lab, seconds: int) -> int:
+        """Run for some seconds or until the clients are disconnected, and return the number of committed transactions."""
+        command = ["pgbench", "--no-vacuum", "--client=2", f"--rate={RATE}", f"--time={seconds}"]
+        done = subprocess.run(
+            command, env=_environment(lab), capture_output=True, text=True, timeout=seconds + 120, check=False
+        )
+        return sum(map(int, re.findall(r"actually processed: (\d+)", done.stdout)))
+
     def __enter__(self) -> Pgbench:
         command = ["pgbench", "--no-vacuum", f"--client={CLIENTS}", "--jobs=2", f"--time={MAX_SECONDS}", "--log"]
         with self._output.open("wb") as output:

@@ -14,7 +14,7 @@
   block:
     # An interrupted host is away itself; the others were healthy when it left.
     - name: Begin only while the others serve
-      ansible.builtin.include_tasks: wait_until_healthy.yml
+      ansible.builtin.include_tasks: ../../_common/tasks/wait_until_healthy.yml
       when: not __release.begun
 
     - name: Point the package sources to the next release
@@ -97,7 +97,7 @@
         tasks_from: refresh.yml
 
     - name: Wait until the host serves again
-      ansible.builtin.include_tasks: wait_until_healthy.yml
+      ansible.builtin.include_tasks: ../../_common/tasks/wait_until_healthy.yml
 
     - name: Note that the upgrade is done
       ansible.builtin.file:

@@ -8,7 +8,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from ..files import mounts
-from ..kernel import watchdog
+from ..kernel import reboot, watchdog
 from ..progress import note
 from ..progress.work import to_dict
 from ..running import Run
@@ -33,6 +33,7 @@ def inspect(run: Run, options: Mapping[str, Any]) -> dict[str, Any]:
         "lacks_firewall": reading.lacks_firewall(run),
         "missing_mounts": mounts.missing(),
         "watchdog": _watchdog(options["watchdog"]) if options["watchdog"] else "",
+        "reboot": reboot.reasons(),
         "authorities": reading.authorities(os.path.join(folder, "ca.crt")),
         "client_authorities": reading.authorities(os.path.join(folder, "both-ca.crt")),
         "work": [to_dict(work) for work in note.inspect()],

@@ -115,6 +115,7 @@ def _host(name: str, address: str, answer: Answer, shown: Answer, own: Answer) -
         "lacks_firewall": bool(result.get("lacks_firewall")),
         "missing_mounts": list(result.get("missing_mounts", [])),
         "watchdog": result.get("watchdog", ""),
+        "reboot": list(result.get("reboot", [])),
         "served": dict((shown.get("result") or {}).get("problems", {})),
         "addresses": list(result.get("addresses", [])),
         "work": list(result.get("work", [])),

@@ -70,6 +70,7 @@ def _work(hosts: Sequence[Model]) -> list[str]:
 def _hosts(hosts: Sequence[Model]) -> list[str]:
     lines = table(("host", "address", "services", "certificates"), map(_host, hosts))
     lines += [f"  {host['name']}: {path} IS NOT MOUNTED" for host in hosts for path in host.get("missing_mounts", ())]
+    lines += [f"  {host['name']} needs a reboot: {'; '.join(host['reboot'])}" for host in hosts if host.get("reboot")]
     if watchdogs := [f"{host['name']} {host['watchdog']}" for host in hosts if host.get("watchdog")]:
         lines.append(f"  watchdog: {', '.join(watchdogs)}")
     return ["HOSTS", *lines, *_silent(hosts, "name")]

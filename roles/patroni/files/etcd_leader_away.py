@@ -18,6 +18,7 @@ from typing import Any
 import yaml
 from ansible_collections.holdfast.persistence.plugins.module_utils.etcd.client import Client as EtcdClient
 from ansible_collections.holdfast.persistence.plugins.module_utils.etcd.client import Connection, EtcdError
+from ansible_collections.holdfast.persistence.plugins.module_utils.etcd.leadership import move_away
 from ansible_collections.holdfast.persistence.plugins.module_utils.patroni import agent, waking
 from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.cluster import parse_cluster
 from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.rest import (
@@ -87,26 +88,8 @@ def move(config: Mapping[str, Any], password: str) -> str:
     own = next((host for host in store["hosts"] if agent.address_of(host) == own_address), None)
     if own is None:
         return ""
-    member = etcd_at(own, store, password)
-    status = member.ask("/v3/maintenance/status")
-    if status["leader"] != status["header"]["member_id"]:
-        return ""
-    reasons = []
-    for host in store["hosts"]:
-        try:
-            candidate = etcd_at(host, store, password).ask("/v3/maintenance/status")
-        except EtcdError as error:
-            reasons.append(str(error))
-            continue
-        # The list has this host's member twice: by its address, and on loopback.
-        if candidate["header"]["member_id"] == status["leader"]:
-            continue
-        if candidate.get("isLearner"):
-            reasons.append(f"{host} is a learner")
-            continue
-        member.ask("/v3/maintenance/transfer-leadership", {"targetID": candidate["header"]["member_id"]})
-        return f"moved etcd's leadership from {own} to {host}"
-    raise Refusal("no other member of etcd can lead: " + ("; ".join(reasons) or "there is none"))
+    target = move_away(lambda host: etcd_at(host, store, password), own, store["hosts"])
+    return f"moved etcd's leadership from {own} to {target}" if target else ""
 
 
 def main() -> int:

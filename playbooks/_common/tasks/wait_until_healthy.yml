@@ -19,6 +19,14 @@
     socket: "{{ cluster_plan.pgbouncer.socket }}"
   when: "'balancer' in group_names"
 
+- name: Wait until the balancer routes to the primary
+  holdfast.persistence.haproxy_info:
+  register: __balancer_routes
+  until: __balancer_routes is succeeded and __balancer_routes.backends.read_write_members.servers | selectattr('up') | length == 1
+  retries: 60
+  delay: 1
+  when: "'balancer' in group_names and cluster_plan.patroni.standby_cluster | length == 0"
+
 - name: Wait until Valkey is healthy
   ansible.builtin.include_role:
     name: holdfast.persistence.valkey

@@ -1,0 +1,29 @@
+---
+# SPDX-License-Identifier: Apache-2.0
+# All hosts run these tasks together, once for each host that reboots.
+- name: Reboot a host, or stop the run
+  any_errors_fatal: true
+  block:
+    - name: Wait for running backup jobs, which a reboot would abort
+      ansible.builtin.command:
+        argv: [systemctl, list-units, --plain, --no-legend, --state=activating, holdfast-backup-*.service]
+      register: __reboot_result
+      # `list-units` only reads.
+      changed_when: false
+      until: __reboot_result.stdout | length == 0
+      retries: "{{ __options.reboot_timeout // 5 }}"
+      delay: 5
+      when: "'backup' in cluster_plan.checks.queries"
+
+    - name: Drain and reboot the host
+      ansible.builtin.include_tasks: drain.yml
+      when: inventory_hostname == __rebooting
+
+    - name: Wait until the cluster is healthy
+      ansible.builtin.include_tasks: ../../_common/tasks/wait_until_healthy.yml
+  rescue:
+    - name: Show how to continue
+      ansible.builtin.fail:
+        msg: >-
+          Stopped at {{ __rebooting }} ({{ ansible_failed_task.name }}): {{ ansible_failed_result.msg | default('failed') }}
+          The remaining hosts were not rebooted. Fix the cause, then run reboot.yml again to continue.

@@ -1,0 +1,35 @@
+# SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
+"""Transfer etcd's leadership, which takes no election."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+
+from ..refusal import Refusal
+from .client import Client, EtcdError
+
+
+def move_away(connect: Callable[[str], Client], own: str, candidates: Iterable[str], check_mode: bool = False) -> str:
+    """If the member `own` is the leader, transfer the leadership to the first available voter and return it, otherwise return "".
+
+    connect returns an authenticated client for one member. Raises EtcdError, and Refusal if no other member can be the leader.
+    """
+    member = connect(own)
+    status = member.ask("/v3/maintenance/status")
+    if status["leader"] != status["header"]["member_id"]:
+        return ""
+    reasons = []
+    for endpoint in candidates:
+        try:
+            candidate = connect(endpoint).ask("/v3/maintenance/status")
+        except EtcdError as error:
+            reasons.append(str(error))
+            continue
+        if candidate.get("isLearner"):
+            reasons.append(f"{endpoint} is a learner")
+        # The leader itself may be listed under another address.
+        elif candidate["header"]["member_id"] != status["leader"]:
+            if not check_mode:
+                member.ask("/v3/maintenance/transfer-leadership", {"targetID": candidate["header"]["member_id"]})
+            return endpoint
+    raise Refusal("no other member of etcd can lead: " + ("; ".join(reasons) or "there is none"))

@@ -1,0 +1,53 @@
+# SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
+"""The order of a rolling reboot, and what moves away from each host first. No I/O."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from ...module_utils.kernel.reboot import REQUEST, REQUESTED
+from ..contract.hosts import select
+from .run import Run, steps
+
+PREFIX = "__reboot_"
+
+
+def decide(run: Run, host: str) -> dict[str, Any]:
+    """Return the hosts to reboot before (`first`) and after (`last`) the switchover, and the steps of one host.
+
+    The holder of the virtual IP address comes late, so that the address can move to a balancer that has already rebooted.
+    """
+    plan, hosts = run.of(host, "cluster_plan"), select(["all"], run.groups)
+    reasons = {name: list(run.of(name, "state").get("reboot", ())) for name in hosts}
+    # A forced run that finds the requests of an interrupted one continues it.
+    if run.options["reboot_force"] and not any(REQUESTED in found for found in reasons.values()):
+        reasons = {name: [*found, "reboot_force is set"] for name, found in reasons.items()}
+    leader = run.first("cluster", "leader").get("leader") if len(run.members) > 1 else None
+    order = sorted(
+        (name for name in hosts if reasons[name]),
+        key=lambda name: (
+            name == leader,
+            plan["vip"] in run.of(name, "state").get("addresses", ()),
+            name in run.members,
+        ),
+    )
+    etcd, valkey = (list(run.groups.get(group, ())) for group in ("etcd", "valkey"))
+    endpoints = dict(zip(etcd, plan["etcd"]["connection"]["endpoints"], strict=True))
+    return {
+        "first": [name for name in order if name != leader],
+        "last": [name for name in order if name == leader],
+        "steps": steps(
+            request=host in order,
+            require_replica=host in run.members and len(run.members) > 1,
+            move_etcd=host in etcd and len(etcd) > 1,
+            move_valkey=host in valkey and len(valkey) > 1 and plan["valkey"]["replicas"],
+            drain=host in run.balancers,
+        ),
+        "request": REQUEST,
+        # The primary's host would pass etcd's leadership on, possibly back to this host.
+        "etcd_endpoints": [endpoints[name] for name in sorted(etcd, key=lambda name: name == leader)],
+        "announcement": [
+            f"{name}: {'; '.join(reasons[name])}{' (after a switchover)' if name == leader else ''}" for name in order
+        ]
+        or "No host needs a reboot. To reboot all hosts, add -e reboot_force=true.",
+    }
