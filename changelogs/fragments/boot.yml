@@ -1,5 +1,4 @@
 ---
-# SPDX-License-Identifier: Apache-2.0
 bugfixes:
   - Services require the mounts of their data, WAL and backup directories. If one is missing, playbooks stop and ``check.yml`` reports ``data_mounted``.
   - keepalived and the other services no longer give up if the host's address arrives late.

@@ -1,5 +1,4 @@
 ---
-# SPDX-License-Identifier: Apache-2.0
 bugfixes:
   - Generated secrets, certificates and backups fetched from an off-site copy are flushed to disk before they are used.
     A power failure of the controller could lose a password or a repository passphrase that the hosts already had.

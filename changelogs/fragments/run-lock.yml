@@ -1,4 +1,3 @@
 ---
-# SPDX-License-Identifier: Apache-2.0
 bugfixes:
   - The run lock holds across reboots, and for runs whose ``--limit`` excludes the first three etcd hosts.

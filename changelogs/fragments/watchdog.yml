@@ -1,5 +1,4 @@
 ---
-# SPDX-License-Identifier: Apache-2.0
 bugfixes:
   - patroni role - requiring a watchdog without a device left the cluster without a primary. The role now loads ``softdog``,
     and the preflight rejects hosts that cannot use a watchdog.

@@ -86,7 +86,7 @@ def test_virtual_address_is_on_one_host(lab: Lab) -> None:
 def test_haproxy_limits_each_port_and_has_room_beside_them(lab: Lab, node: str) -> None:
     limits = {row["pxname"]: int(row["slim"]) for row in lab.haproxy_statistics(node) if row["svname"] == "FRONTEND"}
     del limits["liveness"]
-    assert limits == {"read_write": 4000, "read_only": 4000, "synchronous": 4000, "statistics": 100}
+    assert limits == {"read_write": 4000, "read_only": 4000, "synchronous": 4000, "statistics": 100, "health": 100}
     (process,) = re.findall(r"^haproxy_process_max_connections (\d+)$", lab.haproxy_page(node, "metrics"), re.MULTILINE)
     descriptors = int(lab.hosts[node].check_output("prlimit --pid 1 --nofile --noheadings --output HARD"))
     # No service gets more descriptors than systemd has, which in a container may be too few for all ports at once.

@@ -53,6 +53,8 @@ DOORS = [
 ]
 # tests/e2e/test_monitoring.py covers these.
 EXPORTERS = {9100, 9187, 27001, 27002}
+# tests/e2e/test_load_balancers.py covers this one.
+HEALTH = 5008
 REPOSITORIES = 8432
 ON_BACKUP_HOSTS = {"backup", "dumper"}
 MANNERS = ["plain", "anonymous", "stranger", "application", "member"]
@@ -215,7 +217,7 @@ def test_repositories_do_nothing_for_who_shows_no_certificate(lab: Lab) -> None:
 
 
 def test_the_doors_are_all_there_are(lab: Lab) -> None:
-    known = {port for port, _name, _protocol, _whom in DOORS} | (EXPORTERS if lab.monitored else set())
+    known = {port for port, _name, _protocol, _whom in DOORS} | {HEALTH} | (EXPORTERS if lab.monitored else set())
     for name, host in lab.hosts.items():
         open_ports = set()
         for line in host.check_output("ss -Htln").splitlines():

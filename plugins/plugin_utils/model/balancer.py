@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import re
 
+from ...module_utils.refusal import Refusal
 from ..applications import pool_names
 from . import secrets
 from .cluster import Cluster, Host, Plan, is_at_least, names, unique
@@ -108,6 +109,10 @@ def haproxy_plan(cluster: Cluster, host: Host) -> Plan:
     """Return the section, which is empty except on a probed balancer."""
     if not (host.facts and host.runs("balancer")):
         return {}
+    if host["haproxy_vip_command"] and not host["cluster_vip"]:
+        raise Refusal(
+            "haproxy_vip_command is set, but cluster_vip is empty", "Set cluster_vip to the address that it moves"
+        )
     profile, lag = host["cluster_timings"][host["haproxy_timing"]]["haproxy"], host["haproxy_read_only_max_lag"]
     # Replicas change less often than the primary, and each check costs Patroni a TLS handshake.
     primary = {
@@ -136,6 +141,7 @@ def haproxy_plan(cluster: Cluster, host: Host) -> Plan:
     )
     return {
         "profile": profile,
+        "has_vip_command": bool(host["haproxy_vip_command"]),
         # The position of a replica can be one check interval old.
         "delay_limit": delay + replica["inter"] // 1000 if delay else 0,
         "listeners": [

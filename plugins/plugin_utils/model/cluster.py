@@ -22,7 +22,7 @@ GROUPS = ("etcd", "postgresql", "balancer", "valkey", "backup", "monitoring")
 UNMANAGED_GROUPS = ("standalone", "application")
 PORTS = (
     *("etcd_client", "etcd_peer", "postgresql", "postgresql_copy", "patroni", "pgbackrest", "pgbouncer"),
-    *("haproxy_read_write", "haproxy_read_only", "haproxy_synchronous", "haproxy_statistics"),
+    *("haproxy_read_write", "haproxy_read_only", "haproxy_synchronous", "haproxy_statistics", "haproxy_health"),
     *("node_exporter", "postgresql_exporter", "prometheus", "alertmanager", "alertmanager_peers"),
 )
 POSTGRESQL_SOCKET_DIR = "/var/run/postgresql"

@@ -133,7 +133,7 @@ def _firewall(cluster: Cluster, host: Host) -> Plan:
     internal += ports(host.runs_pgbackrest, "pgbackrest")
     bus = [port + VALKEY_BUS_OFFSET for port in host.valkey_ports]
     clients = ports(balancer, "pgbouncer", "haproxy_read_write", "haproxy_read_only", "haproxy_synchronous")
-    clients += host.valkey_ports
+    clients += [*ports(balancer, "haproxy_health"), *host.valkey_ports]
     direct = [*ports(member, "postgresql"), *ports(balancer, "haproxy_statistics")]
     metrics = [*ports(True, "node_exporter"), *ports(etcd, "etcd_client"), *ports(balancer, "haproxy_statistics")]
     metrics += ports(member, "patroni", "postgresql_exporter")

@@ -18,7 +18,7 @@ Options = Mapping[str, Mapping[str, Mapping[str, Any]]]
 # Variables that can hold secrets although their specification names none. A plan only refers to them.
 SENSITIVE = frozenset({
     "etcd_extra_environment", "etcd_previous_root_passwords", "monitoring_receiver", "monitoring_remote_write", "monitoring_watchdog_url",
-    "monitoring_webhooks", "patroni_fencing_command", "pgbackrest_options", "valkey_previous_passwords",
+    "haproxy_vip_command", "monitoring_webhooks", "patroni_fencing_command", "pgbackrest_options", "valkey_previous_passwords",
 })  # fmt: skip
 # What each role needs in addition to its own variables.
 SECTIONS: dict[str, Callable[[Cluster, Host], Plan]] = {

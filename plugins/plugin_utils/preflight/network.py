@@ -36,6 +36,7 @@ BALANCER_PORT_NAMES = (
     "haproxy_read_only",
     "haproxy_synchronous",
     "haproxy_statistics",
+    "haproxy_health",
 )
 PORT_NAMES = (*MEMBER_PORT_NAMES, *BALANCER_PORT_NAMES, *MONITORING_PORT_NAMES)
 _PORT_READS = (
@@ -59,6 +60,7 @@ _GROUP_PORTS = {
     "haproxy_read_only": ("balancer", "haproxy"),
     "haproxy_synchronous": ("balancer", "haproxy"),
     "haproxy_statistics": ("balancer", "haproxy"),
+    "haproxy_health": ("balancer", "haproxy"),
     "prometheus": ("monitoring", "prometheus"),
     "alertmanager": ("monitoring", "prometheus"),
     "alertmanager_peers": ("monitoring", "prometheus"),

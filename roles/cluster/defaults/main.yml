@@ -17,6 +17,7 @@ cluster_port_pgbouncer: 6432
 cluster_port_haproxy_read_write: 5000
 cluster_port_haproxy_read_only: 5001
 cluster_port_haproxy_synchronous: 5002
+cluster_port_haproxy_health: 5008
 cluster_port_haproxy_statistics: 7000
 # Ports by which members know each other; a running cluster keeps the ones that it has.
 cluster_port_etcd_client: 2379

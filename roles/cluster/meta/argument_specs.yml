@@ -94,6 +94,10 @@ argument_specs:
         description: TCP port of HAProxy that leads to synchronous replicas. All hosts have the same.
         type: int
         default: 5002
+      cluster_port_haproxy_health:
+        description: TCP port of each balancer's HTTP health endpoint. It is the same on all hosts.
+        type: int
+        default: 5008
       cluster_port_haproxy_statistics:
         description: TCP port of HAProxy's statistics. All hosts have the same.
         type: int

@@ -15,3 +15,4 @@ haproxy_liveness_port: 5009
 haproxy_vip_router_id: 51
 haproxy_vip_preempt: false
 haproxy_vip_advert_interval: 0.5
+haproxy_vip_command: []

@@ -73,6 +73,13 @@ argument_specs:
         description: Port on 127.0.0.1 where the virtual address's check asks whether HAProxy is alive.
         type: int
         default: 5009
+      haproxy_vip_command:
+        description:
+          - A program and its arguments, which a balancer runs as root when it takes the virtual IP address, for example to move a cloud's floating IP.
+          - It gets C(HOLDFAST_VIP), C(HOLDFAST_HOST) and C(HOLDFAST_ADDRESS) in its environment, and is retried until it succeeds or the address moves on.
+        type: list
+        elements: str
+        default: []
       haproxy_vip_router_id:
         description: VRRP identifier of the virtual address, 1 to 255; unique among the VRRP groups of the network.
         type: int

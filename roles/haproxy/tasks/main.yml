@@ -11,6 +11,13 @@
       - {path: /etc/keepalived/keepalived.conf, template: keepalived.conf.j2, only_if: *vip}
       - {path: /etc/systemd/system/keepalived.service.d/holdfast.conf, template: keepalived.service.conf.j2, only_if: *vip}
       - {path: /etc/systemd/system/keepalived.service.d/sandbox.conf, template: keepalived.sandbox.conf.j2, only_if: *vip}
+      - {path: /etc/systemd/system/holdfast-vip.service, template: holdfast-vip.service.j2, only_if: &hook "{{ cluster_plan.haproxy.has_vip_command }}"}
+      - path: /etc/keepalived/vip-command
+        lines: ["exec {{ lookup('holdfast.persistence._reveal', cluster_plan.haproxy.vip_command) | map('quote') | join(' ') }}"]
+        mode: "0600"
+        sensitive: true
+        only_if: *hook
+    absent_paths: "{{ [] if cluster_plan.haproxy.has_vip_command else ['/etc/systemd/system/holdfast-vip.service', '/etc/keepalived/vip-command'] }}"
     units:
       - name: haproxy.service
         enabled: true

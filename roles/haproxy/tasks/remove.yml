@@ -6,6 +6,8 @@
     absent_units: [keepalived.service, haproxy.service]
     absent_paths:
       - /etc/keepalived/vip
+      - /etc/keepalived/vip-command
+      - /etc/systemd/system/holdfast-vip.service
       - /etc/keepalived/keepalived.conf
       - /etc/systemd/system/keepalived.service.d/holdfast.conf
       - /etc/systemd/system/keepalived.service.d/sandbox.conf

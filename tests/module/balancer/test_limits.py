@@ -46,9 +46,10 @@ def wait(condition: Callable[[], object]) -> None:
 
 def configure(suite: str, certificates: pathlib.Path, folder: pathlib.Path, limit: int) -> dict[str, int]:
     """Write the role's configuration for loopback, where no member answers. Returns the ports by name."""
-    ports = dict(zip([*FRONTENDS, "liveness", "members"], free_ports(6), strict=True))
+    ports = dict(zip([*FRONTENDS, "liveness", "members", "health"], free_ports(7), strict=True))
     variables = {f"cluster_port_haproxy_{name}": ports[name] for name in FRONTENDS} | {
         "haproxy_liveness_port": ports["liveness"],
+        "cluster_port_haproxy_health": ports["health"],
         "cluster_port_patroni": ports["members"],
         "haproxy_max_connections": limit,
     }
