@@ -5,6 +5,7 @@
     files:
       - {path: /etc/haproxy/hold.lua, src: hold.lua}
       - {path: /etc/haproxy/delay.lua, src: delay.lua}
+      - {path: /etc/haproxy/checks.lua, src: checks.lua}
       - {path: /etc/haproxy/haproxy.cfg, template: haproxy.cfg.j2, validate: [haproxy, -c, -f, "%s"]}
       - {path: /etc/systemd/system/haproxy.service.d/sandbox.conf, template: haproxy.sandbox.conf.j2}
       - {path: /etc/keepalived/vip, template: vip.j2, mode: "0755", only_if: &vip "{{ cluster_plan.vip | length > 0 }}"}
@@ -26,6 +27,7 @@
           - /etc/haproxy/haproxy.cfg
           - /etc/haproxy/hold.lua
           - /etc/haproxy/delay.lua
+          - /etc/haproxy/checks.lua
           - "{{ cluster_plan.tls_dir }}/haproxy.pem"
           - "{{ cluster_plan.ca_cert }}"
           - "{{ cluster_plan.tls_dir }}/both-ca.crt"

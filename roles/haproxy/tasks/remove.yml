@@ -16,3 +16,4 @@
       - /etc/haproxy/haproxy.cfg
       - /etc/haproxy/hold.lua
       - /etc/haproxy/delay.lua
+      - /etc/haproxy/checks.lua
