@@ -1,4 +1,5 @@
 ---
+# SPDX-License-Identifier: Apache-2.0
 minor_changes:
   - disaster_recovery - new playbook that rebuilds PostgreSQL, Valkey and the backup schedule on empty hosts from the backups.
   - recovery_kit - new playbook that writes the repository settings and passphrases to an encrypted file. ``check.yml`` reports an outdated kit.

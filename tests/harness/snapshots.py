@@ -22,6 +22,7 @@ from typing import Any, TypeVar
 import docker
 
 from harness import INVENTORY, ROOT
+from harness.disks import Disk
 from harness.lab import Lab
 
 Item = TypeVar("Item")
@@ -54,6 +55,11 @@ exec /sbin/lab-init
 """
 
 
+def disk_of(lab: str, name: str) -> Disk:
+    """Return a disk that is removed with the lab."""
+    return Disk(ROOT / ".cache/disks" / lab / name)
+
+
 def create_hosts(lab: Lab) -> None:
     """Start the bare hosts of the lab's inventories."""
     lab.play("molecule/default/create.yml")
@@ -82,6 +88,7 @@ class Snapshot:
 
     prepare builds the state, from the parent's or from nothing. ready waits until the hosts are usable after they boot.
     environment overrides DEFAULTS. Every container of the lab is saved, including those that prepare added.
+    disks are the directories of each host that are restored to a disk that can lose power. The lab's directory then gets one too.
     """
 
     name: str
@@ -90,6 +97,7 @@ class Snapshot:
     parent: Snapshot | None = None
     inventories: tuple[Path, ...] = (INVENTORY,)
     environment: Mapping[str, str] = field(default_factory=dict)
+    disks: tuple[str, ...] = ()
 
     @property
     def variables(self) -> dict[str, str]:
@@ -171,6 +179,9 @@ class LabManager:
             _apt_cache("keep", host)
         for network in self._docker.networks(filters=self._label):
             self._docker.remove_network(network["Id"])
+        for image in (ROOT / ".cache/disks" / self.name).glob("*.img"):
+            disk_of(self.name, image.stem).remove()
+        Disk(self.directory).remove()
         shutil.rmtree(self.directory, ignore_errors=True)
 
     def purge(self) -> None:
@@ -252,14 +263,24 @@ class LabManager:
     def _restore(self, snapshot: Snapshot) -> None:
         self.remove()
         manifest, saved = self._manifest(snapshot), self._store / snapshot.name / "lab"
+        if snapshot.disks:
+            Disk(self.directory).create()
         if saved.exists():
             _copy(saved, self.directory)
+        if snapshot.disks:
+            subprocess.run(["sync", "--file-system", self.directory], check=True)
         network = manifest["network"]
         self._docker.create_network(self.name, ipam=network["IPAM"], labels=network["Labels"])
 
         def start(host: dict[str, Any]) -> None:
             _apt_cache("fill", host)
             address = host["NetworkSettings"]["Networks"][self.name]["IPAMConfig"]
+            if snapshot.disks:
+                disk = disk_of(self.name, host["Name"].removeprefix(f"/{self.name}-")).create()
+                script = f"rm {MARKER}; cp --archive --parents {' '.join(snapshot.disks)} /mnt; sync --file-system /mnt"
+                copy = ["docker", "run", "--rm", "--network=none", f"--volume={disk.path}:/mnt", host["Image"]]
+                subprocess.run([*copy, "sh", "-ec", script], check=True)
+                host["HostConfig"]["Binds"] += [f"{disk.path}{path}:{path}" for path in snapshot.disks]
             config = {
                 **host["Config"],
                 "Image": host["Image"],
@@ -282,7 +303,7 @@ def _apt_cache(action: str, host: dict[str, Any]) -> None:
 
 def _copy(source: Path, target: Path) -> None:
     # shutil.copytree does not preserve owners.
-    subprocess.run(["cp", "--archive", source, target], check=True)
+    subprocess.run(["cp", "--archive", "--no-target-directory", source, target], check=True)
 
 
 def _parallel(action: Callable[[Item], object], items: Iterable[Item]) -> None:

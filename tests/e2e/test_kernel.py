@@ -1,0 +1,90 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What containers cannot show: the OOM killer, the watchdog, and the boot of a real kernel."""
+
+from __future__ import annotations
+
+import functools
+from collections.abc import Iterator
+
+import psycopg
+import pytest
+from harness.lab import Lab, eventually
+from harness.ledger import Ledger
+from harness.machine import DATA, Machine, own_kernel
+from harness.workload import refused
+
+GREEDY = "SET work_mem = '100GB'; SELECT count(*) FROM (SELECT repeat('x', 1000000) || g FROM generate_series(1, 8000) g ORDER BY 1) s"
+SERVICES = "systemctl show --property=InvocationID patroni etcd pgbouncer haproxy valkey-server@7001 valkey-server@7002"
+
+
+@pytest.fixture
+def machine(lab: Lab) -> Iterator[Machine]:
+    with own_kernel(lab) as running:
+        running.lab.wait_for_replicas(240)
+        yield running
+
+
+def promote(machine: Machine) -> int:
+    """Switch over to the machine, and return the new timeline."""
+    machine.lab.play("switchover", switchover_candidate=machine.name)
+    return machine.lab.wait_for_replicas()
+
+
+def test_query_that_exhausts_memory_causes_no_failover(machine: Machine) -> None:
+    lab, shell = machine.lab, machine.shell
+    # The limit was computed for the container's memory.
+    lab.play("site", "--tags", "patroni")
+    shell.check_output("systemctl restart patroni")
+    timeline, services = promote(machine), shell.check_output(SERVICES)
+    with lab.connect(port=5000) as connection:
+        with pytest.raises(psycopg.errors.OutOfMemory):
+            connection.execute(GREEDY)
+        # Without the limit, this query stands for several that each stay below it.
+        shell.check_output(f"prlimit --data=unlimited --pid {connection.info.backend_pid}")
+        with pytest.raises(psycopg.OperationalError):
+            connection.execute(GREEDY)
+    assert "(postgres)" in shell.check_output("dmesg | grep 'Killed process'")
+    assert eventually(lambda: shell.run("pg_isready").succeeded, bool)
+    assert (lab.wait_for_replicas(), lab.leader(), shell.check_output(SERVICES)) == (timeline, machine.name, services)
+
+
+def test_watchdog_resets_a_frozen_primary_but_not_one_that_steps_down(machine: Machine) -> None:
+    lab, shell = machine.lab, machine.shell
+    timeline, boot = promote(machine), machine.boot_id()
+    assert not shell.file("/dev/watchdog").exists
+    inventory = lab.directory / "watchdog.yml"
+    inventory.write_text(f"all: {{hosts: {{{machine.name}: {{patroni_watchdog: required}}}}}}")
+    lab.play("site", f"--inventory={inventory}", "--tags", "patroni")
+    assert f"{machine.name} armed" in lab.play("status").stdout
+    assert lab.wait_for_replicas() == timeline
+
+    # The guard steps down, and starts Patroni again after longer than the watchdog's timeout.
+    shell.check_output(f"kill -STOP $(head -1 {DATA}/*/*/postmaster.pid)")
+    assert eventually(lambda: not shell.service("patroni").is_running, bool)
+    assert lab.wait_for_replicas(240) > timeline
+    assert machine.boot_id() == boot
+
+    promote(machine)
+    with Ledger(functools.partial(lab.connect, lab.addresses["node1"])) as ledger:
+        shell.check_output("systemctl kill --kill-whom=main --signal=STOP patroni")
+        assert eventually(machine.boot_id, boot.__ne__) != boot
+        machine.power_off()
+        machine.power_on()
+        lab.wait_for_replicas(240)
+    assert ledger.lost() == []
+    assert shell.file("/dev/watchdog").user == "postgres"
+
+
+def test_boot_without_the_data_disk(machine: Machine) -> None:
+    lab, shell = machine.lab, machine.shell
+    assert shell.sysctl("vm.swappiness") == 10
+    lab.play("site", "--tags", "host")
+    machine.power_off()
+    machine.power_on(data_disk=False)
+    journal = "journalctl --boot --unit=patroni"
+    assert "Dependency failed" in eventually(lambda: shell.check_output(journal), lambda text: "failed" in text, 120)
+    refused(lab, f"{DATA} on {machine.name} held the cluster's data", "site")
+    assert shell.file(DATA).listdir() == []
+    machine.power_off()
+    machine.power_on()
+    lab.wait_for_replicas(240)

@@ -1,0 +1,174 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Power cuts that lose the page cache: of one host or all, under load, and during playbooks together with the controller."""
+
+from __future__ import annotations
+
+import contextlib
+import itertools
+import os
+import random
+import subprocess
+import threading
+import time
+from collections.abc import Collection, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import replace
+from typing import Any
+
+import pytest
+import valkey_load
+from faults.campaign import seeds_of
+from harness import workload
+from harness.disks import Disk
+from harness.lab import Lab, eventually
+from harness.ledger import Ledger
+from harness.playbook import seeded_random
+from harness.snapshots import BARE, INSTALLED, disk_of, wait_until_booted, wait_until_healthy
+from valkey.exceptions import ValkeyClusterException, ValkeyError
+
+pytestmark = pytest.mark.snapshot(replace(INSTALLED, disks=("/etc", "/var", "/usr/local")))
+SEEDS = seeds_of(os.environ.get("HOLDFAST_SEEDS", "1-50"))
+# Each way to confirm a write, and the answer that confirms it.
+CONFIRMATIONS = {"WAITAOF 1 1": [1, 1], "WAIT 1": 1}
+# The variables of each playbook, and the range of seconds in which it makes its changes.
+PLAYBOOKS: dict[str, tuple[dict[str, Any], tuple[int, int]]] = {
+    "backup": ({}, (8, 25)),
+    "rotate_certificates": ({}, (10, 40)),
+    "rotate_passwords": ({}, (10, 50)),
+    "restore_postgresql": ({"confirm_restore": "lab"}, (20, 50)),
+}
+
+
+def power_off(lab: Lab, hosts: Collection[str]) -> None:
+    """Stop hosts at once, and discard what they have not flushed."""
+    subprocess.run(["docker", "kill", *(f"{lab.name}-{host}" for host in hosts)], check=True, capture_output=True)
+    for host in hosts:
+        disk_of(lab.name, host).cut_power()
+
+
+def power_on(lab: Lab, hosts: Collection[str]) -> None:
+    for host in hosts:
+        disk_of(lab.name, host).restore_power()
+    subprocess.run(["docker", "start", *(f"{lab.name}-{host}" for host in hosts)], check=True, capture_output=True)
+
+
+def blackout(lab: Lab) -> None:
+    """Cut and restore the power of all hosts and of the controller's secrets directory."""
+    Disk(lab.directory).cut_power()
+    power_off(lab, lab.all_hosts)
+    Disk(lab.directory).restore_power()
+    power_on(lab, lab.all_hosts)
+    wait_until_booted(lab)
+
+
+@contextlib.contextmanager
+def valkey_writers(lab: Lab) -> Iterator[dict[str, list[str]]]:
+    """Write until the block ends or a server is lost. Yields the confirmed keys for each of CONFIRMATIONS."""
+    confirmed: dict[str, list[str]] = {command: [] for command in CONFIRMATIONS}
+    stop = threading.Event()
+
+    def write(command: str) -> None:
+        with (
+            valkey_load.cluster_client(7001, lab.valkey_login) as client,
+            contextlib.suppress(ValkeyError, ValkeyClusterException),
+        ):
+            while not stop.wait(0.01):
+                key = os.urandom(8).hex()
+                pipeline = client.get_valkey_connection(client.get_node_from_key(key)).pipeline(transaction=False)
+                if (
+                    pipeline.set(key, "x").execute_command(*command.split(), 3000).execute()[1]
+                    == CONFIRMATIONS[command]
+                ):
+                    confirmed[command].append(key)
+
+    # WAITAOF returns once a second, so several clients use it.
+    commands = ["WAIT 1", *itertools.repeat("WAITAOF 1 1", 8)]
+    with ThreadPoolExecutor(len(commands)) as pool:
+        results = pool.map(write, commands)
+        try:
+            yield confirmed
+        finally:
+            stop.set()
+        list(results)
+
+
+def cut_under_load(lab: Lab, hosts: Collection[str], seconds: float) -> None:
+    """Cut the power after some seconds of load, and assert that the cluster recovers with every durable write."""
+    with Ledger.pooled(lab, clients=4) as ledger:
+        with valkey_writers(lab) as confirmed:
+            assert eventually(lambda: all(confirmed.values()) and ledger.acknowledged, bool)
+            time.sleep(seconds)  # The seed chooses the moment of the cut.
+            power_off(lab, hosts)
+        power_on(lab, hosts)
+        wait_until_healthy(lab)
+    with valkey_load.cluster_client(7001, lab.valkey_login) as client:
+        lost = {command: client.mget_nonatomic(keys).count(None) for command, keys in confirmed.items()}
+    counts = ", ".join(f"{command}: {lost[command]} of {len(keys)}" for command, keys in confirmed.items())
+    print(f"cut of {', '.join(hosts)} lost PostgreSQL: {len(ledger.lost())} of {len(ledger.acknowledged)}, {counts}")
+    assert (ledger.lost(), lost["WAITAOF 1 1"]) == ([], 0)
+
+
+def assert_files_are_intact(lab: Lab) -> None:
+    lab.hosts[lab.leader()].check_output(
+        "/usr/lib/postgresql/*/bin/pg_amcheck -U postgres --install-missing --heapallindexed orderdb"
+    )
+    report = lab.backup.check_output(
+        f"runuser -u postgres -- pgbackrest --stanza={lab.cluster} --output=text --verbose verify"
+    )
+    assert "status: ok" in report, report
+    workload.check(lab, "critical")
+
+
+@pytest.mark.ci
+def test_cut_of_all_hosts(lab: Lab) -> None:
+    cut_under_load(lab, lab.all_hosts, 3)
+
+
+def test_cut_of_all_hosts_loses_commits_without_fsync(lab: Lab) -> None:
+    """The control: this shows that the other tests depend on fsync."""
+    lab.sql("CREATE TABLE control (id int)")
+    for host in lab.hosts:
+        lab.sql("ALTER SYSTEM SET fsync = off; SELECT pg_reload_conf()", host=host)
+    lab.sql("INSERT INTO control SELECT generate_series(1, 100)")
+    blackout(lab)
+    wait_until_healthy(lab)
+    assert lab.sql("SELECT count(*) FROM control") == "0"
+
+
+@pytest.mark.parametrize(
+    "seeds",
+    [SEEDS[first : first + 10] for first in range(0, len(SEEDS), 10)],
+    ids=lambda seeds: f"seeds {seeds[0]}-{seeds[-1]}",
+)
+def test_seeded_cuts(lab: Lab, seeds: list[int]) -> None:
+    for generator in map(random.Random, seeds):
+        hosts = sorted(lab.all_hosts)
+        cut_under_load(lab, generator.choice([hosts, [generator.choice(hosts)]]), generator.uniform(1, 5))
+    assert_files_are_intact(lab)
+
+
+@pytest.mark.parametrize("name", PLAYBOOKS)
+def test_cut_during_playbook(lab: Lab, name: str) -> None:
+    variables, seconds = PLAYBOOKS[name]
+    lab.sql("CREATE TABLE marks AS SELECT 'kept'; SELECT pg_switch_wal()")
+    print(lab.interrupt(seeded_random().uniform(*seconds), name, **variables))
+    blackout(lab)
+    # An unfinished restore keeps Patroni stopped.
+    if name != "restore_postgresql":
+        wait_until_healthy(lab)
+    lab.play(name, **variables)
+    assert lab.sql("TABLE marks") == "kept"
+    assert_files_are_intact(lab)
+
+
+@pytest.mark.snapshot(replace(BARE, disks=("/etc", "/var", "/usr")))
+def test_cuts_during_installation(lab: Lab) -> None:
+    generator = seeded_random()
+    for host in lab.all_hosts.values():
+        # The lab's image turns off dpkg's own calls to fsync.
+        host.check_output("sed -i /force-unsafe-io/d /etc/dpkg/dpkg.cfg.d/* && sync --file-system /etc")
+    for play in ("Packages, kernel, time and certificates", "The consensus store"):
+        print(lab.interrupt(generator.uniform(20, 45), "site", after=play))
+        blackout(lab)
+    lab.play("molecule/default/converge.yml")
+    assert_files_are_intact(lab)

@@ -1,0 +1,146 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Turn one host of a running lab into a machine with its own kernel (User-Mode Linux), which is reached over SSH."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import os
+import signal
+import subprocess
+from collections.abc import Iterator
+from dataclasses import replace
+from pathlib import Path
+
+from faults.lab import run
+from testinfra import get_host
+
+from harness import ROOT
+from harness.lab import Lab, eventually
+from harness.snapshots import disk_of
+from harness.ssh import over_ssh
+
+TAP = "holdfast-tap"
+MEMORY_MIB = 2048
+DATA = "/var/lib/postgresql"
+# This runs in the container, whose file system then becomes the machine's.
+PREPARE = """
+DEBIAN_FRONTEND=noninteractive apt-get install -qq --no-install-recommends kmod udev
+rm /etc/systemd/system/systemd-udevd.service
+echo '/dev/ubdb {data} ext4 nofail,x-systemd.device-timeout=60' > /etc/fstab
+printf '[Match]\\nName=vec0\\n[Network]\\nAddress={address}/24\\nKeepConfiguration=yes\\n' > /etc/systemd/network/lab.network
+systemctl enable systemd-networkd
+"""
+
+
+class Machine:
+    """A host with its own kernel. lab is a view of the lab in which this host's shell and all playbooks use SSH."""
+
+    def __init__(self, lab: Lab, name: str) -> None:
+        self.name = name
+        self._kernel = Path(run(ROOT / "tools/servers", "forky", "user-mode-linux", "base-files", timeout=900).strip())
+        self._root, self._data = disk_of(lab.name, name), disk_of(lab.name, f"{name}-data")
+        self._process: subprocess.Popen[bytes] | None = None
+        # This kernel lacks the nftables family `inet` and transparent huge pages.
+        inventory = lab.directory / "machine.json"
+        variables = {"host_internal_ports": "open", "host_transparent_hugepages": "unchanged", "ansible_timeout": 60}
+        inventory.write_text(json.dumps({"all": {"hosts": {name: variables}}}))
+        self._original = lab = over_ssh(replace(lab, inventories=(*lab.inventories, inventory)))
+        login = json.loads(lab.inventories[-1].read_text())["all"]["vars"]
+        self.shell = get_host(
+            f"ssh://root@{lab.addresses[name]}",
+            ssh_identity_file=login["ansible_ssh_private_key_file"],
+            ssh_extra_args=f"{login['ansible_ssh_common_args']} -o ControlMaster=no -o ControlPath=none",
+        )
+        self.lab = replace(lab, all_hosts={**lab.all_hosts, name: self.shell})
+
+    def create(self) -> None:
+        """Stop the host's container, copy its files to a system disk and a data disk, and connect a network device."""
+        lab, container = self._original, f"{self.lab.name}-{self.name}"
+        script = PREPARE.format(data=DATA, address=lab.addresses[self.name])
+        lab.hosts[self.name].check_output(
+            "sh -ec %s", f"{script}systemctl disable holdfast-firewall holdfast-firewall-watch"
+        )
+        run("docker", "stop", "--time=120", container, timeout=130)
+        root, data = self._root.create().path, self._data.create().path
+        run(
+            "bash",
+            "-eo",
+            "pipefail",
+            "-c",
+            'docker export "$0" | tar -x --numeric-owner -C "$1"',
+            container,
+            root,
+            timeout=600,
+        )
+        run("cp", "--archive", "--no-target-directory", f"{root}{DATA}", data)
+        run("find", f"{root}{DATA}", "-mindepth", "1", "-delete")
+        (modules,) = self._kernel.glob("usr/lib/uml/modules/*")
+        run("cp", "--archive", "--no-target-directory", modules.parent, root / "usr/lib/modules")
+        run("chroot", root, "depmod", modules.name)
+        (root / ".dockerenv").unlink()
+        (root / "etc/hostname").write_text(f"{self.name}\n")
+        (root / "etc/hosts").write_text(f"127.0.0.1 localhost {self.name}\n")
+        self._root.unmount()
+        self._data.unmount()
+        network = run("docker", "network", "inspect", "--format={{.Id}}", lab.name)
+        run("ip", "tuntap", "add", TAP, "mode", "tap")
+        run("ip", "link", "set", TAP, "master", f"br-{network[:12]}", "up")
+
+    def power_on(self, *, data_disk: bool = True) -> None:
+        """Boot, and wait for SSH. The console's output is next to the disks."""
+        arguments = [f"mem={MEMORY_MIB}M", "seccomp=on", "rw", "con=null", "con0=null,fd:1", "uml_dir=/tmp"]
+        # Its own watchdog driver would take /dev/watchdog.
+        arguments += [
+            "initcall_blacklist=harddog_miscdev_init",
+            f"vec0:transport=tap,ifname={TAP},gro=1,mac=02:00:00:00:00:01",
+        ]
+        arguments += [f"ubda=/run/{self._root.image.name}", *([f"ubdb=/run/{self._data.image.name}"] * data_disk)]
+        # The kernel executes itself again, so it needs a chroot with its own libraries.
+        script = (
+            'mount --rbind /dev "$0/dev"; mount --rbind /proc "$0/proc"; mount -t tmpfs none "$0/tmp";'
+            'mount --bind "$1" "$0/run"; shift; TMPDIR=/tmp exec chroot "$0" /usr/bin/linux.uml "$@"'
+        )
+        command = [
+            "unshare",
+            "--mount",
+            "sh",
+            "-ec",
+            script,
+            str(self._kernel),
+            str(self._root.path.parent),
+            *arguments,
+        ]
+        with self._root.image.with_suffix(".log").open("w") as console:
+            self._process = subprocess.Popen(
+                command, stdin=subprocess.DEVNULL, stdout=console, stderr=console, start_new_session=True
+            )
+        assert eventually(self.boot_id, bool, 180), f"{self.name} did not boot; see {console.name}"
+
+    def power_off(self) -> None:
+        """Cut the power, which loses the machine's page cache."""
+        if self._process:
+            with contextlib.suppress(ProcessLookupError):
+                os.killpg(self._process.pid, signal.SIGKILL)
+            self._process.wait()
+            self._process = None
+
+    def boot_id(self) -> str:
+        """Return the ID of the current boot, or an empty string if the machine does not respond."""
+        try:
+            return str(self.shell.run("cat /proc/sys/kernel/random/boot_id").stdout)
+        except RuntimeError:
+            return ""
+
+
+@contextlib.contextmanager
+def own_kernel(lab: Lab) -> Iterator[Machine]:
+    """Yield the host that HOLDFAST_MACHINE names (node2 or node3) as a running machine."""
+    machine = Machine(lab, os.environ.get("HOLDFAST_MACHINE", "node3"))
+    try:
+        machine.create()
+        machine.power_on()
+        yield machine
+    finally:
+        machine.power_off()
+        subprocess.run(["ip", "link", "delete", TAP], check=False)
