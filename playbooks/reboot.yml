@@ -9,5 +9,56 @@
 - name: Acquire the run lock
   ansible.builtin.import_playbook: _common/lock.yml
 
-- name: Reboot the hosts
-  ansible.builtin.import_playbook: _reboot/all.yml
+- name: Plan the reboots
+  hosts: "{{ ['etcd', 'postgresql', 'balancer', 'valkey', 'backup', 'monitoring'] | select('in', groups) | join(':') }}"
+  gather_facts: false
+  strategy: ansible.builtin.linear
+  become: true
+  any_errors_fatal: true
+  tasks:
+    - name: Check whether the host needs a reboot
+      holdfast.persistence._status:
+        query: host
+      register: __reboot_state
+
+    - name: Find the primary
+      holdfast.persistence.patroni_cluster_info:
+        wait: 60
+        expect: "{{ cluster_plan.patroni.healthy }}"
+      module_defaults:
+        group/holdfast.persistence.patroni: "{{ cluster_plan.patroni.connection }}"
+      register: __reboot_cluster
+      when: inventory_hostname in cluster_plan.groups.postgresql[:1]
+
+    - name: Decide the order
+      ansible.builtin.set_fact:
+        __reboot: "{{ lookup('holdfast.persistence._decide', 'reboot') }}"
+
+    - name: Show the hosts to reboot, in order
+      ansible.builtin.debug:
+        msg: "{{ __reboot.announcement }}"
+      run_once: true
+
+    - name: Wait until the cluster is healthy
+      ansible.builtin.include_tasks: _common/tasks/wait_until_healthy.yml
+      when: (__reboot.first + __reboot.last) | length > 0
+
+    - name: Record the request, so that an interrupted run can continue
+      holdfast.persistence._service:
+        files:
+          - {path: "{{ __reboot.request }}", lines: [reboot.yml]}
+      when: "'request' in __reboot.steps"
+
+- name: Reboot all hosts but the primary
+  ansible.builtin.import_playbook: _reboot/hosts.yml
+  vars:
+    __hosts_to_reboot: "{{ __reboot.first | default([]) }}"
+
+- name: Switch over to a replica
+  ansible.builtin.import_playbook: switchover.yml
+  when: hostvars[groups.postgresql[0]].__reboot.last | default([]) | length > 0
+
+- name: Reboot the former primary
+  ansible.builtin.import_playbook: _reboot/hosts.yml
+  vars:
+    __hosts_to_reboot: "{{ __reboot.last | default([]) }}"

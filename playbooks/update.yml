@@ -52,7 +52,7 @@
 - name: Valkey
   ansible.builtin.import_playbook: _update/valkey.yml
 
-- name: Reboot the hosts that need it
-  ansible.builtin.import_playbook: _reboot/all.yml
+- name: Reboot the hosts that need a reboot
+  ansible.builtin.import_playbook: reboot.yml
   tags: [always]
   when: __options.update_reboot == 'auto'

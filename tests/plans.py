@@ -58,7 +58,14 @@ def plan(
 def probe(release: str = "trixie", memory_mib: int = 4096, cpus: int = 2, **managed: Any) -> dict[str, Any]:
     """Return the parts of a result of host_probe that the model reads."""
     hardware = {"memory_total_mib": memory_mib, "cpus_total": cpus, "architecture": "x86_64"}
-    return {"os": {"codename": release}, **hardware, "python": "3.13", "postgresql_version": "", "managed": managed}
+    return {
+        "os": {"codename": release},
+        **hardware,
+        "python": "3.13",
+        "postgresql_version": "",
+        "managed": managed,
+        "filesystems": [],
+    }
 
 
 def play(

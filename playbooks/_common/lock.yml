@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Three hosts hold the lock, so it survives the loss or reboot of one. Delegation reaches them whatever --limit selects.
 - name: Refuse while another run changes the cluster
-  hosts: "all{{ ':!__left_out' if '__left_out' in groups else '' }}"
+  hosts: "all{{ ['standalone', 'application', '__left_out'] | select('in', groups) | map('regex_replace', '^', ':!') | join }}"
   gather_facts: false
   become: true
   strategy: ansible.builtin.linear

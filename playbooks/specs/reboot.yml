@@ -16,5 +16,5 @@ argument_specs:
         type: int
         default: 900
 includes: [switchover]
-needs: [[etcd, postgresql, balancer, backup, valkey, monitoring]]
+needs: [[etcd, postgresql, balancer, backup, valkey]]
 hosts: {uses: [all], requires: [all]}

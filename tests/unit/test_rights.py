@@ -100,7 +100,9 @@ def test_root_follows_names_only_below_its_own_folders() -> None:
 
 @pytest.mark.parametrize("path", SCRIPTS, ids=lambda path: path.name)
 def test_scripts_give_nothing_away(path: Path) -> None:
-    assert not re.search(r"^\s*(chown|chmod)\b", path.read_text(encoding="utf-8"), re.MULTILINE)
+    found = re.findall(r"^\s*((?:chown|chmod)\b.*)", path.read_text(encoding="utf-8"), re.MULTILINE)
+    # Only root can create a link in /dev.
+    assert found == (['chown postgres "$device"'] if path.name == "watchdog" else [])
 
 
 @pytest.mark.parametrize(

@@ -39,6 +39,7 @@ OPTIONS: dict[str, Any] = {
     "patroni_parameters": {"type": "dict"},
     "patroni_host_parameters": {"type": "dict"},
     "patroni_memory": {"type": "int"},
+    "patroni_watchdog": {"type": "str"},
     "patroni_data_dir": {"type": "path"},
     "patroni_wal_dir": {"type": "str"},
     "etcd_data_dir": {"type": "path"},

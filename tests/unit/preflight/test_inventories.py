@@ -38,7 +38,7 @@ def plausible(address: str) -> dict:
         "memory_total_mib": 16000,
         "cpus": 4,
         "cpus_total": 4,
-        "managed": {},
+        "managed": {"watchdog": {}},
         "systemd": True,
         "container": "",
         "time": {"synchronized": True, "wall": 0.0, "elapsed": 0.01},

@@ -134,6 +134,7 @@ def parameters(tree):
         "tls_dir": f"{tree}/etc/ssl/holdfast",
         "initdb": [{"locale": "xx_XX.UTF-8"}],
         "targets": [],
+        "watchdog_device": "/none",
     }
 
 

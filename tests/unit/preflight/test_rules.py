@@ -451,9 +451,27 @@ class TestMachines:
         assert sample.probe(synchronized=None).rules() == []
         assert sample.variables(host_time_sync=True).probe(synchronized=False).rules() == []
 
+    @pytest.mark.parametrize(
+        ("container", "device", "usable"),
+        [
+            ("", {"present": False, "softdog": True}, True),
+            ("", {"present": True, "holder": "patroni"}, True),
+            ("", {"present": False, "softdog": False}, False),
+            ("lxc", {"present": False, "softdog": True}, False),
+            ("", {"present": True, "holder": "systemd"}, False),
+            ("", {"present": True, "nowayout": True}, False),
+        ],
+    )
+    def test_required_watchdog_must_be_usable(self, sample, container, device, usable):
+        hosts = sample.probe(container=container, watchdog=device)
+        assert hosts.rules() == []
+        assert hosts.variables(patroni_watchdog="required").rules() == ([] if usable else ["watchdog"])
+
     def test_limits_beyond_the_memory(self, sample):
         limits = [{"port": 7001, "maxmemory": "3gb"}, {"port": 7002, "maxmemory": "3gb"}]
-        assert sample.variables(valkey_instances=limits).rules() == []
+        fits = sample.variables(valkey_instances=limits, patroni_memory=1024).verdict()
+        assert (fits.problems, [warning.rule for warning in fits.warnings]) == ((), ["memory_forks"])
+        assert "shared_buffers 2000 MiB" in sample.variables(valkey_instances=limits).only("memory").found
         problem = sample.variables(valkey_instances=limits, patroni_parameters={"shared_buffers": "2GB"}).only("memory")
         assert "together 8192 MiB" in problem.found
         assert "8000 MiB" in problem.allowed
