@@ -4,7 +4,10 @@
 # Of two checks that switch at the same moment, one can wait for a segment that nothing fills, so backup hosts and members take turns.
 # `raw` saves a Python process on every host, which would cost more than the check.
 - name: verify | Check that WAL reaches the backup host's repositories and that every member is reachable
-  ansible.builtin.raw: env --chdir=/ runuser --user postgres -- pgbackrest --stanza={{ cluster_plan.name | quote }} --log-level-console=warn check
+  # Error 82 is the timeout of that wait. archive_timeout and backups also switch segments, so the check gets a second attempt.
+  ansible.builtin.raw: >-
+    run() { env --chdir=/ runuser --user postgres -- pgbackrest --stanza={{ cluster_plan.name | quote }} --log-level-console=warn check; };
+    run || { [ $? = 82 ] && run; }
   changed_when: false
   throttle: 1
   when: cluster_plan.pgbackrest.can_check and 'backup' in group_names and not ansible_check_mode
