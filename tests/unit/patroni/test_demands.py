@@ -36,7 +36,7 @@ def test_member_presents_credentials_before_it_requires_them(
     }
     assert ("authentication" in config["restapi"]) is strict
     # An interrupted run must be detected as unfinished.
-    assert managed(str(tmp_path), str(tmp_path))["legacy_authentication"] is not strict
+    assert managed(str(tmp_path), str(tmp_path), "/none")["legacy_authentication"] is not strict
     assert login_of(config) == f"holdfast:{PASSWORDS['cluster_patroni_password']}"
     login = config["postgresql"]["authentication"]
     assert [Path(login[name]["sslcert"]).name for name in ("replication", "rewind")] == [

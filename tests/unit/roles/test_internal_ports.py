@@ -43,4 +43,4 @@ def test_explicit_setting_decides(facts: Facts, setting: str, closed: bool) -> N
 def test_next_run_detects_the_setting_from_the_rules(tmp_path: Path, firewall: bool, setting: str) -> None:
     (tmp_path / "holdfast").mkdir()
     render_into(tmp_path / "holdfast", ["host/firewall.nft"], host_firewall=firewall, host_internal_ports=setting)
-    assert managed(str(tmp_path), str(tmp_path))["closed_ports"] is (setting == "closed")
+    assert managed(str(tmp_path), str(tmp_path), "/none")["closed_ports"] is (setting == "closed")
