@@ -13,7 +13,8 @@
     # The order is fixed, so the first host decides between runs that start together.
     - name: Acquire the run lock
       holdfast.persistence._run_lock:
-      delegate_to: "{{ item }}"
+      # Ansible also evaluates this when a whole playbook is skipped, and then there is no item.
+      delegate_to: "{{ item | default(inventory_hostname) }}"
       loop: "{{ __contract.lock_hosts }}"
       loop_control:
         break_when: __lock is failed
