@@ -4,7 +4,8 @@
     valkey-yield starting CONFIGURATION     before the server starts
     valkey-yield stopped CONFIGURATION      after it has ended; systemd tells how (EXIT_CODE, EXIT_STATUS)
 
-The unit of each instance runs both. The program reads files only, so it needs no password.
+The unit of each instance runs both. `starting` also repairs the end of the AOF after a power failure.
+The program uses only files, so it needs no password.
 """
 
 from __future__ import annotations
@@ -27,6 +28,7 @@ MARK = "shut-down"
 NODES = "nodes.conf"
 # Nothing tells this program of an election: it reads the files again after so long.
 POLL_SECONDS = 0.2
+BLOCK_BYTES = 65536
 
 
 def views(pattern: str) -> Iterator[View]:
@@ -49,8 +51,30 @@ def wait(view: View, settings: Mapping[str, str]) -> str:
     return f"No instance of this host has heard of an election in {patience:g} s. The server starts with the data that it has."
 
 
+def trim_zeros(path: str) -> int:
+    """Remove the zero bytes at the end of an incremental AOF, and return their number. Raises OSError.
+
+    After a power failure, ext4 can have a file's new size without the appended data. Valkey 8.1.1 loads a truncated AOF, but
+    rejects this one with "Bad file format". Every complete command ends with a line feed, so none is removed.
+    """
+    with os.fdopen(os.open(path, os.O_RDWR | os.O_NOFOLLOW), "r+b") as stream:
+        size = end = stream.seek(0, os.SEEK_END)
+        data = b""
+        while end and not data:
+            start = stream.seek(max(0, end - BLOCK_BYTES))
+            data = stream.read(end - start).rstrip(b"\0")
+            end = start + len(data)
+        if end < size:
+            stream.truncate(end)
+            os.fsync(stream.fileno())
+    return size - end
+
+
 def starting(settings: Mapping[str, str]) -> None:
     """Return when the server may start. Raises OSError."""
+    for path in glob.glob(os.path.join(settings["dir"], "*", "*.incr.aof")):
+        if removed := trim_zeros(path):
+            print(f"Removed {removed} zero bytes from the end of {path}.", flush=True)
     mark = os.path.join(settings["dir"], MARK)
     whole = yielding.kept_everything(settings, shut_down=os.path.exists(mark))
     view = next(views(os.path.join(settings["dir"], NODES)), None)

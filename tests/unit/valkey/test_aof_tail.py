@@ -1,0 +1,22 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The repair of an AOF that ends with zero bytes."""
+
+from __future__ import annotations
+
+import runpy
+from pathlib import Path
+
+import pytest
+from harness import ROOT
+
+trim_zeros = runpy.run_path(str(ROOT / "roles/valkey/files/valkey_yield.py"))["trim_zeros"]
+
+
+@pytest.mark.parametrize("zeros", [0, 1, 65536, 200000])
+@pytest.mark.parametrize(
+    "content", [b"", b"*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$2\r\n\0\0\r\n"], ids=["empty", "binary value"]
+)
+def test_only_trailing_zeros_are_removed(tmp_path: Path, content: bytes, zeros: int) -> None:
+    path = tmp_path / "appendonly.aof.1.incr.aof"
+    path.write_bytes(content + bytes(zeros))
+    assert (trim_zeros(str(path)), path.read_bytes()) == (zeros, content)
