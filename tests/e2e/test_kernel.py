@@ -26,7 +26,8 @@ def machine(lab: Lab) -> Iterator[Machine]:
 
 def promote(machine: Machine) -> int:
     """Switch over to the machine, and return the new timeline."""
-    machine.lab.play("switchover", switchover_candidate=machine.name)
+    # Starting processes is slow on this kernel, and a promotion can take 20 s.
+    machine.lab.play("switchover", switchover_candidate=machine.name, switchover_hold=90)
     return machine.lab.wait_for_replicas()
 
 
