@@ -81,7 +81,7 @@ def valkey_writers(lab: Lab) -> Iterator[dict[str, list[str]]]:
                 ):
                     confirmed[command].append(key)
 
-    # WAITAOF returns once a second, so several clients use it.
+    # WAITAOF can take a second, so several clients use it.
     commands = ["WAIT 1", *itertools.repeat("WAITAOF 1 1", 8)]
     with ThreadPoolExecutor(len(commands)) as pool:
         results = pool.map(write, commands)
@@ -119,7 +119,14 @@ def assert_files_are_intact(lab: Lab) -> None:
     workload.check(lab, "critical")
 
 
+@pytest.fixture
+def durable_valkey(lab: Lab) -> None:
+    """With the default, everysec, WAITAOF is not durable (findings/valkey_waitaof_confirms_before_fsync.sh)."""
+    lab.play("site", "--tags", "valkey", valkey_appendfsync="always")
+
+
 @pytest.mark.ci
+@pytest.mark.usefixtures("durable_valkey")
 def test_cut_of_all_hosts(lab: Lab) -> None:
     cut_under_load(lab, lab.all_hosts, 3)
 
@@ -140,6 +147,7 @@ def test_cut_of_all_hosts_loses_commits_without_fsync(lab: Lab) -> None:
     [SEEDS[first : first + 10] for first in range(0, len(SEEDS), 10)],
     ids=lambda seeds: f"seeds {seeds[0]}-{seeds[-1]}",
 )
+@pytest.mark.usefixtures("durable_valkey")
 def test_seeded_cuts(lab: Lab, seeds: list[int]) -> None:
     for generator in map(random.Random, seeds):
         hosts = sorted(lab.all_hosts)
