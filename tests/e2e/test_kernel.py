@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import functools
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 
 import psycopg
 import pytest
@@ -14,6 +15,7 @@ from harness.machine import DATA, Machine, own_kernel
 from harness.workload import refused
 
 GREEDY = "SET work_mem = '100GB'; SELECT count(*) FROM (SELECT repeat('x', 1000000) || g FROM generate_series(1, 8000) g ORDER BY 1) s"
+HOLD_400_MB = "SET work_mem = '1GB'; DECLARE c CURSOR WITH HOLD FOR SELECT repeat('x', 1000000) || g FROM generate_series(1, 400) g"
 SERVICES = "systemctl show --property=InvocationID patroni etcd pgbouncer haproxy valkey-server@7001 valkey-server@7002"
 
 
@@ -33,19 +35,26 @@ def promote(machine: Machine) -> int:
 
 def test_query_that_exhausts_memory_causes_no_failover(machine: Machine) -> None:
     lab, shell = machine.lab, machine.shell
-    # The limit was computed for the container's memory.
-    lab.play("site", "--tags", "patroni")
-    shell.check_output("systemctl restart patroni")
-    timeline, services = promote(machine), shell.check_output(SERVICES)
-    with lab.connect(port=5000) as connection:
-        with pytest.raises(psycopg.errors.OutOfMemory):
-            connection.execute(GREEDY)
-        # Without the limit, this query stands for several that each stay below it.
-        shell.check_output(f"prlimit --data=unlimited --pid {connection.info.backend_pid}")
-        with pytest.raises(psycopg.OperationalError):
-            connection.execute(GREEDY)
+    services = shell.check_output(SERVICES)
+    # Lowering a cgroup's limit invokes the OOM killer at once, before the guard can act.
+    with lab.connect(lab.addresses[machine.name], port=5432) as connection:
+        connection.execute(HOLD_400_MB)
+        for limit in ("350M", "infinity"):
+            shell.check_output(f"systemctl set-property --runtime patroni MemoryMax={limit}")
     assert "(postgres)" in shell.check_output("dmesg | grep 'Killed process'")
-    assert eventually(lambda: shell.run("pg_isready").succeeded, bool)
+    assert eventually(lambda: shell.run("pg_isready").succeeded, bool, 120)
+    lab.wait_for_replicas()
+    assert shell.check_output(SERVICES) == services
+
+    def exhaust_memory(_client: int) -> None:
+        with lab.connect(port=5000) as connection, pytest.raises(psycopg.errors.AdminShutdown):
+            connection.execute(GREEDY)
+
+    timeline = promote(machine)
+    with lab.connect(port=5000) as bystander, ThreadPoolExecutor() as pool:
+        for clients in (1, 3):
+            list(pool.map(exhaust_memory, range(clients)))
+        bystander.execute("SELECT 1")
     assert (lab.wait_for_replicas(), lab.leader(), shell.check_output(SERVICES)) == (timeline, machine.name, services)
 
 

@@ -10,7 +10,6 @@ from ...module_utils.patroni.cluster import REPORTING_TAGS
 from ...module_utils.postgresql import defaults
 from ...module_utils.refusal import Refusal
 from ..applications.pool_names import READ_ONLY_SUFFIX, SESSION_SUFFIX
-from ..preflight.machine import USABLE_MEMORY, postgresql_mib, valkey_limits
 from ..urls import uri_host, url
 from . import etcd, secrets
 from .cluster import (
@@ -124,8 +123,6 @@ def plan(cluster: Cluster, host: Host) -> Plan:
 
 def _configuration(cluster: Cluster, host: Host, facts: Facts) -> Plan:
     postgresql, port = host["cluster_platform"]["postgresql"], host.ports["postgresql"]
-    if (limit := int(host["patroni_process_memory"])) and limit < 512:
-        raise Refusal(f"patroni_process_memory is {limit}", "Set it to at least 512 (MiB), or to 0 for the default")
     dynamic, local = _dynamic(host), _local_parameters(host, facts)
     standby = {"port": port, "create_replica_methods": ["copy_site", "basebackup"], **host["patroni_standby_cluster"]}
     # Members of release 0.1 present neither user certificates nor a password to each other. An existing cluster starts to present
@@ -141,7 +138,6 @@ def _configuration(cluster: Cluster, host: Host, facts: Facts) -> Plan:
         "standby_dynamic": {**dynamic, "standby_cluster": standby} if host["patroni_standby_cluster"] else dynamic,
         "local_parameters": local,
         "enables_watchdog": host["patroni_watchdog"] == "required" and facts.watchdog.get("owner") != "postgres",
-        "process_memory": int(host["patroni_process_memory"]) or _spare_memory(host, facts, local),
         "all_parameters": {**dynamic["postgresql"]["parameters"], **local},
         "hba_rules": _hba(cluster, host, strict),
         "strict": strict,
@@ -269,14 +265,6 @@ def core_settings(cpus: int) -> dict[str, int]:
     }
 
 
-def _spare_memory(host: Host, facts: Facts, parameters: Plan) -> int:
-    """Return the MiB that shared_buffers and Valkey leave. Patroni and pgBackRest share this limit, so it is at least 1 GiB."""
-    valkey = sum(dict(valkey_limits(host.variables, facts.memory_mib)).values()) if host.runs("valkey") else 0
-    return max(
-        1024, int(facts.memory_mib * USABLE_MEMORY - (postgresql_mib(parameters["shared_buffers"]) or 0) - valkey)
-    )
-
-
 def _local_parameters(host: Host, facts: Facts) -> Plan:
     memory = memory_settings(int(host["patroni_memory"] or facts.memory_mib), int(host["patroni_max_connections"]))
     shared = _cluster_parameters(host)
@@ -347,7 +335,7 @@ def _programs(cluster: Cluster, host: Host) -> list[Plan]:
     guard = {
         "data_dir": host["patroni_data_dir"],
         "socket": f"{POSTGRESQL_SOCKET_DIR}/.s.PGSQL.{port}",
-        **{name: int(host[f"patroni_guard_{name}"]) for name in ("failures", "minimum_free")},
+        **{name: int(host[f"patroni_guard_{name}"]) for name in ("failures", "minimum_free", "minimum_memory")},
         **{
             name: float(host[f"patroni_guard_{name}"])
             for name in ("interval", "timeout", "disk_timeout", "stop_timeout", "rest")

@@ -28,7 +28,7 @@ _VALKEY_UNITS = {
 }
 
 # What the kernel, etcd, HAProxy and connections need beside the limits, of the whole memory.
-USABLE_MEMORY = 0.9
+_USABLE = 0.9
 
 _OLDEST_PYTHON = (3, 11)
 
@@ -179,10 +179,10 @@ def memory(inventory: Inventory) -> Iterator[Problem]:
     for host, probe in inventory.probed():
         if not probe.memory_mib:
             continue
-        valkey = dict(valkey_limits(host.variables, probe.memory_mib)) if "valkey" in host.groups else {}
+        valkey = dict(_valkey_limits(host.variables, probe.memory_mib)) if "valkey" in host.groups else {}
         parts = [*valkey.items(), *_postgresql_buffers(host, probe.memory_mib)]
         total = sum(size for _name, size in parts)
-        usable = probe.memory_mib * USABLE_MEMORY
+        usable = probe.memory_mib * _USABLE
         if total > usable:
             listed = ", ".join(f"{name} {size:.0f} MiB" for name, size in parts)
             yield _problem(
@@ -205,7 +205,7 @@ def memory(inventory: Inventory) -> Iterator[Problem]:
             )
 
 
-def valkey_limits(variables: Mapping[str, Any], memory_mib: int) -> Iterator[tuple[str, float]]:
+def _valkey_limits(variables: Mapping[str, Any], memory_mib: int) -> Iterator[tuple[str, float]]:
     """Yield the name and maxmemory in MiB of each instance. The default is an equal part of `valkey_memory_fraction`."""
     fraction = as_float(variables.get("valkey_memory_fraction"))
     instances = variables.get("valkey_instances")

@@ -20,6 +20,7 @@ patroni_guard_timeout: 3
 patroni_guard_disk_timeout: 5
 patroni_guard_failures: 3
 patroni_guard_minimum_free: 32
+patroni_guard_minimum_memory: 1024
 patroni_guard_stop_timeout: 8
 patroni_guard_rest: 30
 
@@ -42,7 +43,6 @@ patroni_initdb:
 
 # Size. Memory in MiB that PostgreSQL may plan with on this host, 0 for all of it; memory settings are computed from it.
 patroni_memory: 0
-patroni_process_memory: 0
 patroni_max_connections: 200
 patroni_temp_file_limit: 20GB
 patroni_idle_in_transaction_timeout: 10min

@@ -6,6 +6,8 @@ A server that is gone is Patroni's matter, which it sees at its next turn; it is
 Looks at this host's server and file systems all the time. What stays bad is written to etcd; where this host leads and another
 can take over, it stops Patroni here, by force where it has to, so that the lock is free. It starts Patroni again when all has
 been well for a while. Needs no controller, and does nothing on its own where etcd cannot be reached: Patroni gives up then.
+
+On every member, it also terminates the largest session when the host is about to run out of memory.
 """
 
 from __future__ import annotations
@@ -21,6 +23,7 @@ import socket
 import struct
 import subprocess
 import sys
+import threading
 import time
 from collections.abc import Iterator
 from typing import Any
@@ -28,6 +31,7 @@ from typing import Any
 import yaml
 from ansible_collections.holdfast.persistence.plugins.module_utils.etcd.client import EtcdError
 from ansible_collections.holdfast.persistence.plugins.module_utils.etcd.keys import Keys
+from ansible_collections.holdfast.persistence.plugins.module_utils.kernel import memory
 from ansible_collections.holdfast.persistence.plugins.module_utils.patroni import agent, guard, waking
 from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.rest import Client, PatroniError, login_of
 from ansible_collections.holdfast.persistence.plugins.module_utils.pgbouncer.console import startup_message
@@ -54,6 +58,8 @@ DISARM = [
 CLOCK_STEP_SECONDS = 1.0
 # Keys of a guard that is gone do not stay.
 LEASE_SECONDS = 60
+# Memory is checked often enough to catch queries that grow at this rate.
+MIB_PER_SECOND = 6000
 TOKEN = "guard/out"
 SICK = "guard/sick/"
 
@@ -252,6 +258,29 @@ def name_of(process: int) -> str:
             return stream.read().strip()
     except OSError:
         return ""
+
+
+def protect_memory(minimum: int) -> None:
+    """Terminate the largest session if fewer than `minimum` MiB are available, and wait for the next check. Raises OSError."""
+    pause = 1.0
+    try:
+        if (spare := memory.headroom(minimum)) >= 0:
+            pause = min(pause, max(0.05, spare / MIB_PER_SECOND))
+        elif victim := max(memory.large_sessions(UNIT), default=None):
+            size, process = victim
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(process, signal.SIGTERM)
+                print(f"memory is low: terminating PostgreSQL process {process}, which holds {size} MiB", flush=True)
+            pause = 0.2
+    finally:
+        time.sleep(pause)
+
+
+def watch_memory(minimum: int) -> None:
+    """Protect memory forever. This needs its own thread, because the other checks can block for seconds."""
+    said = ""
+    while True:
+        said = attempted(lambda: protect_memory(minimum), (OSError,), "cannot check memory", said)
 
 
 class Record:
@@ -471,6 +500,8 @@ def main() -> int:
         settings = json.load(stream)
     signal.signal(signal.SIGTERM, lambda _signal, _frame: sys.exit(0))
     observer = Guard(settings, os.environ["RUNTIME_DIRECTORY"])
+    if settings.get("minimum_memory", 0) > 0:
+        threading.Thread(target=watch_memory, args=(settings["minimum_memory"],), daemon=True).start()
     errors = (EtcdError, PatroniError, OSError, struct.error, subprocess.TimeoutExpired)
     said = ""
     while True:

@@ -94,6 +94,12 @@ argument_specs:
         description: Below how many free MiB a file system counts as full. PostgreSQL needs 16 for the next segment of WAL.
         type: int
         default: 32
+      patroni_guard_minimum_memory:
+        description:
+          - The guard terminates the largest PostgreSQL session when the host has less available memory than this, in MiB.
+          - The threshold is capped at a tenth of the host's memory. V(0) turns this off.
+        type: int
+        default: 1024
       patroni_guard_stop_timeout:
         description: How long an orderly stop may take until PostgreSQL is killed, in seconds. What doesn't answer is killed at once.
         type: float
@@ -164,13 +170,6 @@ argument_specs:
           - data-checksums
       patroni_memory:
         description: Memory that PostgreSQL may plan with on this host, in MiB; 0 for all of it. Set it where other services share the host.
-        type: int
-        default: 0
-      patroni_process_memory:
-        description:
-          - Limit in MiB for the private memory of each PostgreSQL process. A query that exceeds it fails, and the server keeps running.
-          - With V(0), the limit is 90% of the host's memory less C(shared_buffers) and Valkey's limits, but at least 1024.
-          - A change applies when Patroni restarts.
         type: int
         default: 0
       patroni_max_connections:

@@ -1,0 +1,42 @@
+# SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
+"""Find the PostgreSQL session to terminate before the host runs out of memory. Reads /proc; sizes are in MiB.
+
+The OOM killer acts only after it has evicted the page cache, which can stall Patroni and etcd for longer than the leader lock lasts.
+Its SIGKILL also forces crash recovery, whereas SIGTERM ends one session.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import re
+from collections.abc import Iterator
+from pathlib import Path
+
+PROC = Path("/proc")
+# Terminating a smaller session would not help, and a shortage caused by another program must not end all sessions.
+SMALLEST_VICTIM = 64
+# Process titles ("Standard Unix Tools" in the PostgreSQL manual). SIGTERM to the startup process would shut a replica down.
+_SESSION = re.compile(rb"postgres: .*(\(\d+\)|\[local\]|parallel worker|autovacuum worker)")
+
+
+def headroom(minimum: int, proc: Path = PROC) -> int:
+    """Return the available memory above a minimum, which is capped at a tenth of all memory. Negative during a shortage."""
+    text = (proc / "meminfo").read_bytes()
+    return _size(text, b"MemAvailable") - min(minimum, _size(text, b"MemTotal") // 10)
+
+
+def large_sessions(unit: str, proc: Path = PROC) -> Iterator[tuple[int, int]]:
+    """Yield the private memory and process ID of each session in a systemd unit that is worth terminating."""
+    for process in proc.glob("[0-9]*"):
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+            if (
+                (size := _size((process / "status").read_bytes(), b"RssAnon")) >= SMALLEST_VICTIM
+                and f"/{unit}\n".encode() in (process / "cgroup").read_bytes()
+                and _SESSION.match((process / "cmdline").read_bytes())
+            ):
+                yield size, int(process.name)
+
+
+def _size(text: bytes, field: bytes) -> int:
+    found = re.search(rb"^%s:\s+(\d+) kB" % field, text, re.MULTILINE)
+    return int(found[1]) // 1024 if found else 0
