@@ -13,12 +13,12 @@ from harness import artifacts
 from harness.lab import Lab
 
 BY_NAME = {fault.name: fault for fault in FAULTS}
-# About five minutes, with at least one fault for every component.
+# About five minutes, with at least one fault for every component. test_power_cuts.py has the power loss.
 CI_FAULTS = (
     *("postmaster killed", "primary's host killed", "primary half cut"),
     *("etcd leader killed", "etcd quorum lost"),
     *("PgBouncer killed", "HAProxy killed"),
-    *("Valkey primary gone", "power loss"),
+    "Valkey primary gone",
 )
 SEEDS = campaign.seeds_of(os.environ.get("HOLDFAST_SEEDS", "1-100"))
 SEEDS_PER_TEST = 10

@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import functools
+import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 
@@ -83,6 +84,22 @@ def test_watchdog_resets_a_frozen_primary_but_not_one_that_steps_down(machine: M
         lab.wait_for_replicas(240)
     assert ledger.lost() == []
     assert shell.file("/dev/watchdog").user == "postgres"
+
+
+@pytest.mark.parametrize(
+    "fault", ["suspend --nolockfs --noflush", "wipe_table --force --nolockfs"], ids=["hang", "EIO"]
+)
+def test_failing_data_disk_causes_a_failover(machine: Machine, fault: str) -> None:
+    lab, shell = machine.lab, machine.shell
+    timeline = promote(machine)
+    with Ledger(functools.partial(lab.connect, lab.addresses["node1"])) as ledger:
+        assert eventually(lambda: ledger.acknowledged, bool)
+        shell.check_output(f"dmsetup --noudevsync {fault} data")
+        print(f"writes resumed after {ledger.wait_for_recovery(time.time(), 120):.0f} s")
+        machine.power_off()
+        machine.power_on()
+        assert lab.wait_for_replicas(240) > timeline
+    assert ledger.lost() == []
 
 
 def test_boot_without_the_data_disk(machine: Machine) -> None:

@@ -4,30 +4,32 @@
 from __future__ import annotations
 
 import contextlib
+import functools
 import itertools
 import os
 import random
-import subprocess
 import threading
 import time
 from collections.abc import Collection, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
+from pathlib import Path
 from typing import Any
 
 import pytest
 import valkey_load
-from faults.campaign import seeds_of
+from faults import campaign
+from faults.catalogue import FAULTS
 from harness import workload
-from harness.disks import Disk
+from harness.disks import Disk, power_off, power_on
 from harness.lab import Lab, eventually
 from harness.ledger import Ledger
 from harness.playbook import seeded_random
-from harness.snapshots import BARE, INSTALLED, disk_of, wait_until_booted, wait_until_healthy
+from harness.snapshots import BARE, INSTALLED, wait_until_booted, wait_until_healthy
 from valkey.exceptions import ValkeyClusterException, ValkeyError
 
 pytestmark = pytest.mark.snapshot(replace(INSTALLED, disks=("/etc", "/var", "/usr/local")))
-SEEDS = seeds_of(os.environ.get("HOLDFAST_SEEDS", "1-50"))
+SEEDS = campaign.seeds_of(os.environ.get("HOLDFAST_SEEDS", "1-50"))
 # Each way to confirm a write, and the answer that confirms it.
 CONFIRMATIONS = {"WAITAOF 1 1": [1, 1], "WAIT 1": 1}
 # The variables of each playbook, and the range of seconds in which it makes its changes.
@@ -39,25 +41,12 @@ PLAYBOOKS: dict[str, tuple[dict[str, Any], tuple[int, int]]] = {
 }
 
 
-def power_off(lab: Lab, hosts: Collection[str]) -> None:
-    """Stop hosts at once, and discard what they have not flushed."""
-    subprocess.run(["docker", "kill", *(f"{lab.name}-{host}" for host in hosts)], check=True, capture_output=True)
-    for host in hosts:
-        disk_of(lab.name, host).cut_power()
-
-
-def power_on(lab: Lab, hosts: Collection[str]) -> None:
-    for host in hosts:
-        disk_of(lab.name, host).restore_power()
-    subprocess.run(["docker", "start", *(f"{lab.name}-{host}" for host in hosts)], check=True, capture_output=True)
-
-
 def blackout(lab: Lab) -> None:
     """Cut and restore the power of all hosts and of the controller's secrets directory."""
     Disk(lab.directory).cut_power()
-    power_off(lab, lab.all_hosts)
+    power_off(lab.name, lab.all_hosts)
     Disk(lab.directory).restore_power()
-    power_on(lab, lab.all_hosts)
+    power_on(lab.name, lab.all_hosts)
     wait_until_booted(lab)
 
 
@@ -92,20 +81,21 @@ def valkey_writers(lab: Lab) -> Iterator[dict[str, list[str]]]:
         list(results)
 
 
-def cut_under_load(lab: Lab, hosts: Collection[str], seconds: float) -> None:
-    """Cut the power after some seconds of load, and assert that the cluster recovers with every durable write."""
+def cut_under_load(lab: Lab, hosts: Collection[str], seconds: float) -> int:
+    """Cut the power after some seconds of load, and assert that no commit is lost. Returns the number of lost WAITAOF writes."""
     with Ledger.pooled(lab, clients=4) as ledger:
         with valkey_writers(lab) as confirmed:
             assert eventually(lambda: all(confirmed.values()) and ledger.acknowledged, bool)
             time.sleep(seconds)  # The seed chooses the moment of the cut.
-            power_off(lab, hosts)
-        power_on(lab, hosts)
+            power_off(lab.name, hosts)
+        power_on(lab.name, hosts)
         wait_until_healthy(lab)
     with valkey_load.cluster_client(7001, lab.valkey_login) as client:
         lost = {command: client.mget_nonatomic(keys).count(None) for command, keys in confirmed.items()}
     counts = ", ".join(f"{command}: {lost[command]} of {len(keys)}" for command, keys in confirmed.items())
     print(f"cut of {', '.join(hosts)} lost PostgreSQL: {len(ledger.lost())} of {len(ledger.acknowledged)}, {counts}")
-    assert (ledger.lost(), lost["WAITAOF 1 1"]) == ([], 0)
+    assert ledger.lost() == []
+    return lost["WAITAOF 1 1"]
 
 
 def assert_files_are_intact(lab: Lab) -> None:
@@ -128,7 +118,18 @@ def durable_valkey(lab: Lab) -> None:
 @pytest.mark.ci
 @pytest.mark.usefixtures("durable_valkey")
 def test_cut_of_all_hosts(lab: Lab) -> None:
+    assert cut_under_load(lab, lab.all_hosts, 3) == 0
+
+
+def test_cut_of_all_hosts_with_default_settings(lab: Lab) -> None:
+    """Valkey may lose its last writes, but must start without help."""
     cut_under_load(lab, lab.all_hosts, 3)
+
+
+@pytest.mark.usefixtures("durable_valkey")
+def test_cuts_in_the_fault_campaign(lab: Lab, tmp_path: Path) -> None:
+    faults = [fault for fault in FAULTS if fault.name in ("primary's host killed", "power loss")]
+    assert campaign.fixed(lab.fault_targets(), faults, tmp_path) == 0
 
 
 def test_cut_of_all_hosts_loses_commits_without_fsync(lab: Lab) -> None:
@@ -144,14 +145,15 @@ def test_cut_of_all_hosts_loses_commits_without_fsync(lab: Lab) -> None:
 
 @pytest.mark.parametrize(
     "seeds",
-    [SEEDS[first : first + 10] for first in range(0, len(SEEDS), 10)],
+    [SEEDS[first : first + 25] for first in range(0, len(SEEDS), 25)],
     ids=lambda seeds: f"seeds {seeds[0]}-{seeds[-1]}",
 )
 @pytest.mark.usefixtures("durable_valkey")
 def test_seeded_cuts(lab: Lab, seeds: list[int]) -> None:
     for generator in map(random.Random, seeds):
         hosts = sorted(lab.all_hosts)
-        cut_under_load(lab, generator.choice([hosts, [generator.choice(hosts)]]), generator.uniform(1, 5))
+        victims = generator.choice([hosts, [generator.choice(hosts)]])
+        assert cut_under_load(lab, victims, generator.uniform(0.2, 3)) == 0
     assert_files_are_intact(lab)
 
 
@@ -167,6 +169,30 @@ def test_cut_during_playbook(lab: Lab, name: str) -> None:
     lab.play(name, **variables)
     assert lab.sql("TABLE marks") == "kept"
     assert_files_are_intact(lab)
+
+
+@pytest.mark.usefixtures("durable_valkey")
+def test_cut_during_reshard(lab: Lab) -> None:
+    values = {f"key:{number}": b"x" for number in range(1000)}
+    weight = "{{ 1 if inventory_hostname == 'node1' else 3 }}"
+    instances = [{"port": port, "weight": weight} for port in (7001, 7002)]
+    site = functools.partial(
+        lab.play, "site", "--tags", "valkey", valkey_appendfsync="always", valkey_instances=instances
+    )
+    with valkey_load.cluster_client(7001, lab.valkey_login) as client:
+        client.mset_nonatomic(values)
+    with ThreadPoolExecutor() as pool:
+        run = pool.submit(site, valkey_migration_keys_per_second=5, expect="failure")
+        moving = "grep --quiet --recursive --include='*.aof' RESTORE /var/lib/valkey"
+        assert eventually(lambda: any(host.run(moving).succeeded for host in lab.hosts.values()), bool, 120)
+        power_off(lab.name, lab.all_hosts)
+        run.result()
+    power_on(lab.name, lab.all_hosts)
+    wait_until_booted(lab)
+    site()
+    wait_until_healthy(lab)
+    with valkey_load.cluster_client(7001, lab.valkey_login) as client:
+        assert None not in client.mget_nonatomic(list(values))
 
 
 @pytest.mark.snapshot(replace(BARE, disks=("/etc", "/var", "/usr")))

@@ -9,6 +9,8 @@ import time
 from collections.abc import Callable
 from dataclasses import dataclass
 
+from harness.disks import power_off, power_on
+
 from faults.lab import Lab, LabError, Machine, await_true, run
 
 CHAIN = "holdfast-faults"
@@ -140,7 +142,10 @@ def host(action: str, where: Callable[[Lab], Machine]) -> Callable[[Lab], Wound]
 
     def strike(lab: Lab) -> Wound:
         machine = where(lab)
-        run("docker", action, machine.container)
+        if action == "kill":
+            power_off(lab.name, [machine.name])
+        else:
+            run("docker", action, machine.container)
 
         def happened() -> str:
             return "" if machine.state == state else f"{machine.name} is {machine.state}"
@@ -414,12 +419,12 @@ def primary_and_etcd_leader(lab: Lab) -> Wound:
 def power_loss(lab: Lab) -> Wound:
     """Kill all hosts at once."""
     machines = list(lab.machines.values())
-    run("docker", "kill", *(machine.container for machine in machines))
+    power_off(lab.name, lab.machines)
 
     def happened() -> str:
         return ", ".join(machine.name for machine in machines if machine.state == "running")
 
     def heal() -> None:
-        run("docker", "start", *(machine.container for machine in machines))
+        power_on(lab.name, lab.machines)
 
     return Wound("all", happened, heal)

@@ -7,8 +7,11 @@ import fcntl
 import os
 import struct
 import subprocess
+from collections.abc import Collection
 from dataclasses import dataclass
 from pathlib import Path
+
+from harness import ROOT
 
 # include/uapi/linux/ext4.h
 EXT4_IOC_SHUTDOWN = 0x8004587D
@@ -61,3 +64,23 @@ class Disk:
         """Delete the file system."""
         self.unmount()
         self.image.unlink(missing_ok=True)
+
+
+def disk_of(lab: str, name: str) -> Disk:
+    """Return a disk that is removed with the lab."""
+    return Disk(ROOT / ".cache/disks" / lab / name)
+
+
+def power_off(lab: str, hosts: Collection[str]) -> None:
+    """Stop hosts at once. Those that have a disk lose what they have not flushed."""
+    subprocess.run(["docker", "kill", *(f"{lab}-{host}" for host in hosts)], check=True, capture_output=True)
+    disks = [disk for host in hosts if (disk := disk_of(lab, host)).image.exists()]
+    for disk in disks:
+        disk.cut_power()
+    for disk in disks:
+        disk.restore_power()
+
+
+def power_on(lab: str, hosts: Collection[str]) -> None:
+    """Start hosts, without waiting for their services."""
+    subprocess.run(["docker", "start", *(f"{lab}-{host}" for host in hosts)], check=True, capture_output=True)

@@ -16,8 +16,8 @@ from faults.lab import run
 from testinfra import get_host
 
 from harness import ROOT
+from harness.disks import disk_of
 from harness.lab import Lab, eventually
-from harness.snapshots import disk_of
 from harness.ssh import over_ssh
 
 TAP = "holdfast-tap"
@@ -25,9 +25,20 @@ MEMORY_MIB = 2048
 DATA = "/var/lib/postgresql"
 # This runs in the container, whose file system then becomes the machine's.
 PREPARE = """
-DEBIAN_FRONTEND=noninteractive apt-get install -qq --no-install-recommends kmod udev
+DEBIAN_FRONTEND=noninteractive apt-get install -qq --no-install-recommends dmsetup kmod udev
 rm /etc/systemd/system/systemd-udevd.service
-echo '/dev/ubdb {data} ext4 nofail,x-systemd.device-timeout=60' > /etc/fstab
+cat > /etc/systemd/system/lab-disk.service << 'END'
+[Unit]
+Description=Map the data disk, so that tests can make it fail
+ConditionPathExists=/dev/ubdb
+After=systemd-udevd.service
+DefaultDependencies=no
+[Service]
+Type=oneshot
+ExecStart=sh -ec 'modprobe dm-mod; echo 0 $$(blockdev --getsz /dev/ubdb) linear /dev/ubdb 0 | dmsetup create data'
+END
+systemctl add-wants sysinit.target lab-disk.service
+echo '/dev/mapper/data {data} ext4 nofail,x-systemd.device-timeout=60' > /etc/fstab
 printf '[Match]\\nName=vec0\\n[Network]\\nAddress={address}/24\\nKeepConfiguration=yes\\n' > /etc/systemd/network/lab.network
 systemctl enable systemd-networkd
 """

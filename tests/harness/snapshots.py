@@ -22,7 +22,7 @@ from typing import Any, TypeVar
 import docker
 
 from harness import INVENTORY, ROOT
-from harness.disks import Disk
+from harness.disks import Disk, disk_of
 from harness.lab import Lab
 
 Item = TypeVar("Item")
@@ -53,11 +53,6 @@ if [ -e {MARKER} ]; then
 fi
 exec /sbin/lab-init
 """
-
-
-def disk_of(lab: str, name: str) -> Disk:
-    """Return a disk that is removed with the lab."""
-    return Disk(ROOT / ".cache/disks" / lab / name)
 
 
 def create_hosts(lab: Lab) -> None:
