@@ -1,9 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """The CPU time that Patroni and HAProxy use on an idle cluster, compared with an earlier commit.
 
-    tests/bench/idle.py [--runs 3] [--commit COMMIT]
+    tests/bench/idle.py [--runs 5] [--commit COMMIT]
 
-Each tree gets a new lab that has the machine to itself. Prints a Markdown table.
+Each tree gets a new lab that has the machine to itself. Because fewer health checks could delay a failover, the primary's
+postmaster is then killed several times. Prints a Markdown table.
 """
 
 from __future__ import annotations
@@ -13,11 +14,16 @@ import os
 import statistics
 import subprocess
 import time
+from collections import defaultdict
 
+from harness.lab import Lab
+from harness.ledger import Ledger
 from labs import BASE, both_trees, machine, spread
 
 HOSTS = ("node1", "node2", "node3")
-SECONDS = 30
+SECONDS = 10
+# Patroni adds a replica to the quorum in its next cycle.
+SETTLE_SECONDS = 6
 READ = "for pid in $(pgrep --exact 'patroni|haproxy'); do cat /proc/$pid/stat; done"
 
 
@@ -36,22 +42,38 @@ def percent(lab: str) -> float:
     return 100 * (cpu_seconds(lab) - before) / (time.monotonic() - started) / len(HOSTS)
 
 
+def failover(lab: Lab) -> float:
+    """Kill the primary's postmaster, and measure the seconds for which a client cannot write."""
+    lab.wait_for_replicas(180)
+    time.sleep(SETTLE_SECONDS)
+    primary = lab.hosts[lab.leader()]
+    with Ledger.reconnecting(lab) as ledger:
+        time.sleep(1)
+        primary.check_output("kill -KILL $(head -1 /var/lib/postgresql/*/*/postmaster.pid)")
+        return ledger.wait_for_recovery(time.time(), 60)
+
+
 def main() -> None:
     """Measure and print the table."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--runs", type=int, default=3)
+    parser.add_argument("--runs", type=int, default=5)
     parser.add_argument("--commit", default=BASE)
-    options, samples = parser.parse_args(), {}
+    options = parser.parse_args()
+    samples: dict[str, dict[str, list[float]]] = defaultdict(dict)
     with both_trees(options.commit, "idle") as trees:
         for tree in trees:
-            tree.make("lab-hosts", "site")
-            samples[tree.name] = [percent(tree.lab) for _run in range(options.runs)]
+            tree.make("lab-hosts")
+            tree.play("molecule/default/converge.yml")
+            os.environ.update(tree.environment)
+            lab = Lab.load()
+            samples["percent of a core per host"][tree.name] = [percent(tree.lab) for _run in range(options.runs)]
+            samples["failover, seconds"][tree.name] = [failover(lab) for _run in range(options.runs)]
             tree.make("lab-down")
-    print(f"{machine()}.\n\n| tree | percent of a core per host | ratio |\n|---|---|---|")
+    print(f"{machine()}.\n\n| measurement | {options.commit} | present | ratio |\n|---|---|---|---|")
     for name, found in samples.items():
-        print(
-            f"| {name} | {spread(found)} | {statistics.median(found) / statistics.median(samples[options.commit]):.2f} |"
-        )
+        earlier, present = found.values()
+        ratio = statistics.median(present) / statistics.median(earlier)
+        print(f"| {name} | {spread(earlier)} | {spread(present)} | {ratio:.2f} |")
 
 
 if __name__ == "__main__":
