@@ -7,7 +7,6 @@
   become: true
   strategy: ansible.builtin.linear
   any_errors_fatal: true
-  ignore_unreachable: true
   tags: [always]
   tasks:
     # The order is fixed, so the first host decides between runs that start together.

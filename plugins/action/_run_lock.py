@@ -15,6 +15,7 @@ import socket
 import time
 
 from ansible import context
+from ansible.errors import AnsibleConnectionFailure
 
 from ..modules._run_lock import ARGUMENTS
 from ..plugin_utils.remote import RemoteAction
@@ -31,7 +32,12 @@ class ActionModule(RemoteAction):
         main = os.getppid()
         identity = identity_of(main)
         arguments.update(id=identity, who=who(main))
-        answer = self._note(arguments, task_vars)
+        try:
+            answer = self._note(arguments, task_vars)
+        except AnsibleConnectionFailure as error:
+            # --limit can exclude a host that is down. ignore_unreachable would still end a play that has any_errors_fatal.
+            self._display.warning(f"{self._task.delegate_to} is unreachable and does not hold the run lock: {error}")
+            return {**result, "changed": False, "taken": False}
         if is_dead(answer.get("holder", "")):
             answer = self._note({**arguments, "dead": answer["holder"]}, task_vars)
         if answer.get("taken"):

@@ -9,10 +9,12 @@ from concurrent.futures import ThreadPoolExecutor
 
 import valkey_load
 from harness import workload
+from harness.disks import power_off
 from harness.lab import Lab, eventually
 from harness.ledger import Ledger
 from harness.pgbench import Pgbench
 from harness.snapshots import wait_until_booted
+from harness.ssh import over_ssh
 from harness.upgrades import allow_reboots
 
 # pgbench's default script adds the same amount to an account and to the history.
@@ -101,3 +103,10 @@ def test_lock_survives_reboots_and_covers_a_limited_run(lab: Lab) -> None:
         finally:
             gate.touch()
         run.result()
+
+
+def test_unreachable_lock_host_does_not_end_a_limited_run(lab: Lab) -> None:
+    remote = over_ssh(lab)
+    power_off(lab.name, ["node1"])
+    done = remote.play("destroy", "--check", "--limit", "backup1", confirm_destroy=lab.cluster)
+    assert "node1 is unreachable and does not hold the run lock" in done.stderr
