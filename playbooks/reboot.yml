@@ -39,6 +39,12 @@
         msg: "{{ __reboot.announcement }}"
       run_once: true
 
+    - name: Require all services to be running
+      ansible.builtin.assert:
+        that: __reboot.stopped | length == 0
+        fail_msg: "Nothing was rebooted. {{ __reboot.stopped | join(', ') }} must be running on {{ inventory_hostname }}. Run site.yml."
+        quiet: true
+
     - name: Wait until the cluster is healthy
       ansible.builtin.include_tasks: _common/tasks/wait_until_healthy.yml
       when: (__reboot.first + __reboot.last) | length > 0
@@ -56,7 +62,7 @@
 
 - name: Switch over to a replica
   ansible.builtin.import_playbook: switchover.yml
-  when: hostvars[groups.postgresql[0]].__reboot.last | default([]) | length > 0
+  when: groups.postgresql | default([]) | length > 0 and hostvars[groups.postgresql[0]].__reboot.last | default([]) | length > 0
 
 - name: Reboot the former primary
   ansible.builtin.import_playbook: _reboot/hosts.yml

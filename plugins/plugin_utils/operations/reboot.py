@@ -22,7 +22,8 @@ def decide(run: Run, host: str) -> dict[str, Any]:
     # A forced run that finds the requests of an interrupted one continues it.
     if run.options["reboot_force"] and not any(REQUESTED in found for found in reasons.values()):
         reasons = {name: [*found, "reboot_force is set"] for name, found in reasons.items()}
-    leader = run.first("cluster", "leader").get("leader") if len(run.members) > 1 else None
+    can_switch = len(run.members) > 1 and len(plan["patroni"]["candidates"]) > 1
+    leader = run.first("cluster", "leader").get("leader") if can_switch else None
     order = sorted(
         (name for name in hosts if reasons[name]),
         key=lambda name: (
@@ -38,11 +39,17 @@ def decide(run: Run, host: str) -> dict[str, Any]:
         "last": [name for name in order if name == leader],
         "steps": steps(
             request=host in order,
-            require_replica=host in run.members and len(run.members) > 1,
+            require_replica=host in run.members and can_switch,
             move_etcd=host in etcd and len(etcd) > 1,
             move_valkey=host in valkey and len(valkey) > 1 and plan["valkey"]["replicas"],
             drain=host in run.balancers,
         ),
+        # An interrupted run can leave a timer stopped, which the reboot starts again.
+        "stopped": [
+            unit["name"]
+            for unit in run.of(host, "state").get("units", ())
+            if order and unit["active"] != "active" and not unit["name"].endswith(".timer")
+        ],
         "request": REQUEST,
         # The primary's host would pass etcd's leadership on, possibly back to this host.
         "etcd_endpoints": [endpoints[name] for name in sorted(etcd, key=lambda name: name == leader)],

@@ -16,14 +16,32 @@ HOSTS = ["a", "b", "c"]
 HOST = st.sampled_from(HOSTS)
 
 
-def decide(needs: dict[str, str], leader: str = "a", holder: str = "a", *, force: bool = False, size: int = 3) -> Any:
+def decide(
+    needs: dict[str, str],
+    leader: str = "a",
+    holder: str = "a",
+    *,
+    force: bool = False,
+    size: int = 3,
+    candidates: int = 3,
+) -> Any:
     hosts = HOSTS[:size]
-    plan = {"vip": "vip", "etcd": {"connection": {"endpoints": hosts}}, "valkey": {"replicas": 1}}
+    plan = {
+        "vip": "vip",
+        "etcd": {"connection": {"endpoints": hosts}},
+        "valkey": {"replicas": 1},
+        "patroni": {"candidates": hosts[:candidates]},
+    }
+    units = [{"name": name, "active": "failed"} for name in ("keepalived.service", "valkey-respread.timer")]
     results: Any = {
         name: {
             "cluster_plan": plan,
             "cluster": {"leader": leader},
-            "state": {"reboot": [needs[name]] if name in needs else [], "addresses": ["vip"] * (name == holder)},
+            "state": {
+                "units": units,
+                "reboot": [needs[name]] if name in needs else [],
+                "addresses": ["vip"] * (name == holder),
+            },
         }
         for name in hosts
     }
@@ -49,6 +67,15 @@ def test_interrupted_run_continues_with_the_remaining_hosts(remaining: set[str],
 def test_single_host_has_nothing_to_move() -> None:
     found = decide({"a": "kernel"}, size=1)
     assert (found["first"], found["steps"]) == (["a"], ["request", "drain"])
+
+
+def test_primary_with_only_reporting_replicas_reboots_without_a_switchover() -> None:
+    found = decide({"a": "kernel"}, candidates=1)
+    assert found["first"] == ["a"] and "require_replica" not in found["steps"]
+
+
+def test_stopped_service_prevents_the_reboot_of_another_host() -> None:
+    assert (decide({"b": "kernel"})["stopped"], decide({})["stopped"]) == (["keepalived.service"], [])
 
 
 def test_new_kernel_requires_a_reboot_except_in_a_container(tmp_path: Path) -> None:
