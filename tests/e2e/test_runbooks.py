@@ -97,11 +97,12 @@ def test_valkey_replica_with_corrupt_data_is_resynchronized(lab: Lab) -> None:
     host.check_output(
         f"systemctl kill --signal=KILL {unit}; head -c 4000 /dev/urandom > $(ls {directory}/appendonlydir/*.base.rdb)"
     )
-    assert eventually(lambda: host.run(f"systemctl is-failed {unit}").succeeded, bool, 30)
+    assert eventually(lambda: int(host.check_output(f"systemctl show -P NRestarts {unit}")) > 2, bool, 30)
+    host.check_output(f"systemctl stop {unit}")
     # An instance that has never saved an RDB file has no dump.rdb.
     aside = f"/var/lib/valkey-{port}-before"
     host.check_output(f"mkdir {aside} && cd {directory} && mv appendonlydir $(ls dump.rdb 2> /dev/null) {aside}/")
-    host.check_output(f"systemctl reset-failed {unit} && systemctl start {unit}")
+    host.check_output(f"systemctl start {unit}")
 
     def link_status() -> str:
         with lab.valkey_admin(machine.name, port) as server:

@@ -14,7 +14,7 @@ TABLE = "/proc/self/mounts"
 # These drop-ins are also the record of the file systems that hold the cluster's data.
 DROP_IN = "/etc/systemd/system/{}.d/holdfast-boot.conf"
 ASSERTION = "AssertPathIsMountPoint="
-REMEDY = f"Mount the file system and run site.yml. If you have moved the data, delete {DROP_IN.format('*')} first"
+REMEDY = f"Mount the file system and run site.yml. If the data was moved, removed or lost, delete {DROP_IN.format('*')} first"
 
 
 class Mount(NamedTuple):
