@@ -139,8 +139,10 @@ def haproxy_plan(cluster: Cluster, host: Host) -> Plan:
         (replica, f"/replica?lag={lag}", f"Read-only, to replicas that are at most {lag} behind."),
         (replica, synchronous, "Read-only, to the replicas that Patroni counts as synchronous."),
     )
+    pooler = host["pgbouncer_listen_address"].split(",")[0].strip()
     return {
         "profile": profile,
+        "pooler_address": {"*": "127.0.0.1", "0.0.0.0": "127.0.0.1", "::": "::1"}.get(pooler, pooler),
         "has_vip_command": bool(host["haproxy_vip_command"]),
         # The position of a replica can be one check interval old.
         "delay_limit": delay + replica["inter"] // 1000 if delay else 0,
