@@ -16,7 +16,8 @@ PROC = Path("/proc")
 # Terminating a smaller session would not help, and a shortage caused by another program must not end all sessions.
 SMALLEST_VICTIM = 64
 # Process titles ("Standard Unix Tools" in the PostgreSQL manual). SIGTERM to the startup process would shut a replica down.
-_SESSION = re.compile(rb"postgres: .*(\(\d+\)|\[local\]|parallel worker|autovacuum worker)")
+# Autovacuum has its own memory limit, and must be able to prevent wraparound.
+_SESSION = re.compile(rb"postgres: .*(\(\d+\)|\[local\]|parallel worker)")
 
 
 def headroom(minimum: int, proc: Path = PROC) -> int:
@@ -26,11 +27,15 @@ def headroom(minimum: int, proc: Path = PROC) -> int:
 
 
 def large_sessions(unit: str, proc: Path = PROC) -> Iterator[tuple[int, int]]:
-    """Yield the private memory and process ID of each session in a systemd unit that is worth terminating."""
+    """Yield the private memory and process ID of each session in a systemd unit that is worth terminating.
+
+    It must hold more than is still available, so ordinary sessions survive on a host that is always near the threshold.
+    """
+    smallest = max(SMALLEST_VICTIM, headroom(0, proc))
     for process in proc.glob("[0-9]*"):
         with contextlib.suppress(FileNotFoundError, ProcessLookupError):
             if (
-                (size := _size((process / "status").read_bytes(), b"RssAnon")) >= SMALLEST_VICTIM
+                (size := _size((process / "status").read_bytes(), b"RssAnon")) >= smallest
                 and f"/{unit}\n".encode() in (process / "cgroup").read_bytes()
                 and _SESSION.match((process / "cmdline").read_bytes())
             ):

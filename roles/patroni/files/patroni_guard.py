@@ -260,27 +260,31 @@ def name_of(process: int) -> str:
         return ""
 
 
-def protect_memory(minimum: int) -> None:
-    """Terminate the largest session if fewer than `minimum` MiB are available, and wait for the next check. Raises OSError."""
-    pause = 1.0
+def protect_memory(minimum: int, signalled: set[int]) -> None:
+    """Terminate the largest session if fewer than `minimum` MiB are available, and wait for the next check. Raises OSError.
+
+    signalled collects the processes of one shortage, so that a session that is slow to exit does not shield the others.
+    """
+    pause = 0.2
     try:
         if (spare := memory.headroom(minimum)) >= 0:
-            pause = min(pause, max(0.05, spare / MIB_PER_SECOND))
-        elif victim := max(memory.large_sessions(UNIT), default=None):
-            size, process = victim
+            signalled.clear()
+            pause = min(1.0, max(0.05, spare / MIB_PER_SECOND))
+        elif victims := [victim for victim in memory.large_sessions(UNIT) if victim[1] not in signalled]:
+            size, process = max(victims)
+            signalled.add(process)
             with contextlib.suppress(ProcessLookupError):
                 os.kill(process, signal.SIGTERM)
                 print(f"memory is low: terminating PostgreSQL process {process}, which holds {size} MiB", flush=True)
-            pause = 0.2
     finally:
         time.sleep(pause)
 
 
 def watch_memory(minimum: int) -> None:
     """Protect memory forever. This needs its own thread, because the other checks can block for seconds."""
-    said = ""
+    said, signalled = "", set[int]()
     while True:
-        said = attempted(lambda: protect_memory(minimum), (OSError,), "cannot check memory", said)
+        said = attempted(lambda: protect_memory(minimum, signalled), (OSError,), "cannot check memory", said)
 
 
 class Record:

@@ -18,10 +18,11 @@ def test_threshold_is_capped_on_small_hosts(tmp_path: Path, total: int, expected
 @pytest.mark.parametrize(
     ("title", "unit", "size", "chosen"),
     [
-        ("postgres: lab: app orders 192.0.2.1(40000) SELECT", "patroni", 64, True),
+        ("postgres: lab: app orders 192.0.2.1(40000) SELECT", "patroni", 100, True),
         ("postgres: lab: postgres orders [local] idle", "patroni", 900, True),
         ("postgres: lab: parallel worker for PID 5", "patroni", 900, True),
-        ("postgres: lab: postgres orders [local] idle", "patroni", 63, False),
+        ("postgres: lab: postgres orders [local] idle", "patroni", 99, False),
+        ("postgres: lab: autovacuum worker orders", "patroni", 900, False),
         ("postgres: other: postgres orders [local] idle", "postgresql", 900, False),
         ("postgres: lab: startup recovering 000000010000000000000003", "patroni", 900, False),
         ("postgres: lab: checkpointer", "patroni", 900, False),
@@ -32,6 +33,7 @@ def test_only_large_sessions_are_candidates(tmp_path: Path, title: str, unit: st
     running, exited = tmp_path / "7", tmp_path / "8"
     running.mkdir()
     exited.mkdir()
+    (tmp_path / "meminfo").write_text("MemAvailable: 102400 kB\n")
     (running / "status").write_text(f"RssAnon:\t{size * 1024} kB\nRssShmem:\t9999999 kB\n")
     (running / "cgroup").write_text(f"0::/system.slice/{unit}.service\n")
     (running / "cmdline").write_text(title)
