@@ -7,6 +7,7 @@ import functools
 import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
+from typing import Any
 
 import psycopg
 import pytest
@@ -34,11 +35,22 @@ def promote(machine: Machine) -> int:
     return machine.lab.wait_for_replicas()
 
 
+def connect_to_replica(machine: Machine) -> psycopg.Connection[Any]:
+    """Connect to the read-only port until the balancer chooses the machine."""
+    for _attempt in range(100):
+        connection = machine.lab.connect(port=5001)
+        if connection.execute("SELECT host(inet_server_addr())").fetchone() == (machine.lab.addresses[machine.name],):
+            return connection
+        connection.close()
+        time.sleep(0.2)
+    raise AssertionError(f"no connection reached {machine.name}")
+
+
 def test_query_that_exhausts_memory_causes_no_failover(machine: Machine) -> None:
     lab, shell = machine.lab, machine.shell
     services = shell.check_output(SERVICES)
     # Lowering a cgroup's limit invokes the OOM killer at once, before the guard can act.
-    with lab.connect(lab.addresses[machine.name], port=5432) as connection:
+    with connect_to_replica(machine) as connection:
         connection.execute(HOLD_400_MB)
         for limit in ("350M", "infinity"):
             shell.check_output(f"systemctl set-property --runtime patroni MemoryMax={limit}")

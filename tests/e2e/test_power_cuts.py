@@ -34,10 +34,10 @@ SEEDS = campaign.seeds_of(os.environ.get("HOLDFAST_SEEDS", "1-50"))
 CONFIRMATIONS = {"WAITAOF 1 1": [1, 1], "WAIT 1": 1}
 # The variables of each playbook, and the range of seconds in which it makes its changes.
 PLAYBOOKS: dict[str, tuple[dict[str, Any], tuple[int, int]]] = {
-    "backup": ({}, (8, 25)),
-    "rotate_certificates": ({}, (10, 40)),
-    "rotate_passwords": ({}, (10, 50)),
-    "restore_postgresql": ({"confirm_restore": "lab"}, (20, 50)),
+    "backup": ({}, (7, 14)),
+    "rotate_certificates": ({}, (10, 25)),
+    "rotate_passwords": ({}, (10, 30)),
+    "restore_postgresql": ({"confirm_restore": "lab"}, (20, 40)),
 }
 
 
