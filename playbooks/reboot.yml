@@ -39,11 +39,18 @@
         msg: "{{ __reboot.announcement }}"
       run_once: true
 
+    - name: Read the state of the services
+      ansible.builtin.command:
+        argv: "{{ ['systemctl', 'show', '--property=ActiveState', '--value'] + __reboot.services }}"
+      register: __reboot_result
+      # `show` only reads.
+      changed_when: false
+      check_mode: false
+
     - name: Require all services to be running
-      ansible.builtin.assert:
-        that: __reboot.stopped | length == 0
-        fail_msg: "Nothing was rebooted. {{ __reboot.stopped | join(', ') }} must be running on {{ inventory_hostname }}. Run site.yml."
-        quiet: true
+      ansible.builtin.fail:
+        msg: "Nothing was rebooted. {{ item[0] }} is {{ item[1] }} on {{ inventory_hostname }}, but must be active. Run site.yml first."
+      loop: "{{ __reboot.services | zip(__reboot_result.stdout.split()) | rejectattr(1, 'eq', 'active') }}"
 
     - name: Wait until the cluster is healthy
       ansible.builtin.include_tasks: _common/tasks/wait_until_healthy.yml

@@ -73,6 +73,9 @@ def test_run_stops_at_a_host_that_stays_down_and_resumes(lab: Lab) -> None:
     wait_until_booted(lab)
     assert rebooted(lab, before) == {"backup1"}
 
+    lab.backup.check_output("systemctl stop pgbackrest-server")
+    workload.refused(lab, "pgbackrest-server.service is inactive on backup1", "reboot")
+    lab.backup.check_output("systemctl start pgbackrest-server")
     allow_reboots(lab)
     before = boots(lab)
     lab.play("update", "--tags", "etcd", update_packages=False, update_reboot="auto")

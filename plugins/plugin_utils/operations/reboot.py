@@ -45,11 +45,7 @@ def decide(run: Run, host: str) -> dict[str, Any]:
             drain=host in run.balancers,
         ),
         # An interrupted run can leave a timer stopped, which the reboot starts again.
-        "stopped": [
-            unit["name"]
-            for unit in run.of(host, "state").get("units", ())
-            if order and unit["active"] != "active" and not unit["name"].endswith(".timer")
-        ],
+        "services": [unit for unit in plan["units"] if order and not unit.endswith(".timer")],
         "request": REQUEST,
         # The primary's host would pass etcd's leadership on, possibly back to this host.
         "etcd_endpoints": [endpoints[name] for name in sorted(etcd, key=lambda name: name == leader)],

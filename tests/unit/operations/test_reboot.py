@@ -28,17 +28,16 @@ def decide(
     hosts = HOSTS[:size]
     plan = {
         "vip": "vip",
+        "units": [],
         "etcd": {"connection": {"endpoints": hosts}},
         "valkey": {"replicas": 1},
         "patroni": {"candidates": hosts[:candidates]},
     }
-    units = [{"name": name, "active": "failed"} for name in ("keepalived.service", "valkey-respread.timer")]
     results: Any = {
         name: {
             "cluster_plan": plan,
             "cluster": {"leader": leader},
             "state": {
-                "units": units,
                 "reboot": [needs[name]] if name in needs else [],
                 "addresses": ["vip"] * (name == holder),
             },
@@ -72,10 +71,6 @@ def test_single_host_has_nothing_to_move() -> None:
 def test_primary_with_only_reporting_replicas_reboots_without_a_switchover() -> None:
     found = decide({"a": "kernel"}, candidates=1)
     assert found["first"] == ["a"] and "require_replica" not in found["steps"]
-
-
-def test_stopped_service_prevents_the_reboot_of_another_host() -> None:
-    assert (decide({"b": "kernel"})["stopped"], decide({})["stopped"]) == (["keepalived.service"], [])
 
 
 def test_new_kernel_requires_a_reboot_except_in_a_container(tmp_path: Path) -> None:
