@@ -1,6 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# Three hosts hold the lock, so it survives the loss or reboot of one. Delegation reaches them whatever --limit selects.
+# Three hosts hold the lock, so it survives the loss or reboot of one. Delegation reaches those that --limit excludes.
 - name: Refuse while another run changes the cluster
   hosts: "all{{ ['standalone', 'application', '__left_out'] | select('in', groups) | map('regex_replace', '^', ':!') | join }}"
   gather_facts: false
@@ -9,13 +9,25 @@
   any_errors_fatal: true
   tags: [always]
   tasks:
-    # The order is fixed, so the first host decides between runs that start together.
-    - name: Acquire the run lock
-      holdfast.persistence._run_lock:
-      # Ansible also evaluates this when a whole playbook is skipped, and then there is no item.
-      delegate_to: "{{ item | default(inventory_hostname) }}"
-      loop: "{{ __contract.lock_hosts }}"
-      loop_control:
-        break_when: __lock is failed
-      register: __lock
+    # A delegated task evaluates ansible_host with its own inventory_hostname, so a template could select the wrong host.
+    - name: Resolve the addresses of lock hosts that --limit excludes
+      ansible.builtin.set_fact:
+        ansible_host: "{{ hostvars[item].ansible_host }}"
+      delegate_to: "{{ item }}"
+      delegate_facts: true
+      loop: "{{ __contract.lock_hosts | default([]) | difference(ansible_play_hosts) }}"
+      when: hostvars[item].ansible_host is defined
       run_once: true
+
+    # One host decides between runs that start together. Otherwise each could get a part of the lock, and both would fail.
+    - name: Acquire the run lock on the first host
+      holdfast.persistence._run_lock:
+      delegate_to: "{{ item }}"
+      loop: "{{ (__contract.lock_hosts | default([]))[:1] }}"
+      when: inventory_hostname == (item if item in ansible_play_hosts else ansible_play_hosts[0])
+
+    - name: Acquire the run lock on the other hosts
+      holdfast.persistence._run_lock:
+      delegate_to: "{{ item }}"
+      loop: "{{ (__contract.lock_hosts | default([]))[1:] }}"
+      when: inventory_hostname == (item if item in ansible_play_hosts else ansible_play_hosts[0])

@@ -107,8 +107,7 @@ def test_lock_survives_reboots_and_covers_a_limited_run(lab: Lab) -> None:
             gate.touch()
         run.result()
 
-
-def test_unreachable_lock_host_does_not_end_a_limited_run(lab: Lab) -> None:
+    # A lock host that is down must not end a run that excludes it.
     remote = over_ssh(lab)
     power_off(lab.name, ["node1"])
     done = remote.play("destroy", "--check", "--limit", "backup1", confirm_destroy=lab.cluster)
