@@ -9,15 +9,10 @@
   any_errors_fatal: true
   tags: [always]
   tasks:
-    # A delegated task evaluates ansible_host with its own inventory_hostname, so a template could select the wrong host.
-    - name: Resolve the addresses of lock hosts that --limit excludes
-      ansible.builtin.set_fact:
-        ansible_host: "{{ hostvars[item].ansible_host }}"
-      delegate_to: "{{ item }}"
-      delegate_facts: true
-      loop: "{{ __contract.lock_hosts | default([]) | difference(ansible_play_hosts) }}"
-      when: hostvars[item].ansible_host is defined
-      run_once: true
+    - name: Prepare the delegation to lock hosts that --limit excludes
+      ansible.builtin.import_tasks: tasks/prepare_delegation.yml
+      vars:
+        __find_among: "{{ __contract.lock_hosts | default([]) | difference(ansible_play_hosts) }}"
 
     # One host decides between runs that start together. Otherwise each could get a part of the lock, and both would fail.
     - name: Acquire the run lock on the first host

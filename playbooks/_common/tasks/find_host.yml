@@ -1,6 +1,9 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
 # Finds a host that can work for all others, so that one that is down stops nothing. __find_among: names of hosts; sets __found_host.
+- name: Prepare the delegation
+  ansible.builtin.import_tasks: prepare_delegation.yml
+
 - name: Ask which hosts answer
   holdfast.persistence._query:
     module: ansible.builtin.ping

@@ -1,0 +1,11 @@
+---
+# SPDX-License-Identifier: Apache-2.0
+# A delegated task evaluates ansible_host with its own inventory_hostname, so a template would select the wrong host (ansible-core 2.19).
+- name: Resolve the addresses of the hosts to delegate to
+  ansible.builtin.set_fact:
+    ansible_host: "{{ hostvars[item].ansible_host }}"
+  delegate_to: "{{ item }}"
+  delegate_facts: true
+  loop: "{{ __find_among }}"
+  when: hostvars[item].ansible_host is defined
+  run_once: true
