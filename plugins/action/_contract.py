@@ -157,7 +157,7 @@ def as_text(given, roles):
     for declared in roles.values():
         for name in sorted(set(given) & declared.keys()):
             value = templates.plain(given[name])
-            if not (isinstance(value, str) and "{{" in value):
+            if "{{" not in str(value):
                 option = declared[name]
                 yield from map(str, typed.faults(name, value, option, secret=variables.holds_secrets(option)))
 
