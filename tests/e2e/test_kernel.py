@@ -18,21 +18,31 @@ from harness.workload import refused
 
 GREEDY = "SET work_mem = '100GB'; SELECT count(*) FROM (SELECT repeat('x', 1000000) || g FROM generate_series(1, 8000) g ORDER BY 1) s"
 HOLD_400_MB = "SET work_mem = '1GB'; DECLARE c CURSOR WITH HOLD FOR SELECT repeat('x', 1000000) || g FROM generate_series(1, 400) g"
-SERVICES = "systemctl show --property=InvocationID patroni etcd pgbouncer haproxy valkey-server@7001 valkey-server@7002"
+SERVICES = "systemctl show --property=InvocationID patroni etcd pgbouncer valkey-server@7001 valkey-server@7002"
 
 
 @pytest.fixture
 def machine(lab: Lab) -> Iterator[Machine]:
     with own_kernel(lab) as running:
+        # The health checks of three balancers saturate this kernel's single processor during a promotion.
+        for name in ("node2", "node3"):
+            running.lab.hosts[name].check_output("systemctl stop keepalived haproxy pgbouncer-renew")
         running.lab.wait_for_replicas(240)
         yield running
 
 
 def promote(machine: Machine) -> int:
     """Switch over to the machine, and return the new timeline."""
-    # Starting processes is slow on this kernel, and a promotion can take 20 s.
-    machine.lab.play("switchover", switchover_candidate=machine.name, switchover_hold=90)
-    return machine.lab.wait_for_replicas()
+    lab = machine.lab
+
+    def switch() -> str:
+        # Patroni rejects a candidate that is not yet in the quorum, or that answers too slowly.
+        lab.hosts["node1"].run(f"patronictl -c /etc/patroni/config.yml switchover --force --candidate {machine.name}")
+        lab.wait_for_replicas(240)
+        return lab.leader()
+
+    assert eventually(switch, machine.name.__eq__, 180) == machine.name
+    return lab.wait_for_replicas()
 
 
 def connect_to_replica(machine: Machine) -> psycopg.Connection[Any]:
@@ -89,6 +99,7 @@ def test_watchdog_resets_a_frozen_primary_but_not_one_that_steps_down(machine: M
 
     promote(machine)
     with Ledger(functools.partial(lab.connect, lab.addresses["node1"])) as ledger:
+        assert eventually(lambda: ledger.acknowledged, bool)
         shell.check_output("systemctl kill --kill-whom=main --signal=STOP patroni")
         assert eventually(machine.boot_id, boot.__ne__) != boot
         machine.power_off()
