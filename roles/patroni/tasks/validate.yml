@@ -45,6 +45,7 @@
 
 # No member requires the watchdog until all of them have it.
 - name: validate | Load softdog if necessary, and give Patroni the watchdog device
-  ansible.builtin.script: watchdog required {{ cluster_plan.patroni.watchdog_device | quote }}
+  # The action replaces the script's name throughout the command, so a relative name would also change /dev/watchdog.
+  ansible.builtin.script: "{{ [role_path ~ '/files/watchdog', 'required', cluster_plan.patroni.watchdog_device] | map('quote') | join(' ') }}"
   any_errors_fatal: true
   when: cluster_plan.patroni.enables_watchdog
