@@ -85,6 +85,8 @@ missing:
   sample: [1]
 """
 
+import time
+
 from ansible.module_utils.basic import AnsibleModule
 
 from ..module_utils.pgbackrest.members import reachable_only
@@ -94,12 +96,23 @@ from ..module_utils.refusal import Refusal
 
 MISMATCH = "do not match the database"
 BUSY = "unable to acquire lock"
+LOCK_SECONDS = 30
 
 
 def pgbackrest(module: AnsibleModule, *arguments: str) -> tuple[int, str, str]:
     """Run pgBackRest as its user; return status, output and errors."""
     command = ["runuser", "--user", "postgres", "--", "pgbackrest", f"--stanza={module.params['stanza']}", *arguments]
     return module.run_command(command, cwd="/")
+
+
+def change(module: AnsibleModule, command: str, *, wait: bool = True) -> tuple[int, str, str]:
+    """Run a command that locks the stanza. An archive-push that is failing for lack of the stanza holds that lock briefly."""
+    deadline = time.monotonic() + LOCK_SECONDS
+    while True:
+        code, out, err = pgbackrest(module, "--log-level-console=warn", *reachable_only(), command)
+        if not (wait and code and BUSY in out + err) or time.monotonic() > deadline:
+            return code, out, err
+        time.sleep(0.3)
 
 
 def read(module: AnsibleModule) -> Stanza:
@@ -122,7 +135,7 @@ def is_replica(module: AnsibleModule) -> bool:
 
 def create(module: AnsibleModule, stanza: Stanza) -> list[str]:
     """Create or upgrade the stanza; return what was done. Failure ends the module."""
-    code, out, err = pgbackrest(module, "--log-level-console=warn", *reachable_only(), "stanza-create")
+    code, out, err = change(module, "stanza-create", wait=bool(stanza.missing))
     text = f"{out}\n{err}".strip()
     if not code:
         return ["create"] if stanza.missing else []
@@ -137,7 +150,7 @@ def create(module: AnsibleModule, stanza: Stanza) -> list[str]:
             "with restore_postgresql.yml, choose another cluster_name or repository path, or keep this cluster with "
             f"site.yml -e confirm_new_cluster={module.params['stanza']}. pgBackRest reported: {text}"
         )
-    code, out, err = pgbackrest(module, "--log-level-console=warn", *reachable_only(), "stanza-upgrade")
+    code, out, err = change(module, "stanza-upgrade")
     if code:
         module.fail_json(msg=f"The stanza could not be upgraded: {out.strip()} {err.strip()}")
     return ["upgrade"]
