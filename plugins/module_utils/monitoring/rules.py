@@ -103,6 +103,7 @@ ELSEWHERE = frozenset(
         "backups_answer",
         "certificate_in_use",
         "check_ran",
+        "data_mounted",
         "recovery_kit_current",
         "driver_errors",
         "host_reachable",

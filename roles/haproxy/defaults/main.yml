@@ -12,7 +12,7 @@ haproxy_hard_stop_after: 1800
 haproxy_log_level: notice
 haproxy_liveness_port: 5009
 
+haproxy_vip_command: []
 haproxy_vip_router_id: 51
 haproxy_vip_preempt: false
 haproxy_vip_advert_interval: 0.5
-haproxy_vip_command: []

@@ -65,7 +65,7 @@ def trim_zeros(path: str) -> int:
             data = stream.read(end - start).rstrip(b"\0")
             end = start + len(data)
         if end < size:
-            stream.truncate(end)
+            os.ftruncate(stream.fileno(), end)
             os.fsync(stream.fileno())
     return size - end
 

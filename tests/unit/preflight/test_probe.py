@@ -200,9 +200,9 @@ def test_this_machine_is_seen(parameters):
     assert seen["memory_mib"] > 0
     assert seen["cpus"] > 0
     assert seen["python"] == ".".join(map(str, sys.version_info[:3]))
-    assert [item["path"] for item in seen["filesystems"]] == [
+    assert {item["path"] for item in seen["filesystems"]} > {
         path for key in ("paths", "postgresql_data_dirs", "etcd_data_dirs") for path in parameters[key]
-    ]
+    }
     assert all(item["size_mib"] > 0 for item in seen["filesystems"])
 
 
