@@ -28,7 +28,14 @@
 
     - name: repair | Install missing dependencies
       ansible.builtin.command:
-        cmd: apt-get --yes --fix-broken --no-install-recommends -o Dpkg::Options::=--force-confdef -o Dpkg::Options::=--force-confold install
+        argv:
+          - apt-get
+          - --yes
+          - --fix-broken
+          - --no-install-recommends
+          - --option=Dpkg::Options::=--force-confdef
+          - --option=Dpkg::Options::=--force-confold
+          - install
       register: __host_repair
       changed_when: "'Setting up' in __host_repair.stdout"
       environment:
