@@ -61,7 +61,7 @@ class Machine:
         self.shell = get_host(
             f"ssh://root@{lab.addresses[name]}",
             ssh_identity_file=login["ansible_ssh_private_key_file"],
-            ssh_extra_args=f"{login['ansible_ssh_common_args']} -o ControlMaster=no -o ControlPath=none",
+            ssh_extra_args=f"{login['ansible_ssh_common_args']} -o ControlMaster=no -o ControlPath=none -o ServerAliveInterval=5",
         )
         self.lab = replace(lab, all_hosts={**lab.all_hosts, name: self.shell})
 
