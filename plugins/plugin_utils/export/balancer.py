@@ -219,7 +219,7 @@ def _haproxy(host: Host, notes: list[Note]) -> tuple[dict[str, Any], dict[int, s
         if (
             section["binds"]
             and not way
-            and section["name"] not in ("statistics", "stats", "liveness", "prometheus", "metrics")
+            and section["name"] not in ("statistics", "stats", "liveness", "health", "prometheus", "metrics")
         ):
             notes.append(
                 Note(
