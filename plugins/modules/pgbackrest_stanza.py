@@ -112,7 +112,7 @@ def change(module: AnsibleModule, command: str, *, wait: bool = True) -> tuple[i
         code, out, err = pgbackrest(module, "--log-level-console=warn", *reachable_only(), command)
         if not (wait and code and BUSY in out + err) or time.monotonic() > deadline:
             return code, out, err
-        time.sleep(0.3)
+        time.sleep(0.3)  # pgBackRest does not wait for its lock.
 
 
 def read(module: AnsibleModule) -> Stanza:

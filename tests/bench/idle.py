@@ -38,17 +38,17 @@ def cpu_seconds(lab: str) -> float:
 def percent(lab: str) -> float:
     """Measure the percentage of one core that they use on an average host."""
     before, started = cpu_seconds(lab), time.monotonic()
-    time.sleep(SECONDS)
+    time.sleep(SECONDS)  # This is the measured interval.
     return 100 * (cpu_seconds(lab) - before) / (time.monotonic() - started) / len(HOSTS)
 
 
 def failover(lab: Lab) -> float:
     """Kill the primary's postmaster, and measure the seconds for which a client cannot write."""
     lab.wait_for_replicas(180)
-    time.sleep(SETTLE_SECONDS)
+    time.sleep(SETTLE_SECONDS)  # The former primary must rejoin the quorum.
     primary = lab.hosts[lab.leader()]
     with Ledger.reconnecting(lab) as ledger:
-        time.sleep(1)
+        time.sleep(1)  # Downtime counts from the last write before the fault.
         primary.check_output("kill -KILL $(head -1 /var/lib/postgresql/*/*/postmaster.pid)")
         return ledger.wait_for_recovery(time.time(), 60)
 

@@ -52,7 +52,7 @@ def connect_to_replica(machine: Machine) -> psycopg.Connection[Any]:
         if connection.execute("SELECT host(inet_server_addr())").fetchone() == (machine.lab.addresses[machine.name],):
             return connection
         connection.close()
-        time.sleep(0.2)
+        time.sleep(0.2)  # The machine may not have passed its health check yet.
     raise AssertionError(f"no connection reached {machine.name}")
 
 

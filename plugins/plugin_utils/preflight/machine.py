@@ -179,7 +179,7 @@ def memory(inventory: Inventory) -> Iterator[Problem]:
     for host, probe in inventory.probed():
         if not probe.memory_mib:
             continue
-        valkey = dict(_valkey_limits(host.variables, probe.memory_mib)) if "valkey" in host.groups else {}
+        valkey = dict(_valkey_limits(host, probe.memory_mib))
         parts = [*valkey.items(), *_postgresql_buffers(host, probe.memory_mib)]
         total = sum(size for _name, size in parts)
         usable = probe.memory_mib * _USABLE
@@ -205,11 +205,11 @@ def memory(inventory: Inventory) -> Iterator[Problem]:
             )
 
 
-def _valkey_limits(variables: Mapping[str, Any], memory_mib: int) -> Iterator[tuple[str, float]]:
+def _valkey_limits(host: Host, memory_mib: int) -> Iterator[tuple[str, float]]:
     """Yield the name and maxmemory in MiB of each instance. The default is an equal part of `valkey_memory_fraction`."""
-    fraction = as_float(variables.get("valkey_memory_fraction"))
-    instances = variables.get("valkey_instances")
-    if not isinstance(instances, list):
+    fraction = as_float(host.value("valkey_memory_fraction"))
+    instances = host.value("valkey_instances", [])
+    if "valkey" not in host.groups or not isinstance(instances, list):
         return
     for instance in instances:
         if isinstance(instance, Mapping):

@@ -277,6 +277,7 @@ def protect_memory(minimum: int, signalled: set[int]) -> None:
                 os.kill(process, signal.SIGTERM)
                 print(f"memory is low: terminating PostgreSQL process {process}, which holds {size} MiB", flush=True)
     finally:
+        # A signalled session needs time to exit, and a failing check must not spin.
         time.sleep(pause)
 
 
