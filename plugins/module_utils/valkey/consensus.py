@@ -83,6 +83,10 @@ class Agreement:
         wanted = frozenset(slots)
         self._wait_for(lambda: self._without_owner(endpoints, wanted), len(endpoints))
 
+    def await_linked(self, replicas: Sequence[Endpoint]) -> None:
+        """Wait until replicas stream from their primaries. Raises Refusal after wait_timeout, ValkeyError."""
+        self._wait_for(lambda: self._links_down(replicas), len(replicas))
+
     def await_leading(self, endpoint: Endpoint) -> None:
         """Wait until a server is a primary. Raises Refusal after wait_timeout, ValkeyError."""
         start = self.clock()

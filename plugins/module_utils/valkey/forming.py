@@ -189,7 +189,10 @@ class Forming:
                 self._agreement.sleep(POLL)
 
     def settle(self, states: States, marked: Mapping[str, ranges.Ranges]) -> None:
-        """Clear migrating and importing marks on primaries. Raises ValkeyError."""
+        """Clear migrating and importing marks on primaries and their replicas. Raises Refusal and ValkeyError."""
+        # A replica learns of this only from the replication stream: a full synchronization leaves its marks in place.
+        nodes = {endpoint: state.view.myself for endpoint, state in states.items()}
+        self._agreement.await_linked([e for e, node in nodes.items() if node.marks and node.primary_id in marked])
         endpoint_of = {state.id: endpoint for endpoint, state in states.items()}
         do(
             self._fleet,

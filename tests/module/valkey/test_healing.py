@@ -166,6 +166,19 @@ def test_a_mark_that_only_a_replica_has_is_cleared(servers: ValkeyServers) -> No
     healed(servers)
 
 
+def test_mark_of_a_replica_that_waits_for_a_full_synchronization_is_cleared(servers: ValkeyServers) -> None:
+    slot, owner, [target, _other] = place(servers)
+    me = identity(servers, owner)
+    replica = next(port for port in servers.ports if f"myself,slave {me}" in servers.cli(port, "CLUSTER", "NODES"))
+    servers.cli(owner, "CLUSTER", "SETSLOT", slot, "MIGRATING", identity(servers, target))
+    wait_for(lambda: f"[{slot}->-" in (servers.folder / str(replica) / "nodes.conf").read_text())
+    servers.kill(replica)
+    (servers.folder / str(replica) / "dump.rdb").unlink(missing_ok=True)
+    servers.start(replica)
+    servers.wait(replica)
+    healed(servers)
+
+
 @pytest.mark.parametrize("version", ["8.1", "9.1"])
 def test_a_drained_primary_that_follows_another_leads_again(version: str) -> None:
     """Drained by another tool, with migration of replicas allowed, a primary becomes a replica; it is wanted back."""
