@@ -193,7 +193,7 @@ def content(
 
 def write(folder: str, content: str) -> None:
     """Write the file as the folder's owner has files; a damaged one stays beside it."""
-    path, owner = os.path.join(folder, FILE), os.stat(folder)
+    path, owner = os.path.realpath(os.path.join(folder, FILE)), os.stat(folder)
     with rights_of(folder):
         if os.path.exists(path):
             os.replace(path, f"{path}.damaged-{time.strftime('%Y%m%dT%H%M%SZ', time.gmtime())}")

@@ -189,6 +189,8 @@ def test_cut_during_reshard(lab: Lab) -> None:
         run.result()
     power_on(lab.name, lab.all_hosts)
     wait_until_booted(lab)
+    for host in lab.hosts.values():
+        assert "valkey-server@" not in host.run("journalctl --grep='Main process exited'").stdout
     site()
     wait_until_healthy(lab)
     with valkey_load.cluster_client(7001, lab.valkey_login) as client:

@@ -4,13 +4,15 @@
     valkey-yield starting CONFIGURATION     before the server starts
     valkey-yield stopped CONFIGURATION      after it has ended; systemd tells how (EXIT_CODE, EXIT_STATUS)
 
-The unit of each instance runs both. `starting` also repairs the end of the AOF after a power failure.
+The unit of each instance runs both. `starting` also protects nodes.conf from a power failure, and repairs the AOF after one.
 The program uses only files, so it needs no password.
 """
 
 from __future__ import annotations
 
+import array
 import contextlib
+import fcntl
 import glob
 import os
 import sys
@@ -29,6 +31,8 @@ NODES = "nodes.conf"
 # Nothing tells this program of an election: it reads the files again after so long.
 POLL_SECONDS = 0.2
 BLOCK_BYTES = 65536
+# From linux/fs.h, for amd64 and arm64 (ioctl_iflags(2)).
+FS_IOC_GETFLAGS, FS_IOC_SETFLAGS, FS_SYNC_FL = 0x80086601, 0x40086602, 0x8
 
 
 def views(pattern: str) -> Iterator[View]:
@@ -70,8 +74,34 @@ def trim_zeros(path: str) -> int:
     return size - end
 
 
+def protect_nodes_file(directory: str, name: str) -> None:
+    """Move nodes.conf to the subdirectory in name, leave a link to it, and make writes there synchronous. Raises OSError.
+
+    Valkey 8.1.1 often replaces the file without fsync (clusterBeforeSleep), so a power failure can destroy it. New files inherit
+    the attribute from their directory, which therefore must not hold the data.
+    """
+    link, path = os.path.join(directory, NODES), os.path.join(directory, name)
+    os.makedirs(os.path.dirname(path), mode=0o750, exist_ok=True)
+    if not os.path.islink(link):
+        with contextlib.suppress(FileNotFoundError):
+            os.replace(link, path)
+        os.symlink(name, link)
+        sync(directory)
+    descriptor, flags = os.open(os.path.dirname(path), os.O_RDONLY), array.array("i", [0])
+    try:
+        fcntl.ioctl(descriptor, FS_IOC_GETFLAGS, flags)
+        flags[0] |= FS_SYNC_FL
+        fcntl.ioctl(descriptor, FS_IOC_SETFLAGS, flags)
+    except OSError as error:
+        print(f"This file system cannot make writes to {path} synchronous: {error.strerror}.", file=sys.stderr)
+    finally:
+        os.close(descriptor)
+
+
 def starting(settings: Mapping[str, str]) -> None:
     """Return when the server may start. Raises OSError."""
+    if os.path.dirname(name := settings.get("cluster-config-file", NODES)):
+        protect_nodes_file(settings["dir"], name)
     for path in glob.glob(os.path.join(settings["dir"], "*", "*.incr.aof")):
         if removed := trim_zeros(path):
             print(f"Removed {removed} zero bytes from the end of {path}.", flush=True)

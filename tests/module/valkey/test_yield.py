@@ -64,3 +64,19 @@ def test_an_orderly_end_excuses_one_start_and_no_wait_is_endless(servers: Valkey
     step(servers, port, "stopped", EXIT_CODE="exited", EXIT_STATUS="0")
     assert step(servers, port, "starting") == ""
     assert "The server starts with the data that it has" in step(servers, port, "starting")
+
+
+@pytest.mark.parametrize("servers", ["8.1"], indirect=True)
+def test_server_keeps_its_identity_when_nodes_conf_moves(servers: ValkeyServers) -> None:
+    port = servers.ports[0]
+    directory, before = servers.folder / str(port), servers.cli(port, "CLUSTER", "MYID")
+    servers.settings = {**SETTINGS, "cluster-config-file": "cluster/nodes.conf"}
+    for _start in range(2):
+        servers.kill(port)
+        with (directory / "valkey.conf").open("a") as stream:
+            stream.write("cluster-config-file cluster/nodes.conf\nappendfsync always\n")
+        step(servers, port, "starting")
+        servers.start(port)
+        servers.wait(port)
+        assert servers.cli(port, "CLUSTER", "MYID") == before
+        assert (directory / "nodes.conf").samefile(directory / "cluster/nodes.conf")

@@ -222,3 +222,9 @@ def test_acl_is_shown_without_hashes_and_compared_by_user():
     new = f"user a on #{'2' * 64} ~*\nuser b on #{'1' * 64}\nuser c off\n"
     assert config.masked_acl(old) == "user a on #(hash) ~*\nuser b on #(hash)\nuser off\n"
     assert config.changed_users(old, new) == ["a", "c", "off"]
+
+
+@pytest.mark.parametrize(("path", "restart"), [("cluster/nodes.conf", ()), ("other.conf", ("cluster-config-file",))])
+def test_moving_nodes_conf_to_its_directory_needs_no_restart(path, restart):
+    old = {"cluster-config-file": "nodes.conf"}
+    assert config.make_plan({"cluster-config-file": path}, old, old) == config.Plan({}, restart)
