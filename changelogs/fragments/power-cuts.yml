@@ -6,3 +6,4 @@ bugfixes:
   - valkey role - a power failure could destroy ``nodes.conf``. At an instance's next start, the file moves to the
     subdirectory ``cluster``, where writes are synchronous.
   - valkey_cluster, valkey_slots - an interrupted reshard is resumed even if a replica is still waiting for its full synchronization.
+  - valkey role - after a power failure of all hosts, primaries no longer wait for an election that cannot happen.

@@ -216,7 +216,8 @@ def _parse_node(line: str) -> Node:
         return Node(
             id=identity,
             address=address,
-            port=port,
+            # nodes.conf has the plain port here, which is 0 for a server with only TLS.
+            port=port or int(fields.get("tls-port", 0)),
             bus_port=bus_port,
             hostname=hostname,
             flags=_parse_flags(flags),

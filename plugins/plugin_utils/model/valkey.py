@@ -10,7 +10,8 @@ from .cluster import Cluster, Host, Plan, only
 # The ACL rules of the collection's own users. valkey_config keeps the text in braces only for that version and later ones.
 RULES = {
     "admin": "~* &* +@all",
-    "replication": "resetchannels -@all +psync +replconf +ping{since 9.0: +cluster|syncslots}",
+    # valkey-yield needs INFO.
+    "replication": "resetchannels -@all +psync +replconf +ping +info{since 9.0: +cluster|syncslots}",
     "respread": "resetchannels -@all +cluster|nodes +cluster|failover +info",
     # The exporter cannot read the configuration, which includes the replication password.
     "monitor": "resetchannels -@all +ping +info +cluster|info +cluster|nodes +client|setname +client|setinfo +slowlog|len"

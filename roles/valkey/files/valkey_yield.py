@@ -5,7 +5,7 @@
     valkey-yield stopped CONFIGURATION      after it has ended; systemd tells how (EXIT_CODE, EXIT_STATUS)
 
 The unit of each instance runs both. `starting` also protects nodes.conf from a power failure, and repairs the AOF after one.
-The program uses only files, so it needs no password.
+It logs in to the replicas as the replication user.
 """
 
 from __future__ import annotations
@@ -17,42 +17,60 @@ import glob
 import os
 import sys
 import time
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping, Sequence
 
 from ansible_collections.holdfast.persistence.plugins.module_utils.files.content import read_text, replace_file, sync
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.connection import (
+    Client,
+    Endpoint,
+    Options,
+    ValkeyError,
+)
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.host import identity, yielding
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.host.config import parse_config
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.topology import View
+from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.topology import Node, parse_info
 
 # Lies among an instance's data from an orderly end to the next start. Neither a kill nor a power loss leaves it.
 MARK = "shut-down"
 NODES = "nodes.conf"
-# Nothing tells this program of an election: it reads the files again after so long.
+# Nothing tells this program of an election: it asks the replicas again after so long.
 POLL_SECONDS = 0.2
+ANSWER_SECONDS = 1.0
 BLOCK_BYTES = 65536
 # From linux/fs.h, for amd64 and arm64 (ioctl_iflags(2)).
 FS_IOC_GETFLAGS, FS_IOC_SETFLAGS, FS_SYNC_FL = 0x80086601, 0x40086602, 0x8
 
 
-def views(pattern: str) -> Iterator[View]:
-    """Return the cluster as each usable nodes.conf of a pattern has it."""
-    for path in glob.glob(pattern):
-        text = read_text(path)
-        if not identity.problem(text):
-            yield identity.view_of(text)
+def replication_info(endpoint: Endpoint, settings: Mapping[str, str]) -> dict[str, str]:
+    """Return the fields of a server's INFO REPLICATION, or only `error` if it does not answer."""
+    options = Options(
+        username=settings.get("primaryuser"),
+        password=settings.get("primaryauth"),
+        tls=settings.get("tls-replication") == "yes",
+        ca_cert=settings.get("tls-ca-cert-file"),
+        client_cert=settings.get("tls-cert-file"),
+        timeout=ANSWER_SECONDS,
+    )
+    try:
+        with contextlib.closing(Client(endpoint, options)) as client:
+            return parse_info(client.call("INFO", "replication"))
+    except ValkeyError as error:
+        return {"error": str(error)}
 
 
-def wait(view: View, settings: Mapping[str, str]) -> str:
-    """Wait until another instance of this host knows of a successor, or no election will come; return which it was."""
+def wait(successors: Sequence[Node], settings: Mapping[str, str]) -> str:
+    """Wait until a replica has been promoted or none can be, and return which it was."""
     patience = yielding.patience(settings)
     deadline = time.monotonic() + patience
-    neighbours = os.path.join(os.path.dirname(settings["dir"]), "*", NODES)
-    while time.monotonic() < deadline:
-        if elected := yielding.successor(view, views(neighbours)):
-            return f"The replica on {elected.address} leads now, and this server will follow it."
+    while True:
+        replicas = {n.endpoint: replication_info(Endpoint(n.address, n.port), settings) for n in successors}
+        if outcome := yielding.outcome(replicas, settings):
+            return outcome
+        if time.monotonic() > deadline:
+            errors = "".join(f" ({info['error']})" for info in replicas.values() if "error" in info)
+            return f"No replica was promoted in {patience:g} s{errors}. The server starts with the data that it has."
         time.sleep(POLL_SECONDS)
-    return f"No instance of this host has heard of an election in {patience:g} s. The server starts with the data that it has."
 
 
 def trim_zeros(path: str) -> int:
@@ -107,10 +125,10 @@ def starting(settings: Mapping[str, str]) -> None:
             print(f"Removed {removed} zero bytes from the end of {path}.", flush=True)
     mark = os.path.join(settings["dir"], MARK)
     whole = yielding.kept_everything(settings, shut_down=os.path.exists(mark))
-    view = next(views(os.path.join(settings["dir"], NODES)), None)
-    if not whole and view and yielding.successors(view):
+    nodes = read_text(os.path.join(settings["dir"], NODES))
+    if not whole and not identity.problem(nodes) and (successors := yielding.successors(identity.view_of(nodes))):
         print("This primary may lack its last writes. Its start waits until a replica has taken over.", flush=True)
-        print(wait(view, settings))
+        print(wait(successors, settings))
     with contextlib.suppress(FileNotFoundError):
         os.unlink(mark)
         sync(settings["dir"])

@@ -20,7 +20,7 @@ KEY = "b"
 @pytest.fixture(params=["8.1", "9.1"])
 def servers(request: pytest.FixtureRequest) -> Iterator[ValkeyServers]:
     """Three shards with a replica each."""
-    with ValkeyServers(request.param, 6, settings=SETTINGS) as running:
+    with ValkeyServers(request.param, 6, secure=True, settings=SETTINGS) as running:
         run_module("valkey_cluster", {"nodes": running.nodes(), **running.login})
         yield running
 
@@ -48,11 +48,23 @@ def test_a_write_that_only_the_replica_has_survives_the_restart_of_its_primary(s
     # As if the command had still been in memory.
     os.truncate(log, before)
     step(servers, port, "stopped", EXIT_CODE="killed", EXIT_STATUS="KILL")
-    assert "leads now" in step(servers, port, "starting")
+    assert "has been promoted" in step(servers, port, "starting")
     servers.start(port)
     servers.wait(port)
     wait_for(lambda: "master_link_status:up" in servers.cli(port, "INFO", "replication", check=False))
     assert servers.cli(owner(servers), "GET", KEY) == "confirmed"
+
+
+def test_primary_does_not_wait_for_a_replica_that_has_restarted_too(servers: ValkeyServers) -> None:
+    port = owner(servers)
+    me = servers.cli(port, "CLUSTER", "MYID")
+    replica = next(one for one in servers.ports if f"myself,slave {me}" in servers.cli(one, "CLUSTER", "NODES"))
+    servers.kill(port)
+    servers.kill(replica)
+    servers.start(replica)
+    assert "cannot be elected" in step(servers, port, "starting")
+    # Valkey agrees, although a majority could vote.
+    wait_for(lambda: "for longer than allowed" in (servers.folder / str(replica) / "log").read_text(), 30)
 
 
 @pytest.mark.parametrize("servers", ["8.1"], indirect=True)

@@ -8,7 +8,7 @@ and its replicas give up writes that WAIT had confirmed (findings/valkey_restart
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping
 
 from ..topology import Node, View
 
@@ -37,14 +37,20 @@ def successors(view: View) -> tuple[Node, ...]:
     return tuple(node for node in view.replicas_of(view.myself.id) if not node.failed)
 
 
-def successor(view: View, neighbours: Iterable[View]) -> Node | None:
-    """Return the replica that was elected in a server's place, None if no neighbour knows of one.
+def outcome(replicas: Mapping[str, Mapping[str, str]], settings: Mapping[str, str]) -> str:
+    """Return why the wait is over, or an empty string if it is not.
 
-    view: the server's own nodes.conf. neighbours: those of other servers, which may be older than that.
+    replicas has the fields of each successor's INFO REPLICATION by endpoint, and no fields for one that does not answer.
+    A replica that has not been connected since it started is too stale for an election, unless the validity factor is 0
+    (clusterHandleReplicaFailover in Valkey 8.1).
     """
-    wanted = {node.id for node in successors(view)}
-    elected = (node for other in neighbours for node in other.primaries if node.id in wanted)
-    return next((node for node in elected if node.epoch > view.myself.epoch), None)
+    for endpoint, info in replicas.items():
+        if info.get("role") == "master":
+            return f"The replica {endpoint} has been promoted, and this server will follow it."
+    restarted = all(info.get("master_link_down_since_seconds") == "-1" for info in replicas.values())
+    if restarted and "0" not in (settings.get(f"cluster-{word}-validity-factor") for word in ("replica", "slave")):
+        return "Every replica has restarted too and cannot be elected. The server starts with the data that it has."
+    return ""
 
 
 def patience(settings: Mapping[str, str]) -> float:

@@ -12,6 +12,7 @@ OTHERS = (
     f"{'b' * 40} 192.0.2.2:7001@17001 master - 0 0 2 connected 100-199",
     f"{'c' * 40} 192.0.2.3:7001@17001 master - 0 0 3 connected 200-16383",
 )
+RESTARTED = {"role": "slave", "master_link_down_since_seconds": "-1"}
 APPENDING = {"appendonly": "yes", "appendfsync": "everysec", "save": ""}
 
 
@@ -19,11 +20,6 @@ def own(replica: str = "slave", slots: str = "0-99", others: tuple[str, ...] = O
     """Return the nodes.conf of the server that starts."""
     me = f"{ME} 192.0.2.1:7001@17001 myself,master - 0 0 5 connected {slots}".strip()
     return parse_nodes("\n".join([me, f"{REPLICA} 192.0.2.2:7002@17002 {replica} {ME} 0 0 5 connected", *others]))
-
-
-def replaced(epoch: int) -> View:
-    """Return a nodes.conf in which the replica owns the slots."""
-    return parse_nodes("\n".join([f"{REPLICA} 192.0.2.2:7002@17002 master - 0 0 {epoch} connected 0-99", *OTHERS]))
 
 
 @pytest.mark.parametrize(
@@ -55,14 +51,21 @@ def test_nobody_waits_for_an_election_that_cannot_come(view: View) -> None:
     assert yielding.successors(view) == ()
 
 
-def test_a_neighbour_that_knows_of_the_election_ends_the_wait() -> None:
-    assert yielding.successor(own(), [own()]) is None
-    elected = yielding.successor(own(), [own(), replaced(epoch=6)])
-    assert elected is not None and elected.id == REPLICA
-
-
-def test_a_file_from_the_time_when_the_replica_led_before_ends_no_wait() -> None:
-    assert yielding.successor(own(), [replaced(epoch=4)]) is None
+@pytest.mark.parametrize(
+    ("other", "settings", "expected"),
+    [
+        ({"role": "master"}, {}, "The replica b has been promoted"),
+        (RESTARTED, {}, "Every replica has restarted"),
+        (RESTARTED, {"cluster-replica-validity-factor": "0"}, ""),
+        ({**RESTARTED, "master_link_down_since_seconds": "2"}, {}, ""),
+        ({}, {}, ""),
+    ],
+)
+def test_wait_lasts_while_any_replica_could_be_elected(
+    other: dict[str, str], settings: dict[str, str], expected: str
+) -> None:
+    found = yielding.outcome({"a": RESTARTED, "b": other}, settings)
+    assert found.startswith(expected) and bool(found) == bool(expected)
 
 
 def test_the_wait_outlasts_the_slowest_election_that_was_measured() -> None:
