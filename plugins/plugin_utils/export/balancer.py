@@ -231,6 +231,8 @@ def _haproxy(host: Host, notes: list[Note]) -> tuple[dict[str, Any], dict[int, s
             )
         if section["name"] in ("statistics", "stats") and section["binds"]:
             found["cluster_port_haproxy_statistics"] = section["binds"][0]["port"]
+        if section["name"] == "health" and section["binds"]:
+            found["cluster_port_haproxy_health"] = section["binds"][0]["port"]
     if not ports:
         notes.append(
             Note(AREA, "decide", "haproxy", "no section asks Patroni's REST API who leads; the role's own ports apply")

@@ -16,6 +16,7 @@ from ansible_collections.holdfast.persistence.plugins.plugin_utils.templates imp
 from .conftest import ROOT, render
 
 CHANGED: dict[str, Any] = {
+    "cluster_port_haproxy_health": 5108,
     "cluster_port_haproxy_read_only": 5101,
     "cluster_port_pgbouncer": 6532,
     "cluster_vip": "192.0.2.10",
