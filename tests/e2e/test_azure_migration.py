@@ -109,7 +109,7 @@ def test_interrupted_migration_resumes(
     reading = {**account[ids], "mapping": mapping, "folder": str(tmp_path), "part": 20}
     writing = server.arguments("target", tmp_path, "azure", mapping=mapping, batch=20)
     generator = seeded_random()
-    kill_repeatedly("akka_azure_migrate", reading, generator)
+    kill_repeatedly("_akka_azure_migrate", reading, generator)
     result = run_module("_akka_azure_migrate", reading)
     kill_repeatedly("akka_import", writing, generator)
     run_module("akka_import", writing)
