@@ -73,6 +73,12 @@ def test_leader_is_not_on_the_host_of_the_primary(lab: Lab) -> None:
     assert of_etcd != [of_patroni]
 
 
+def test_listens_only_on_the_cluster_address_and_loopback(lab: Lab, node: str) -> None:
+    sockets = {line.split()[3] for line in lab.hosts[node].check_output("ss -Htln").splitlines()}
+    expected = {"127.0.0.1:2379", f"{lab.addresses[node]}:2379", f"{lab.addresses[node]}:2380"}
+    assert {socket for socket in sockets if socket.endswith((":2379", ":2380"))} == expected
+
+
 def test_nobody_reads_without_a_user(lab: Lab, node: str) -> None:
     refused = etcdctl(lab, node, "get / --prefix --keys-only", user="")
     assert refused.rc != 0
@@ -82,9 +88,10 @@ def test_nobody_reads_without_a_user(lab: Lab, node: str) -> None:
 def test_patronis_user_reads_its_own_cluster_only(lab: Lab) -> None:
     leader = etcdctl(lab, "node1", f"get /service/{lab.cluster}/leader --print-value-only", "patroni", "etcd_patroni")
     assert leader.stdout.strip() == lab.leader()
-    refused = etcdctl(lab, "node1", "get /service/other/leader", "patroni", "etcd_patroni")
-    assert refused.rc != 0
-    assert "permission denied" in refused.stderr
+    for command in ("get /service/other/leader", "put /service/other/leader node1"):
+        refused = etcdctl(lab, "node1", command, "patroni", "etcd_patroni")
+        assert refused.rc != 0
+        assert "permission denied" in refused.stderr
     users = etcdctl(lab, "node1", "user list", "patroni", "etcd_patroni")
     assert users.rc != 0
     assert "permission denied" in users.stderr

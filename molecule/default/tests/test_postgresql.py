@@ -127,6 +127,17 @@ def test_patroni_changes_nothing_without_its_password(lab: Lab, node: str) -> No
     assert lab.hosts[node].check_output("python3 -c %s", EMPTY_CHANGE).split() == ["401", "401", "411"]
 
 
+def test_patroni_rejects_changes_from_other_addresses(lab: Lab) -> None:
+    script = (
+        f"import http.client, ssl; context = ssl.create_default_context(cafile='{TLS}/ca.crt'); "
+        f"context.load_cert_chain('{TLS}/backup.pem'); "
+        f"link = http.client.HTTPSConnection('{lab.addresses['node1']}', 8008, context=context, timeout=30); "
+        "link.request('PATCH', '/config'); print(link.getresponse().status)"
+    )
+    # Patroni checks the address before the password, so an allowed address would get 401.
+    assert lab.backup.check_output("python3 -c %s", script) == "403"
+
+
 def test_no_other_service_reads_patronis_password(lab: Lab, node: str) -> None:
     host = lab.hosts[node]
     search = "grep --recursive --devices=skip --files-with-matches --fixed-strings -e %s /etc /usr/local/lib/holdfast"
@@ -202,6 +213,12 @@ def temporary_user(lab: Lab) -> Any:
     lab.sql(f"CREATE ROLE {name} LOGIN PASSWORD '{password}'")
     yield name, password
     lab.sql(f"DROP ROLE {name}")
+
+
+def test_password_lookup_hides_privileged_users(lab: Lab) -> None:
+    users = "ARRAY['orderuser', 'postgres', 'replicator', 'rewinder', 'dumper', 'pgbouncer']"
+    assert lab.sql(f"SELECT username FROM unnest({users}) AS wanted, pgbouncer.get_auth(wanted)") == "orderuser"
+    assert lab.sql("SELECT has_table_privilege('pgbouncer', 'pg_authid', 'SELECT')") == "f"
 
 
 def test_pgbouncer_honours_the_expiry_of_passwords(lab: Lab, temporary_user: tuple[str, str]) -> None:

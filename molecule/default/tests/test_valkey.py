@@ -158,6 +158,8 @@ def test_replication_user_may_only_replicate(lab: Lab) -> None:
         assert connection.ping()
         with pytest.raises(valkey.exceptions.NoPermissionError):
             connection.get("anything")
+        with pytest.raises(valkey.exceptions.NoPermissionError):
+            connection.set("anything", "value")
 
 
 def value_of(number: int) -> str:

@@ -118,6 +118,60 @@ def test_firewall_and_packages_do_not_depend_on_the_order_of_hosts(order: list[s
     assert plan(groups=groups, host_firewall=True)["host"] == plan(host_firewall=True)["host"]
 
 
+def test_firewall_admits_each_source_only_to_its_ports() -> None:
+    host = plan(
+        groups={**plans.GROUPS, "monitoring": ["db1"]},
+        cluster_vip="192.0.2.100",
+        host_firewall=True,
+        host_firewall_clients=["198.51.100.1"],
+        host_firewall_management=["198.51.100.2"],
+        host_firewall_open=[{"port": 8008, "networks": ["198.51.100.3"]}],
+        monitoring_scrapers=["198.51.100.4"],
+    )["host"]
+    rules = [*host["accepted"], *host["accepted_by_firewall"]]
+
+    def ports(source: str) -> set[int]:
+        found = re.findall(r"saddr \{ (.*) \} tcp dport \{ (.*) \}", "\n".join(rules))
+        return {int(port) for sources, listed in found if source in sources.split(", ") for port in listed.split(", ")}
+
+    clients = {5000, 5001, 5002, 5008, 6432, 7001, 7002}
+    assert all(rule.startswith("ip saddr ") for rule in rules)
+    assert ports("198.51.100.1") == clients
+    assert ports("198.51.100.2") == {22, 9090, 9093}
+    assert ports("198.51.100.3") == {8008}
+    assert ports("198.51.100.4") == {2379, 7000, 8008, 9100, 9187, 27001, 27002}
+    assert ports(plans.ADDRESSES["shop1"]) == clients | {5432, 7000}
+    assert [rule for rule in rules if "vrrp" in rule] == ["ip saddr { 192.0.2.1, 192.0.2.2 } meta l4proto vrrp accept"]
+    assert host["dropped"] == [
+        "tcp dport { 2379, 2380, 8008, 8432, 15432, 17001, 17002 } drop",
+        "meta l4proto vrrp drop",
+    ]
+
+
+def test_pg_hba_admits_each_user_only_from_its_networks() -> None:
+    rules = plan(
+        groups={**plans.GROUPS, "postgresql": ["db1"], "balancer": ["db2"]},
+        patroni_application_networks=["198.51.100.0/24"],
+        patroni_replication_networks=["203.0.113.0/24"],
+    )["patroni"]["hba_rules"]
+    named, trusted = "scram-sha-256 clientcert=verify-full", "scram-sha-256 clientcert=verify-ca"
+    # The order matters, because the first matching line decides.
+    assert [rule for rule in rules if not rule.startswith("local ")] == [
+        f"hostssl replication replicator 127.0.0.1/32 {named}",
+        f"hostssl replication replicator ::1/128 {named}",
+        f"hostssl replication replicator 192.0.2.1/32 {named}",
+        f"hostssl postgres rewinder 192.0.2.1/32 {named}",
+        f"hostssl replication replicator 203.0.113.0/24 {trusted}",
+        f"hostssl postgres rewinder 203.0.113.0/24 {trusted}",
+        f"hostssl all dumper 192.0.2.4/32 {named}",
+        f"hostssl all restorer 192.0.2.4/32 {trusted}",
+        "host all postgres,replicator,rewinder,dumper,restorer all reject",
+        "host replication all all reject",
+        f"hostssl all all 192.0.2.2/32 {trusted}",
+        f"hostssl all all 198.51.100.0/24 {trusted}",
+    ]
+
+
 def test_valkey_announces_a_name_in_its_certificate() -> None:
     (certificate,) = (one for one in plan()["tls"]["certificates"] if one["service"] == "valkey")
     announced = re.findall(r"^cluster-announce-(?:ip|hostname) (.+)$", plans.render("valkey/valkey.conf"), re.MULTILINE)
