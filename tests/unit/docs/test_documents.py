@@ -3,18 +3,24 @@
 
 from __future__ import annotations
 
+import ast
 import re
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 import rooms
 import yaml
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.preflight.validation import RULE_NAMES
+from faults.catalogue import FAULTS
 
 ROOT = Path(__file__).resolve().parents[3]
 ROLES = sorted(path.parts[-3] for path in ROOT.glob("roles/*/meta/argument_specs.yml"))
 DOCUMENTS = sorted([*ROOT.glob("*.md"), *(ROOT / "docs").rglob("*.md")])
 NAMED = [pytest.param(path, id=str(path.relative_to(ROOT))) for path in DOCUMENTS if path.name != "CHANGELOG.md"]
+# Deliberately loose, so that a malformed ID is reported instead of ignored.
+TEST_ID = re.compile(r"`([^`\s]*(?:\.py::|::test_)[^`\n]*)`")
+FAULT_TEST = "e2e/test_faults.py::test_fault"
 
 
 def anchors(path: Path) -> set[str]:
@@ -143,3 +149,48 @@ def test_variables_in_documents_exist(document: Path, known: set[str]) -> None:
 def words(path: Path) -> set[str]:
     """Return the identifiers in a source file."""
     return set(re.findall(r"\b[a-z]\w+\b", path.read_text(encoding="utf-8")))
+
+
+def is_test(name: str) -> bool:
+    """Return whether an ID names an existing test. Only the fault test may have a parameter."""
+    if name in {f"{FAULT_TEST}[{fault.name}]" for fault in FAULTS}:
+        name = FAULT_TEST
+    file, _colons, function = name.partition("::")
+    path = ROOT / f"tests/{file}".replace("tests/molecule/", "molecule/default/tests/")
+    nodes = ast.parse(path.read_text(encoding="utf-8")).body if path.is_file() else []
+    return function.startswith("test_") and function in {n.name for n in nodes if isinstance(n, ast.FunctionDef)}
+
+
+def untested(text: str) -> Iterator[str]:
+    """Yield each unknown test ID, and the first cell of each table row that names no test."""
+    yield from (name for name in sorted(set(TEST_ID.findall(text))) if not is_test(name))
+    for table in re.finditer(r"(?:^\|.*\n?)+", text, re.MULTILINE):
+        header, _rule, *rows = [[cell.strip() for cell in line.split("|")[1:]] for line in table[0].splitlines()]
+        paragraph = text[: table.start()].rstrip().rpartition("\n\n")[2]
+        shared = paragraph.partition("Every row is tested by")[2]
+        for row in rows:
+            if not TEST_ID.search(dict(zip(header, row, strict=True)).get("test", shared)):
+                yield row[0]
+
+
+@pytest.mark.parametrize("page", ["guarantees.md", "security.md"])
+def test_every_promise_names_an_existing_test(page: str) -> None:
+    text = (ROOT / "docs" / page).read_text(encoding="utf-8")
+    assert "\n| promise |" in text
+    assert list(untested(text)) == []
+
+
+@pytest.mark.parametrize(
+    ("column", "cell", "reported"),
+    [
+        ("test", f"{FAULT_TEST}[power loss]", []),
+        ("test", f"{FAULT_TEST}[flood]", [f"{FAULT_TEST}[flood]"]),
+        ("test", f"{FAULT_TEST}_renamed", [f"{FAULT_TEST}_renamed"]),
+        ("test", "e2e/test_missing.py::test_fault", ["e2e/test_missing.py::test_fault"]),
+        ("test", "e2e/test_faults.py::output", ["e2e/test_faults.py::output"]),
+        ("test", "make faults", ["No data loss"]),
+        ("notes", FAULT_TEST, ["No data loss"]),
+    ],
+)
+def test_untested_promise_is_reported(column: str, cell: str, reported: list[str]) -> None:
+    assert list(untested(f"| promise | {column} |\n|---|---|\n| No data loss | `{cell}` |\n")) == reported
