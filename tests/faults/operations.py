@@ -222,12 +222,13 @@ def rolling_restart(lab: Lab) -> Wound:
 
 def rolling_update(lab: Lab) -> Wound:
     """Let update.yml restart PostgreSQL for a setting and kill the primary when the first replica is done; the next run continues."""
-    more = ("--tags", "patroni", "--extra-vars", json.dumps({"patroni_max_connections": 210, "update_packages": False}))
-    less = ("--tags", "patroni", "--extra-vars", json.dumps({"update_packages": False}))
+    more = ("--tags", "patroni", "--extra-vars", json.dumps({"patroni_max_connections": 210}))
+    less = ("--tags", "patroni")
+    restart_only = ("--extra-vars", json.dumps({"update_packages": False}))
     finish("site", *more)
     leader = lab.primary()
     first = {machine.name: machine.postmaster() for machine in lab.others(leader)}
-    work = playbook("update", *more)
+    work = playbook("update", *more, *restart_only)
 
     def restarted() -> bool:
         return any(lab.machines[name].postmaster() not in (0, process) for name, process in first.items())
@@ -239,9 +240,9 @@ def rolling_update(lab: Lab) -> Wound:
     def heal() -> None:
         work.end()
         await_true(lambda: lab.sickness(spread=False), 120)
-        finish("update", *more)
+        finish("update", *more, *restart_only)
         finish("site", *less)
-        finish("update", *less)
+        finish("update", *less, *restart_only)
 
     return Wound(wound.target, lambda: wound.happened() or ("" if under_way else "it had ended"), heal, begun)
 
