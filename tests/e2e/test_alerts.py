@@ -5,12 +5,15 @@ from __future__ import annotations
 
 import pytest
 from faults import alerts
-from faults.catalogue import FAULTS, Fault
+from faults.catalogue import FAULTS
 from harness.lab import Lab
 from harness.snapshots import MONITORED
 
+# Configuring the webhook suppresses many alerts for six minutes. A batch uses that time for the faults whose alerts still fire.
+BATCHES = 6
+
 
 @pytest.mark.snapshot(MONITORED)
-@pytest.mark.parametrize("fault", FAULTS, ids=lambda fault: fault.name)
-def test_fault_raises_its_alert(lab: Lab, fault: Fault) -> None:
-    assert alerts.run(lab.fault_targets(), [fault]) == 0
+@pytest.mark.parametrize("batch", range(BATCHES), ids=lambda batch: f"batch {batch + 1}")
+def test_fault_raises_its_alert(lab: Lab, batch: int) -> None:
+    assert alerts.run(lab.fault_targets(), FAULTS[batch::BATCHES]) == 0

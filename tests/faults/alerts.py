@@ -120,19 +120,19 @@ class Watched:
 
 
 def run(lab: Lab, faults: Sequence[Fault]) -> int:
-    """Strike the faults, and keep what each one raised. Returns the number of problems. Raises LabError."""
+    """Inject the faults, record their alerts, and return the number of problems. Leaves the webhook configured. Raises LabError."""
     prometheus, problems = Prometheus(lab), 0
     with webhook(lab.clients) as (url, received):
         finish("site", "--tags", "monitoring", "--extra-vars", json.dumps({"monitoring_webhooks": [url]}))
-        try:
-            watched = Watched(lab, prometheus, received)
-            for fault in watched.in_turn(faults):
-                received.clear()
-                seen = watched.attempt(fault)
-                write({**read(), fault.name: seen})
-                found = signs.problems(fault.name, seen)
-                print(time.strftime("%T"), signs.row(fault.name, seen), *found, flush=True)
-                problems += len(found)
-        finally:
-            finish("site", "--tags", "monitoring")
+        # A short run can end before it is scraped, and would then suppress the alert of a fault that has already begun.
+        scraped = "max_over_time(holdfast_operation_running[30s])"
+        await_true(lambda: "" if prometheus.series(scraped) else "Prometheus has not recorded site.yml", 90, pause=1)
+        watched = Watched(lab, prometheus, received)
+        for fault in watched.in_turn(faults):
+            received.clear()
+            seen = watched.attempt(fault)
+            write({**read(), fault.name: seen})
+            found = signs.problems(fault.name, seen)
+            print(time.strftime("%T"), signs.row(fault.name, seen), *found, flush=True)
+            problems += len(found)
     return problems
