@@ -4,6 +4,8 @@
 from __future__ import annotations
 
 import os
+from dataclasses import replace
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -11,6 +13,7 @@ from faults import campaign
 from faults.catalogue import FAULTS
 from harness import artifacts
 from harness.lab import Lab
+from harness.snapshots import INSTALLED
 
 BY_NAME = {fault.name: fault for fault in FAULTS}
 # About five minutes, with at least one fault for every component. test_power_cuts.py has the power loss.
@@ -22,6 +25,10 @@ CI_FAULTS = (
 )
 SEEDS = campaign.seeds_of(os.environ.get("HOLDFAST_SEEDS", "1-100"))
 SEEDS_PER_TEST = 10
+# This uses the images of INSTALLED but is not equal to it, so other tests never get hosts that hold the campaign's data.
+CAMPAIGN = replace(INSTALLED, ready=partial(INSTALLED.ready))
+# These faults reconfigure nothing and take no host down, so the next fault can use the same hosts.
+TRANSIENT = {fault.name for fault in FAULTS if fault.chance and not fault.crowding}
 
 
 @pytest.fixture
@@ -35,7 +42,10 @@ def test_one_fault_of_each_kind(lab: Lab, output: Path) -> None:
     assert campaign.fixed(lab.fault_targets(), [BY_NAME[name] for name in CI_FAULTS], output) == 0
 
 
-@pytest.mark.parametrize("name", BY_NAME)
+@pytest.mark.snapshot(CAMPAIGN)
+@pytest.mark.parametrize(
+    "name", [pytest.param(name, marks=[pytest.mark.nondestructive] if name in TRANSIENT else []) for name in BY_NAME]
+)
 def test_fault(lab: Lab, name: str, output: Path) -> None:
     assert campaign.fixed(lab.fault_targets(), [BY_NAME[name]], output) == 0
 
