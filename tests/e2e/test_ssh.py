@@ -62,7 +62,7 @@ LAB_VALUES = {
     "orders_b": "orderuser",
     "public.items": "public.sample_rows",
 }
-REJECTIONS = re.compile(r"Nothing (was|is) (changed|done|backed|restored|written)|no host was changed|there is no ")
+REJECTIONS = re.compile(r"Nothing (was|is) (changed|done|backed|restored|written)|[Nn]o host was changed|there is no ")
 COMMANDS = list({(one.playbook, one.options): one for one in documented.commands()}.values())
 
 
@@ -277,6 +277,8 @@ def test_documented_command_in_check_mode(operator: Operator, command: documente
     variables = {name: lab_value(value) for name, value in command.variables.items()}
     tags = [word for tag in command.tags for word in ("--tags", tag)]
     done = operator.attempt(command.playbook, "--check", *tags, "--extra-vars", json.dumps(variables))
+    # An unreachable host is also reported with "Nothing was changed".
+    assert "Cannot connect to" not in done.failures
     assert done.returncode == 0 or REJECTIONS.search(done.failures), done.failures
 
 
