@@ -63,7 +63,8 @@ LAB_VALUES = {
     "public.items": "public.sample_rows",
 }
 REJECTIONS = re.compile(r"Nothing (was|is) (changed|done|backed|restored|written)|[Nn]o host was changed|there is no ")
-COMMANDS = list({(one.playbook, one.options): one for one in documented.commands()}.values())
+# Only tags and variables are passed on, so commands that differ in other options are the same test.
+COMMANDS = list({(one.playbook, one.tags, repr(one.variables)): one for one in documented.commands()}.values())
 
 
 class Operator:
@@ -190,10 +191,8 @@ def lab_value(value: Any) -> Any:
     return LAB_VALUES.get(value, value) if isinstance(value, str) else value
 
 
-@pytest.mark.snapshot(SSH_BARE)
+@pytest.mark.nondestructive
 def test_installation_is_idempotent_and_healthy(operator: Operator) -> None:
-    operator.play("site")
-    operator.write_credentials()
     # A direct connection bypasses the balancers, so both pg_hba.conf and the firewall must allow it.
     with operator.lab.connect(operator.lab.addresses["node1"], POSTGRESQL_PORT) as connection:
         assert connection.execute("SELECT 1").fetchone() == (1,)
@@ -210,10 +209,12 @@ def test_status_without_pipelining(operator: Operator) -> None:
 
 
 @pytest.mark.parametrize("case", ANSIBLE_SETTINGS)
+@pytest.mark.nondestructive
 def test_ansible_settings_cause_no_drift(operator: Operator, case: str) -> None:
     config = operator.home / "custom.cfg"
     config.write_text("\n".join([(operator.home / "ansible.cfg").read_text().strip(), *ANSIBLE_SETTINGS[case], ""]))
     cache = operator.home / "facts"
+    shutil.rmtree(cache, ignore_errors=True)
     cache.mkdir()
     for host in operator.lab.all_hosts:
         # Stale facts, as another project would have cached them before the host was upgraded.
@@ -224,6 +225,7 @@ def test_ansible_settings_cause_no_drift(operator: Operator, case: str) -> None:
 
 
 @pytest.mark.parametrize("options", [["--check"], []], ids=["check-mode", "run"])
+@pytest.mark.nondestructive
 def test_missing_secrets_directory_is_rejected(operator: Operator, options: list[str]) -> None:
     directory = operator.home / "clone"
     arguments = [*options, "--extra-vars", json.dumps({"cluster_secrets_dir": str(directory)})]
@@ -235,6 +237,7 @@ def test_missing_secrets_directory_is_rejected(operator: Operator, options: list
     assert operator.play("check").changes == {}
 
 
+@pytest.mark.nondestructive
 def test_missing_secret_is_rejected(operator: Operator) -> None:
     directory = operator.home / "copy"
     shutil.copytree(operator.home / "secrets", directory)
@@ -246,6 +249,7 @@ def test_missing_secret_is_rejected(operator: Operator) -> None:
     assert not (directory / "valkey_admin").exists()
 
 
+@pytest.mark.nondestructive
 def test_one_of_two_concurrent_runs_is_rejected(operator: Operator) -> None:
     with ThreadPoolExecutor(2) as pool:
         runs = list(pool.map(operator.attempt, ["site", "site"]))
