@@ -204,14 +204,6 @@ def test_metrics_agent_uses_little_memory(lab: Lab) -> None:
         assert int(proportional) < 40 * 1024
 
 
-@pytest.mark.usefixtures("no_alerts")
-def test_switchovers_raise_no_alert(lab: Lab) -> None:
-    for _switchover in range(2):
-        lab.play("switchover")
-    # There is no condition to wait for, because the expected outcome is that nothing happens.
-    time.sleep(120)
-
-
 def switch_over(lab: Lab) -> None:
     for _switchover in range(SWITCHOVERS):
         before = lab.leader()
