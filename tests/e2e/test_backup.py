@@ -306,6 +306,7 @@ def test_dump_to_a_full_disk_fails_and_leaves_nothing(lab: Lab, mebibytes: int, 
     backups.run(lab, *dump)
 
 
+@pytest.mark.nondestructive
 def test_schedule_is_validated_and_then_replaced(lab: Lab) -> None:
     def timers() -> set[str]:
         return {entry["name"] for entry in backups.run(lab, "status")}

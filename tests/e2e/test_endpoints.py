@@ -70,6 +70,7 @@ def assert_actor_cluster_loses_no_event(directory: Path, database: str) -> None:
     assert reports[-1]["lost"] == 0
 
 
+@pytest.mark.nondestructive
 def test_lab_second_run_changes_nothing(lab: Lab) -> None:
     assert lab.play("site", WITH_APPLICATIONS).changes == {}
     assert lab.play("endpoints", WITH_APPLICATIONS).changes == {}
@@ -81,6 +82,7 @@ def test_lab_libpq(endpoints: Path, service: str) -> None:
     assert clients.psql(endpoints / "reports", service) == "reports"
 
 
+@pytest.mark.nondestructive
 def test_lab_python_node_and_java(endpoints: Path, tmp_path: Path) -> None:
     assert clients.python(endpoints / "reports") == ["reports", "kept"]
     assert clients.node(endpoints / "mails", tmp_path) == ["mails", "kept"]
@@ -109,6 +111,7 @@ def test_lab_actors_lose_no_event_during_a_switchover(lab: Lab, endpoints: Path)
 
 
 @pytest.mark.dotnet
+@pytest.mark.nondestructive
 def test_lab_stackexchange_redis(endpoints: Path) -> None:
     print(clients.stackexchange(endpoints / "orders", "cache"))
     print(clients.stackexchange(endpoints / "orders", "load", "--seconds", "10"))

@@ -94,6 +94,7 @@ def test_every_target_is_up_and_exporters_reach_their_servers(prometheus: Promet
     assert counts == expected
 
 
+@pytest.mark.nondestructive
 def test_every_panel_has_data(lab: Lab, prometheus: Prometheus) -> None:
     lab.backup.check_output("holdfast-backup now --engines valkey")
     assert eventually(lambda: prometheus.series("holdfast_backup_last_good_timestamp_seconds > 0"), bool)
@@ -184,10 +185,13 @@ def test_report_includes_trends_from_prometheus(lab: Lab, tmp_path: Path) -> Non
     assert eventually(missing_trends, lambda titles: not titles, 120) == []
 
 
+@pytest.mark.nondestructive
 def test_preflight_reports_an_unreachable_target(lab: Lab, monitoring_address: str) -> None:
     machine = lab.fault_targets().machines["node2"]
-    machine.network("iptables", "-I", "INPUT", "-s", monitoring_address, "-p", "tcp", "--dport", "9187", "-j", "DROP")
+    rule = ("INPUT", "-s", monitoring_address, "-p", "tcp", "--dport", "9187", "-j", "DROP")
+    machine.network("iptables", "-I", *rule)
     done = lab.play("preflight")
+    machine.network("iptables", "-D", *rule)
     output = " ".join((done.stdout + done.stderr).split())
     assert f"no way to node2 ({machine.address}) on port 9187: timed out" in output
 

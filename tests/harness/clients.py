@@ -76,7 +76,7 @@ def run(*command: str | Path, environment: Mapping[str, str] | None = None) -> s
 
 def python(directory: Path) -> list[str]:
     """Connect with SQLAlchemy and valkey-py."""
-    return run(INTERPRETER, "-c", PYTHON, environment={"PYTHONPATH": str(directory)}).split()
+    return run(INTERPRETER, "-B", "-c", PYTHON, environment={"PYTHONPATH": str(directory)}).split()
 
 
 def node(directory: Path, scratch: Path) -> list[str]:
