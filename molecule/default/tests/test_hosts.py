@@ -75,6 +75,7 @@ def test_only_private_keys_of_services_are_on_the_host(host: Host) -> None:
     )
     # Debian's package ssl-cert makes a key that nobody here uses.
     keys = set(found.split()) - {"/etc/ssl/private/ssl-cert-snakeoil.key"}
+    keys -= {f"/etc/ssh/ssh_host_{kind}_key" for kind in ("ecdsa", "ed25519", "rsa")}
     assert keys == {f"{TLS}/{name}" for name in CERTIFICATES}
 
 

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import datetime
 import json
+import os
 import subprocess
 from pathlib import Path
 from typing import Any
@@ -55,6 +56,7 @@ DOORS = [
 EXPORTERS = {9100, 9187, 27001, 27002}
 # tests/e2e/test_load_balancers.py covers this one.
 HEALTH = 5008
+SSH = 2222
 REPOSITORIES = 8432
 ON_BACKUP_HOSTS = {"backup", "dumper"}
 MANNERS = ["plain", "anonymous", "stranger", "application", "member"]
@@ -218,6 +220,8 @@ def test_repositories_do_nothing_for_who_shows_no_certificate(lab: Lab) -> None:
 
 def test_the_doors_are_all_there_are(lab: Lab) -> None:
     known = {port for port, _name, _protocol, _whom in DOORS} | {HEALTH} | (EXPORTERS if lab.monitored else set())
+    if os.environ.get("HOLDFAST_LAB_CONNECTION") == "ssh":
+        known.add(SSH)
     for name, host in lab.hosts.items():
         open_ports = set()
         for line in host.check_output("ss -Htln").splitlines():
