@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Run the tests that need no server under each supported ansible-core release that `make test` does not use.
 
+The newest release also deploys and verifies a cluster over SSH, and restores a database.
 Each release has a virtual environment in .cache/ansible-core, which is reused until its requirements change.
 The output of each part is saved alongside it. Select with -k, for example -k "2.22 and unit".
 """
@@ -9,15 +10,20 @@ from __future__ import annotations
 
 import os
 import re
+import secrets
 import shutil
 import subprocess
 import tempfile
 import zipfile
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 import yaml
 from ansible_releases import RELEASES, Release
+from harness import backups, playbook
+from harness.lab import Lab
+from harness.snapshots import BARE
 from interpreters import find_python
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -36,6 +42,7 @@ PARTS = {
 EXCLUDED = {"ansible", "ansible-core", "ansible-lint", "molecule", "molecule-plugins", "mypy", "ruff", "yamllint"}
 # Tests parse the output of the ansible.posix.json callback.
 TEST_COLLECTIONS = ("ansible.posix",)
+SSH_HOSTS = replace(BARE, name="ssh-hosts", environment={"HOLDFAST_LAB_CONNECTION": "ssh"})
 
 
 def requirements(release: Release) -> list[str]:
@@ -89,14 +96,50 @@ def venv(request: pytest.FixtureRequest) -> Path:
     return directory
 
 
-@pytest.mark.parametrize("part", PARTS)
-def test_release(venv: Path, part: str) -> None:
+def run_part(venv: Path, part: str, command: tuple[str, ...]) -> None:
+    """Run a command in a release's environment, and assert that it succeeds."""
     environment = {name: value for name, value in os.environ.items() if not name.startswith(("ANSIBLE_", "PYTEST_"))}
     environment |= {"ANSIBLE_CONFIG": str(ROOT / "ansible.cfg"), "PATH": f"{venv / 'bin'}:{os.environ['PATH']}"}
     log = CACHE / f"{venv.name}-{part}.log"
     with log.open("wb") as stream:
         result = subprocess.run(
-            PARTS[part], cwd=ROOT, env=environment, stdout=stream, stderr=subprocess.STDOUT, check=False
+            command, cwd=ROOT, env=environment, stdout=stream, stderr=subprocess.STDOUT, check=False
         )
     tail = "\n".join(log.read_text(encoding="utf-8", errors="replace").splitlines()[-TAIL_LINES:])
     assert result.returncode == 0, f"{tail}\nComplete output: {log}"
+
+
+@pytest.mark.parametrize("part", PARTS)
+def test_release(venv: Path, part: str) -> None:
+    run_part(venv, part, PARTS[part])
+
+
+@pytest.mark.snapshot(SSH_HOSTS)
+@pytest.mark.parametrize("venv", RELEASES[-1:], indirect=True, ids=lambda release: release.core)
+def test_molecule_scenario_and_restore_over_ssh_leak_no_secret(
+    venv: Path, lab: Lab, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The scenario's steps run without Molecule itself, because its Docker driver sets the connection of each host."""
+    monkeypatch.setattr(playbook, "BIN", venv / "bin")
+    runs = [lab.play("molecule/default/converge.yml", "--diff") for _run in range(2)]
+    assert runs[-1].changes == {}
+    # The verifier also searches files, process lists and journals for secrets.
+    run_part(venv, "verify", (*PYTEST, "molecule/default/tests"))
+
+    lab.sql("CREATE TABLE sample_rows AS SELECT generate_series(1, 1000) AS id", "orderdb")
+    backups.run(lab, *backups.job("logical", databases=["orderdb"], source="primary"))
+    # An extra variable overrides the generated password, so the test knows what to search for.
+    password = secrets.token_hex(20)
+    runs.append(
+        lab.play("restore_logical", restore_database="orderdb", restore_into="copy", __restorer_password=password)
+    )
+    assert lab.sql("SELECT count(*) FROM sample_rows", "copy") == "1000"
+
+    known = {path.name: lab.secret(path.name) for path in lab.secrets.glob("[!.]*") if path.is_file()}
+    known["restorer"] = password
+    logs = {f"playbook {number}": done.stdout + done.stderr for number, done in enumerate(runs, start=1)}
+    for name, host in lab.all_hosts.items():
+        logs[name] = host.check_output("journalctl --no-pager --output=cat")
+        assert "Invoked with" in logs[name]
+        assert host.run(f"grep -rl {password} /var/log /etc /root /home /tmp").stdout == ""
+    assert [(name, source) for name, value in known.items() for source, text in logs.items() if value in text] == []
