@@ -203,4 +203,4 @@ def test_module_restarts_reloads_and_reinitializes(lab: Lab, replica: Member, tm
     assert_streaming(lab, 60)
     rejected = Member(lab, lab.leader(), tmp_path).run(state="reinitialized")
     assert rejected["failed"]
-    assert "let another member lead first" in rejected["msg"]
+    assert "run switchover.yml first" in rejected["msg"]

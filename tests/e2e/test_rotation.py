@@ -38,7 +38,7 @@ def transitional_secrets(lab: Lab) -> list[Path]:
 
 
 def test_invalid_input_is_rejected_before_any_change(lab: Lab) -> None:
-    refused(lab, "allowed are begin, switch, finish", "rotate_certificates", rotate_certificates_ca="start")
+    refused(lab, "one of nothing, begin, switch, finish", "rotate_certificates", rotate_certificates_ca="start")
     refused(lab, "without --limit", "rotate_certificates", "--limit", "node1")
     refused(lab, "rotate_certificates_ca=begin first", "rotate_certificates", rotate_certificates_ca="switch")
     refused(lab, "rotate_certificates_ca=switch first", "rotate_certificates", rotate_certificates_ca="finish")

@@ -124,7 +124,7 @@ def test_pools_resume_after_an_interrupted_switchover(lab: Lab) -> None:
 def test_check_mode_reports_the_leader_and_changes_nothing(lab: Lab) -> None:
     before = lab.leader()
     done = lab.play("switchover", "--check")
-    assert f"{before} leads" in done.stdout
+    assert f"Switchover from {before} to " in done.stdout
     assert done.changes == {}
     assert lab.leader() == before
 

@@ -106,7 +106,10 @@ def test_unhealthy_member_stops_the_update_before_any_change(lab: Lab) -> None:
     lab.hosts[stopped].check_output("systemctl stop patroni")
     failures = lab.play("update", "--tags", "patroni", expect="failure").failures
     # The playbook queries the first host, which either reports the stopped member or is that member.
-    assert f"{stopped} is in state" in failures or f"{lab.addresses[stopped]}:8008/cluster: no answer" in failures
+    # The member's key in etcd can expire while the playbook waits.
+    assert re.search(
+        rf"{stopped} is (in state|not a member)|{lab.addresses[stopped]}:8008/cluster: no answer", failures
+    )
     after = processes(lab)
     for name, host in lab.hosts.items():
         assert SUFFIX not in host.check_output("dpkg-query --show postgresql-17 patroni")

@@ -180,7 +180,7 @@ def test_host_is_added_and_removed(lab: Lab) -> None:
 
 
 def test_removal_below_three_hosts_is_rejected(lab: Lab) -> None:
-    lab.play("remove_node", expect="failure", remove_node_host="node3")
+    assert "[valkey_primaries]" in lab.play("remove_node", expect="failure", remove_node_host="node3").failures
     assert len(nodes(lab)) == 6
 
 
