@@ -20,10 +20,11 @@ from harness.lab import Lab, eventually
 from harness.pgbench import Pgbench
 from harness.snapshots import create_hosts
 from harness.workload import refused, unchanged
-from testinfra.host import Host
 
 NODES = ["node1", "node2", "node3"]
 LIST = "patronictl -c /etc/patroni/config.yml list"
+# The rule that rejects an even number of etcd members.
+EVEN_ETCD = ["etcd_members"]
 
 
 def patroni_members(lab: Lab) -> list[str]:
@@ -38,15 +39,11 @@ def etcd_voters(lab: Lab) -> list[str]:
     return sorted(members)
 
 
-def backends(host: Host) -> set[str]:
+def backends(lab: Lab, host: str) -> set[str]:
     """Return the servers to which a host's HAProxy can route read-write connections."""
-    state = host.check_output("echo 'show servers state read_write_members' | socat - /run/haproxy/admin.sock || true")
-    if state.strip():
-        return {line.split()[3] for line in state.strip().splitlines()[2:]}
-    lines = host.check_output(
-        "grep -A99 '^backend read_write_members' /etc/haproxy/haproxy.cfg | grep -m9 '    server '"
-    )
-    return {line.split()[1] for line in lines.splitlines()}
+    return {row["svname"] for row in lab.haproxy_statistics(host) if row["pxname"] == "read_write_members"} - {
+        "BACKEND"
+    }
 
 
 def assert_streaming(lab: Lab, seconds: float = 0) -> None:
@@ -71,7 +68,15 @@ def test_unsafe_removal_or_replacement_is_rejected(lab: Lab) -> None:
     before = (patroni_members(lab), etcd_voters(lab))
     patroni = ("remove_node", "--tags", "patroni")
     refused(lab, "remove_node_host is 'node9'", "remove_node", remove_node_host="node9")
-    refused(lab, "1 more may be lost", "remove_node", remove_node_host="node3")
+    refused(lab, "[etcd_members]", "remove_node", remove_node_host="node3")
+    refused(
+        lab,
+        "1 more may be lost",
+        "remove_node",
+        "--tags=etcd",
+        remove_node_host="node3",
+        preflight_skip_rules=EVEN_ETCD,
+    )
     refused(
         lab, "patroni_synchronous_node_count", *patroni, remove_node_host=lab.leader(), patroni_synchronous_node_count=2
     )
@@ -91,17 +96,17 @@ def test_host_joins_every_tier_and_is_removed_while_primary(lab: Lab) -> None:
     assert_streaming(grown)
     assert etcd_voters(lab) == ["backup1", *NODES, "node4"]
     for name in ("node1", "node4"):
-        assert backends(grown.hosts[name]) == {*NODES, "node4"}
+        assert backends(grown, name) == {*NODES, "node4"}
     unchanged(grown)
     assert grown.play("check").changes == {}
 
     grown.play("switchover", switchover_candidate="node4")
     assert lab.leader() == "node4"
     with under_load(lab, "removed"):
-        grown.play("remove_node", remove_node_host="node4")
+        grown.play("remove_node", remove_node_host="node4", preflight_skip_rules=EVEN_ETCD)
     assert patroni_members(lab) == NODES
     assert etcd_voters(lab) == ["backup1", *NODES]
-    assert backends(lab.hosts["node1"]) == set(NODES)
+    assert backends(lab, "node1") == set(NODES)
     leftovers = f"ls -d /var/lib/etcd/lab /var/lib/postgresql/*/lab {TLS} 2> /dev/null || true"
     assert grown.hosts["node4"].check_output(leftovers) == ""
 
