@@ -69,9 +69,10 @@ def stores(lab: Lab, tmp_path: Path) -> Iterator[Path]:
     packages.require("npm=npm", "node=nodejs")
     with object_stores.running(object_stores.own_address(lab.addresses["node1"]), tmp_path) as running:
         lab.backup.check_output(f"cat > {CA} <<'END'\n{running.ca}END")
-        # site.yml would install rclone in the host tier.
-        lab.backup.check_output("apt-get -qq update && apt-get install --yes --no-install-recommends rclone")
-        lab.play("_site/schedule", "--limit", "backup1", backup_offsite=destinations(running))
+        # The S3 emulator's fixed key is too short for the preflight.
+        lab.play(
+            "site", "--tags=host,backup", backup_offsite=destinations(running), preflight_skip_rules=["weak_secret"]
+        )
         yield tmp_path
 
 
