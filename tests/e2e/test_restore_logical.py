@@ -96,6 +96,8 @@ def test_database_is_restored_to_a_time_from_a_physical_backup(lab: Lab) -> None
         return lab.play("restore_logical", restore_type="time", restore_target=target, **options).stdout
 
     backups.run(lab, "now", "--engines", "postgresql", "--type", "full")
+    # A time target must be in a later second than the end of the backup.
+    lab.sql("SELECT pg_sleep(1)")
     moment = lab.sql("INSERT INTO sales.lines VALUES (5001, 1); SELECT now()", "shop")
     lab.sql("SELECT pg_sleep(1); INSERT INTO sales.lines VALUES (5002, 1); SELECT pg_switch_wal()", "shop")
     restore(f"{moment}:00")

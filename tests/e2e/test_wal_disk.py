@@ -36,7 +36,9 @@ def test_wal_stays_on_its_disk_through_reinitialization_and_restore(lab: Lab) ->
     lab.play("backup", "--extra-vars", "backup_engines=postgresql", patroni_wal_dir=DISK)
     lab.sql("CREATE TABLE wal_disk AS SELECT 1 AS number", "orderdb")
     lab.sql("SELECT pg_switch_wal()")
-    assert set(lab.play("restore_postgresql", confirm_restore="lab", patroni_wal_dir=DISK).changes) == set(lab.hosts)
+    assert set(lab.play("restore_postgresql", confirm_restore="lab", patroni_wal_dir=DISK).changes) == set(
+        lab.all_hosts
+    )
     for name, host in lab.hosts.items():
         assert wal_directory(lab, name) == f"{DISK}/lab"
         (previous,) = host.check_output("ls -d /var/lib/postgresql/*/lab.before-*").split()
