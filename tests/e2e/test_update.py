@@ -78,12 +78,6 @@ def assert_no_failures(*runs: Pgbench) -> None:
         assert run.failed == 0
 
 
-def test_update_without_newer_packages_changes_nothing(lab: Lab) -> None:
-    before = processes(lab)
-    assert lab.play("update").changes == {}
-    assert processes(lab) == before
-
-
 def test_check_mode_reports_upgrades_and_restarts(lab: Lab) -> None:
     offer(lab)
     for host in lab.all_hosts.values():
@@ -142,7 +136,9 @@ def test_rolling_update_of_all_tiers_causes_no_errors(lab: Lab) -> None:
     lab.wait_for_replicas(0)
     assert pending_restarts(lab) == set()
     assert lab.etcd_members() == dict.fromkeys(lab.hosts, True)
+    updated = processes(lab)
     assert lab.play("update").changes == {}
+    assert processes(lab) == updated
     unchanged(lab)
 
 
