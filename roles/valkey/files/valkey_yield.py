@@ -34,6 +34,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.topolo
 # Lies among an instance's data from an orderly end to the next start. Neither a kill nor a power loss leaves it.
 MARK = "shut-down"
 NODES = "nodes.conf"
+PROTECTED = "cluster/nodes.conf"
 # Nothing tells this program of an election: it asks the replicas again after so long.
 POLL_SECONDS = 0.2
 ANSWER_SECONDS = 1.0
@@ -92,18 +93,18 @@ def trim_zeros(path: str) -> int:
     return size - end
 
 
-def protect_nodes_file(directory: str, name: str) -> None:
-    """Move nodes.conf to the subdirectory in name, leave a link to it, and make writes there synchronous. Raises OSError.
+def protect_nodes_file(directory: str) -> None:
+    """Move nodes.conf to its own directory, leave a link to it, and make writes there synchronous. Raises OSError.
 
     Valkey 8.1.1 often replaces the file without fsync (clusterBeforeSleep), so a power failure can destroy it. New files inherit
     the attribute from their directory, which therefore must not hold the data.
     """
-    link, path = os.path.join(directory, NODES), os.path.join(directory, name)
+    link, path = os.path.join(directory, NODES), os.path.join(directory, PROTECTED)
     os.makedirs(os.path.dirname(path), mode=0o750, exist_ok=True)
     if not os.path.islink(link):
         with contextlib.suppress(FileNotFoundError):
             os.replace(link, path)
-        os.symlink(name, link)
+        os.symlink(PROTECTED, link)
         sync(directory)
     descriptor, flags = os.open(os.path.dirname(path), os.O_RDONLY), array.array("i", [0])
     try:
@@ -118,8 +119,7 @@ def protect_nodes_file(directory: str, name: str) -> None:
 
 def starting(settings: Mapping[str, str]) -> None:
     """Return when the server may start. Raises OSError."""
-    if os.path.dirname(name := settings.get("cluster-config-file", NODES)):
-        protect_nodes_file(settings["dir"], name)
+    protect_nodes_file(settings["dir"])
     for path in glob.glob(os.path.join(settings["dir"], "*", "*.incr.aof")):
         if removed := trim_zeros(path):
             print(f"Removed {removed} zero bytes from the end of {path}.", flush=True)

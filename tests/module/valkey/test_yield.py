@@ -86,7 +86,7 @@ def test_server_keeps_its_identity_when_nodes_conf_moves(servers: ValkeyServers)
     for _start in range(2):
         servers.kill(port)
         with (directory / "valkey.conf").open("a") as stream:
-            stream.write("cluster-config-file cluster/nodes.conf\nappendfsync always\n")
+            stream.write("appendfsync always\n")
         step(servers, port, "starting")
         servers.start(port)
         servers.wait(port)

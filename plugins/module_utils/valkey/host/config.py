@@ -290,8 +290,8 @@ def make_plan(
     A setting that left the file keeps the value it had taken until a restart: no command gives a default back.
     """
     differing = {name: value for name, value in requested.items() if name in live and not same(name, value, live[name])}
-    # valkey-yield moves this file at the next start, and that is no reason to restart a server.
-    if (live.get("cluster-config-file"), differing.get("cluster-config-file")) == ("nodes.conf", "cluster/nodes.conf"):
+    # The unit passes the target of the link that valkey-yield creates.
+    if (differing.get("cluster-config-file"), live.get("cluster-config-file")) == ("nodes.conf", "cluster/nodes.conf"):
         del differing["cluster-config-file"]
     in_effect = {name for name, value in on_disk.items() if name in live and same(name, value, live[name])}
     removed = {name for name in {*in_effect, *removed_before} if name not in requested}

@@ -227,4 +227,4 @@ def test_acl_is_shown_without_hashes_and_compared_by_user():
 @pytest.mark.parametrize(("path", "restart"), [("cluster/nodes.conf", ()), ("other.conf", ("cluster-config-file",))])
 def test_moving_nodes_conf_to_its_directory_needs_no_restart(path, restart):
     old = {"cluster-config-file": "nodes.conf"}
-    assert config.make_plan({"cluster-config-file": path}, old, old) == config.Plan({}, restart)
+    assert config.make_plan(old, {"cluster-config-file": path}, old) == config.Plan({}, restart)
