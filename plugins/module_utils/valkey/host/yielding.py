@@ -45,9 +45,12 @@ def outcome(replicas: Mapping[str, Mapping[str, str]], settings: Mapping[str, st
     (clusterHandleReplicaFailover in Valkey 8.1).
     """
     for endpoint, info in replicas.items():
-        if info.get("role") == "master":
+        if info.get("role") == "master" and info["second_repl_offset"] != "-1":
             return f"The replica {endpoint} has been promoted, and this server will follow it."
-    restarted = all(info.get("master_link_down_since_seconds") == "-1" for info in replicas.values())
+    # A replica reports the role master while it loads its data, but only a promotion sets the second offset.
+    restarted = all(
+        info.get("role") == "master" or info.get("master_link_down_since_seconds") == "-1" for info in replicas.values()
+    )
     if restarted and "0" not in (settings.get(f"cluster-{word}-validity-factor") for word in ("replica", "slave")):
         return "Every replica has restarted too and cannot be elected. The server starts with the data that it has."
     return ""
