@@ -37,7 +37,7 @@
         name: restorer
         password: "{{ __restorer_password }}"
         role_attr_flags: LOGIN,SUPERUSER
-        expires: "{{ '%Y-%m-%d %H:%M:%S+00' | strftime(now(utc=true).strftime('%s') | int + 86400, utc=true) }}"
+        expires: "{{ '%Y-%m-%d %H:%M:%S+00' | strftime(now().timestamp() | int + 86400, utc=true) }}"
       no_log: true
       when:
         - __restorer == 'present' and not ansible_check_mode

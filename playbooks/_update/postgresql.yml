@@ -16,7 +16,9 @@
 - name: Switch to an updated replica while the pools wait
   ansible.builtin.import_playbook: ../switchover.yml
   tags: [patroni]
-  when: hostvars[groups['postgresql'] | first].__patroni_update_steps | default([]) | selectattr('leads') | list | length > 0
+  when:
+    - groups['postgresql'] | default([]) | length > 0
+    - hostvars[groups['postgresql'] | first].__patroni_update_steps | default([]) | selectattr('leads') | list | length > 0
 
 - name: Update the old primary
   hosts: postgresql

@@ -41,7 +41,7 @@ def backup(lab: Lab) -> dict[str, Any]:
 def test_restore_requires_confirmation_and_an_empty_cluster(lab: Lab, backup: dict[str, Any]) -> None:
     before = key_count(lab)
     assert "confirm_restore" in lab.play("restore_valkey", expect="failure", restore_label=backup["label"]).stdout
-    assert "an empty cluster" in lab.play("restore_valkey", expect="failure", confirm_restore=lab.cluster).failures
+    assert "restore_existing" in lab.play("restore_valkey", expect="failure", confirm_restore=lab.cluster).failures
     assert key_count(lab) == before
 
 

@@ -241,7 +241,7 @@ class Restoring:
         if keys and self.desired.existing == restore.REFUSE:
             raise Refusal(
                 f"the cluster holds {keys} keys",
-                "Nothing was changed. Restore into an empty cluster, or say what to do with these keys: existing replace or flush",
+                "Nothing was changed. Restore into an empty cluster, or set existing (restore_existing) to replace or flush",
             )
         state = State(found.label, tuple(sorted(members)), self.desired.existing if keys else restore.REFUSE)
         return state, found.manifest, view
