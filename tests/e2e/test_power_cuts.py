@@ -124,6 +124,9 @@ def test_cut_of_all_hosts(lab: Lab) -> None:
 def test_cut_of_all_hosts_with_default_settings(lab: Lab) -> None:
     """Valkey may lose its last writes, but must start without help."""
     cut_under_load(lab, lab.all_hosts, 3)
+    journal = "\n".join(host.check_output("journalctl --unit='valkey-server@*'") for host in lab.hosts.values())
+    print(*(line for line in journal.splitlines() if "Its start waits" in line or "server starts" in line), sep="\n")
+    assert journal.count("cannot be elected") == len(lab.hosts)
 
 
 @pytest.mark.usefixtures("durable_valkey")
