@@ -36,7 +36,6 @@ CONFIRMATIONS = {"WAITAOF 1 1": [1, 1], "WAIT 1": 1}
 PLAYBOOKS: dict[str, tuple[dict[str, Any], tuple[int, int]]] = {
     "backup": ({}, (7, 14)),
     "rotate_certificates": ({}, (10, 25)),
-    "rotate_passwords": ({}, (10, 30)),
     "restore_postgresql": ({"confirm_restore": "lab"}, (20, 40)),
 }
 
@@ -171,6 +170,17 @@ def test_cut_during_playbook(lab: Lab, name: str) -> None:
         wait_until_healthy(lab)
     lab.play(name, **variables)
     assert lab.sql("TABLE marks") == "kept"
+    assert_files_are_intact(lab)
+
+
+def test_cut_during_password_rotation(lab: Lab) -> None:
+    """Patroni's files have the new passwords and PostgreSQL has the old ones, so replicas cannot connect until the next run."""
+    print(lab.interrupt(0, "rotate_passwords", after="Write the files of PgBouncer"))
+    blackout(lab)
+    writable = "psql -XAtU postgres -c 'SELECT pg_is_in_recovery()' | grep -x f"
+    assert eventually(lambda: any(host.run(writable).succeeded for host in lab.hosts.values()), bool, 120)
+    lab.play("rotate_passwords")
+    wait_until_healthy(lab)
     assert_files_are_intact(lab)
 
 
