@@ -128,7 +128,7 @@ def interrupt(words: Sequence[str], environment: Mapping[str, str], seconds: flo
     )
     assert process.stdout is not None
     output = b""
-    while after and f"PLAY [{after}]".encode() not in output and (more := os.read(process.stdout.fileno(), 1 << 16)):
+    while after and f" [{after}]".encode() not in output and (more := os.read(process.stdout.fileno(), 1 << 16)):
         output += more
     killed = False
     try:
