@@ -156,7 +156,7 @@ class Lab:
     def interrupt(
         self, seconds: float, name: str | Path, /, *arguments: str | Path, after: str = "", **variables: Any
     ) -> Interrupted:
-        """Start a playbook and kill it that many seconds after it starts, or after the play named `after` starts.
+        """Start a playbook and kill it that many seconds after it starts, or after the play or task named `after` starts.
 
         Raises AssertionError if the playbook fails before it is killed.
         """
