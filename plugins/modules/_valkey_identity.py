@@ -191,10 +191,10 @@ def content(
     return me.id, identity.rebuilt(member, me)
 
 
-def write(folder: str, content: str) -> None:
-    """Write the file as the folder's owner has files; a damaged one stays beside it."""
-    path, owner = os.path.realpath(os.path.join(folder, FILE)), os.stat(folder)
-    with rights_of(folder):
+def write(directory: str, content: str) -> None:
+    """Write the file as the directory's owner has files; a damaged one stays beside it."""
+    path, owner = os.path.realpath(os.path.join(directory, FILE)), os.stat(directory)
+    with rights_of(directory):
         if os.path.exists(path):
             os.replace(path, f"{path}.damaged-{time.strftime('%Y%m%dT%H%M%SZ', time.gmtime())}")
         replace_file(path, content, mode=0o640, uid=owner.st_uid, gid=owner.st_gid)

@@ -214,7 +214,9 @@ def test_ansible_settings_cause_no_drift(operator: Operator, case: str) -> None:
     config = operator.home / "custom.cfg"
     config.write_text("\n".join([(operator.home / "ansible.cfg").read_text().strip(), *ANSIBLE_SETTINGS[case], ""]))
     cache = operator.home / "facts"
-    shutil.rmtree(cache, ignore_errors=True)
+    # An earlier case may have used the same lab.
+    if cache.exists():
+        shutil.rmtree(cache)
     cache.mkdir()
     for host in operator.lab.all_hosts:
         # Stale facts, as another project would have cached them before the host was upgraded.

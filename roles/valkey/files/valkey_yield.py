@@ -102,6 +102,7 @@ def protect_nodes_file(directory: str) -> None:
     link, path = os.path.join(directory, NODES), os.path.join(directory, PROTECTED)
     os.makedirs(os.path.dirname(path), mode=0o750, exist_ok=True)
     if not os.path.islink(link):
+        # A new instance has no file yet, and an interrupted start may have moved it already.
         with contextlib.suppress(FileNotFoundError):
             os.replace(link, path)
         os.symlink(PROTECTED, link)

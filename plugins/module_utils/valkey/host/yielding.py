@@ -40,7 +40,7 @@ def successors(view: View) -> tuple[Node, ...]:
 def outcome(replicas: Mapping[str, Mapping[str, str]], settings: Mapping[str, str]) -> str:
     """Return why the wait is over, or an empty string if it is not.
 
-    replicas has the fields of each successor's INFO REPLICATION by endpoint, and no fields for one that does not answer.
+    replicas has the fields of each successor's INFO REPLICATION by endpoint, and none of them for one that does not answer.
     A replica that has not been connected since it started is too stale for an election, unless the validity factor is 0
     (clusterHandleReplicaFailover in Valkey 8.1).
     """
