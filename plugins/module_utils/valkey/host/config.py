@@ -239,6 +239,9 @@ def same(name: str, requested: str, live: str) -> bool:
     """Return whether two values of a setting mean the same to the server."""
     if name == "client-output-buffer-limit":
         return _limits(requested).items() <= _limits(live).items()
+    if name == "cluster-config-file":
+        # The unit passes the target of the link that valkey-yield creates.
+        return live in (requested, f"cluster/{requested}")
     if name == "notify-keyspace-events":
         return _events(requested) == _events(live)
     left, right = requested.split(), live.split()
@@ -290,9 +293,6 @@ def make_plan(
     A setting that left the file keeps the value it had taken until a restart: no command gives a default back.
     """
     differing = {name: value for name, value in requested.items() if name in live and not same(name, value, live[name])}
-    # The unit passes the target of the link that valkey-yield creates.
-    if (differing.get("cluster-config-file"), live.get("cluster-config-file")) == ("nodes.conf", "cluster/nodes.conf"):
-        del differing["cluster-config-file"]
     in_effect = {name for name, value in on_disk.items() if name in live and same(name, value, live[name])}
     removed = {name for name in {*in_effect, *removed_before} if name not in requested}
     never = {name for name in differing if name in NEVER_LIVE or _too_old(name, version)}
