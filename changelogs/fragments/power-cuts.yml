@@ -7,3 +7,5 @@ bugfixes:
     subdirectory ``cluster``, where writes are synchronous.
   - valkey_cluster, valkey_slots - an interrupted reshard is resumed even if a replica is still waiting for its full synchronization.
   - valkey role - after a power failure of all hosts, primaries no longer wait for an election that cannot happen.
+  - patroni role - the creation of a replica starts again after a power failure, and ``site.yml`` recovers from an interrupted bootstrap.
+    Both left a partial data directory that had to be deleted by hand.

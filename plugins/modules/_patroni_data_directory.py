@@ -16,7 +16,7 @@ author:
 description:
   - This module is private to the collection. It can change or be removed in any release.
   - Says whether O(path) is missing, empty, or holds data of the Patroni cluster O(cluster_name), and fails for anything else.
-    It changes nothing.
+    It changes nothing without O(undo_bootstrap).
   - Where Patroni already runs on this host (it answers at O(url)) the directory is its own business.
   - Else the system identifier is compared with that of the members at O(peers); where no member answers, the directory must have
     run under Patroni as O(cluster_name) before.
@@ -38,11 +38,21 @@ options:
     type: list
     elements: str
     default: []
+  undo_bootstrap:
+    description:
+      - Rename O(path) and O(wal_path) unless they are empty, and release Patroni's bootstrap lock.
+      - Use this only after RV(bootstrap_interrupted) was true.
+    type: bool
+    default: false
+  wal_path:
+    description: The WAL directory, if it is outside the data directory.
+    type: str
+    default: ""
 extends_documentation_fragment:
   - holdfast.persistence.patroni
 attributes:
   check_mode:
-    description: It only reads.
+    description: It reports whether it would change something.
     support: full
   diff_mode:
     description: There is nothing to show.
@@ -78,6 +88,11 @@ state:
   type: str
   returned: success
   sample: ours
+bootstrap_interrupted:
+  description: Whether Patroni began to create the cluster and cannot finish. RV(state) is then V(empty).
+  type: bool
+  returned: success
+  sample: false
 parent:
   description: Folder in which the directory lies, empty where that does not exist.
   type: str
@@ -102,10 +117,17 @@ certificates:
 
 import hashlib
 import os
+import time
 from urllib.parse import urlsplit
 
 from ansible.module_utils.basic import AnsibleModule
+from ansible.module_utils.common.yaml import yaml_load
 
+from ..module_utils.etcd.client import EtcdError
+from ..module_utils.etcd.keys import Entry, Keys
+from ..module_utils.files.content import read_text, sync
+from ..module_utils.files.rights import rights_of
+from ..module_utils.patroni.agent import CONFIG, LEADER, keys_of
 from ..module_utils.patroni.connection import argument_spec, client_of
 from ..module_utils.patroni.datadir import DataDirectory, evaluate
 from ..module_utils.patroni.rest import PatroniError, UntrustedError
@@ -114,6 +136,7 @@ from ..module_utils.tls.endpoints import Endpoint
 from ..module_utils.tls.tls_probe import presents_certificate
 
 CONTROL_BYTES = 8
+ENABLED = "/etc/systemd/system/multi-user.target.wants/patroni.service"
 
 
 def read_directory(path: str) -> DataDirectory:
@@ -180,6 +203,47 @@ def is_running(params: dict) -> bool:
     return True
 
 
+def abandoned_bootstrap(params: dict) -> Keys | None:
+    """Return Patroni's keys if the bootstrap lock is held although no member is creating the cluster. Raises EtcdError.
+
+    The lock is the key `initialize` with an empty value. It has no lease, and it gets the system identifier before the first leader
+    is elected (Patroni 4.0.7, bootstrap and post_bootstrap in ha.py), so no client has written to such a cluster.
+    """
+    # The role enables the unit once the member has run.
+    if os.path.lexists(ENABLED) or not os.path.exists(CONFIG) or is_running(params):
+        return None
+    config = yaml_load(read_text(CONFIG))
+    if (config.get("scope"), config.get("postgresql", {}).get("data_dir")) != (params["cluster_name"], params["path"]):
+        return None
+    keys = keys_of(config, 10)
+    if keys.get("initialize") != Entry("") or keys.get(LEADER):
+        return None
+    for url in params["peers"]:
+        try:
+            if client_of(params, url).get_state().get("state") != "stopped":
+                return None
+        except UntrustedError:
+            raise
+        except PatroniError:
+            continue
+    return keys
+
+
+def undo_bootstrap(module: AnsibleModule) -> None:
+    """Move the partial directories aside, then release the bootstrap lock. Raises OSError, EtcdError."""
+    suffix = time.strftime(".interrupted-%Y%m%dT%H%M%SZ", time.gmtime())
+    for path in map(os.path.realpath, filter(os.path.isdir, (module.params["wal_path"], module.params["path"]))):
+        if os.listdir(path):
+            with rights_of(os.path.dirname(path)):
+                os.rename(path, path + suffix)
+                sync(os.path.dirname(path))
+            module.warn(
+                f"The bootstrap of PostgreSQL was interrupted. Its files are now in {path}{suffix}, which you can delete."
+            )
+    if keys := abandoned_bootstrap(module.params):
+        keys.delete("initialize")
+
+
 def digest(paths: list[str]) -> str:
     """Return one digest of those files that exist."""
     # Release 0.2 wrote this value into config.yml. Another formula would reload every Patroni in an upgrade.
@@ -197,8 +261,9 @@ def run(params: dict) -> dict[str, object]:
         "system_identifier": directory.system_identifier,
         "certificates": digest([params["ca_cert"], params["client_cert"]]),
         "parent": parent if os.path.isdir(parent) else "",
+        "bootstrap_interrupted": abandoned_bootstrap(params) is not None,
     }
-    if directory.is_empty:
+    if directory.is_empty or result["bootstrap_interrupted"]:
         return {**result, "state": "empty"}
     if is_running(params):
         url = urlsplit(params["url"])
@@ -216,12 +281,18 @@ def main() -> None:
             cluster_name={"type": "str", "required": True},
             version={"type": "int", "required": True},
             peers={"type": "list", "elements": "str", "default": []},
+            undo_bootstrap={"type": "bool", "default": False},
+            wal_path={"type": "str", "default": ""},
         ),
         supports_check_mode=True,
     )
     try:
+        if module.params["undo_bootstrap"]:
+            if not module.check_mode:
+                undo_bootstrap(module)
+            module.exit_json(changed=True)
         module.exit_json(**run(module.params))
-    except (Refusal, PatroniError, OSError) as error:
+    except (Refusal, PatroniError, EtcdError, OSError) as error:
         module.fail_json(msg=str(error))
 
 

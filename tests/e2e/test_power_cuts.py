@@ -4,14 +4,13 @@
 from __future__ import annotations
 
 import contextlib
-import functools
 import itertools
 import os
 import random
 import threading
 import time
 from collections.abc import Collection, Iterator
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import ThreadPoolExecutor, as_completed
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -30,11 +29,13 @@ from valkey.exceptions import ValkeyClusterException, ValkeyError
 
 pytestmark = pytest.mark.snapshot(replace(INSTALLED, disks=("/etc", "/var", "/usr/local")))
 SEEDS = campaign.seeds_of(os.environ.get("HOLDFAST_SEEDS", "1-50"))
+DATA = "/var/lib/postgresql/*/lab"
+# This makes ext4 keep the names of recent files, but not their content.
+COMMIT_JOURNAL = 'sync "$(mktemp --tmpdir=/var/tmp)"'
 # Each way to confirm a write, and the answer that confirms it.
 CONFIRMATIONS = {"WAITAOF 1 1": [1, 1], "WAIT 1": 1}
 # The variables of each playbook, and the range of seconds in which it makes its changes.
 PLAYBOOKS: dict[str, tuple[dict[str, Any], tuple[int, int]]] = {
-    "backup": ({}, (7, 14)),
     "rotate_certificates": ({}, (10, 25)),
     "restore_postgresql": ({"confirm_restore": "lab"}, (20, 40)),
 }
@@ -45,6 +46,27 @@ def blackout(lab: Lab) -> None:
     Disk(lab.directory).cut_power()
     power_off(lab.name, lab.all_hosts)
     Disk(lab.directory).restore_power()
+    power_on(lab.name, lab.all_hosts)
+    wait_until_booted(lab)
+
+
+def wait_for_command(lab: Lab, command: str) -> None:
+    """Return as soon as a shell command succeeds on one of the hosts."""
+    loop = f"until {command}; do sleep 0.1; done"
+    pool = ThreadPoolExecutor(len(lab.all_hosts))
+    runs = [pool.submit(host.check_output, "timeout 180 sh -c %s", loop) for host in lab.all_hosts.values()]
+    # The power cut ends the other loops.
+    pool.shutdown(wait=False)
+    next(as_completed(runs)).result()
+
+
+def cut_playbook_when(lab: Lab, command: str, *arguments: str, **variables: Any) -> None:
+    """Run a playbook, and cut the power of all hosts as soon as a shell command succeeds on one of them."""
+    with ThreadPoolExecutor() as pool:
+        run = pool.submit(lab.play, *arguments, expect="failure", **variables)
+        wait_for_command(lab, command)
+        power_off(lab.name, lab.all_hosts)
+        run.result()
     power_on(lab.name, lab.all_hosts)
     wait_until_booted(lab)
 
@@ -173,6 +195,49 @@ def test_cut_during_playbook(lab: Lab, name: str) -> None:
     assert_files_are_intact(lab)
 
 
+def test_cut_during_backup(lab: Lab) -> None:
+    lab.sql("CREATE TABLE marks AS SELECT md5(n::text) FROM generate_series(1, 1000000) AS n")
+    copying = "pgrep --full 'pgbackres[t].*backup:local' && sleep 0.3"
+    cut_playbook_when(lab, f"{copying} && {COMMIT_JOURNAL}", "backup")
+    wait_until_healthy(lab)
+    lab.play("backup")
+    assert_files_are_intact(lab)
+
+
+@pytest.mark.parametrize("program", ["pgbackrest", "pg_basebackup"])
+def test_cut_while_a_replica_is_created(lab: Lab, program: str) -> None:
+    if program == "pgbackrest":
+        lab.play("backup", backup_engines="postgresql")
+    name = min(set(lab.hosts) - {lab.leader()})
+    host = lab.hosts[name]
+    if program == "pg_basebackup":
+        host.check_output("chmod -x /usr/local/lib/holdfast/pgbackrest-replica")
+    host.check_output(f"systemctl stop patroni && rm -r {DATA} && systemctl start patroni")
+    copying = f"until ls {DATA}*/base/*/[0-9]*; do sleep 0.01; done; pkill -STOP --exact {program} && {COMMIT_JOURNAL}"
+    host.check_output("timeout 60 sh -c %s", copying)
+    power_off(lab.name, [name])
+    power_on(lab.name, [name])
+    wait_until_healthy(lab)
+    assert "deleting the incomplete copy" in host.check_output("journalctl --unit=patroni")
+    host.check_output("/usr/lib/postgresql/*/bin/pg_dumpall -U postgres > /dev/null")
+
+
+def test_cuts_during_bootstrap(lab: Lab) -> None:
+    """One cut is during initdb. The other is after it, before Patroni has created the replication user."""
+    leader = lab.leader()
+    for name in sorted(lab.hosts, key=leader.__eq__):
+        lab.hosts[name].check_output(f"systemctl stop patroni && rm -r {DATA} && sync --file-system /var")
+    answers = "lab\\nYes I am aware\\n"
+    lab.hosts[leader].check_output(f"printf '{answers}' | patronictl -c /etc/patroni/config.yml remove lab")
+    for moment in (f"pgrep --exact initdb && ls {DATA}/global/pg_control", f"ls {DATA}/postgresql.base.conf"):
+        frozen = f"{moment} && systemctl kill --signal=STOP patroni && {COMMIT_JOURNAL}"
+        cut_playbook_when(lab, frozen, "_site/patroni")
+    lab.play("site", "--tags", "patroni")
+    lab.wait_for_replicas()
+    assert sum(len(host.run(f"ls -d {DATA}.interrupted-*").stdout.split()) for host in lab.hosts.values()) == 2
+    assert all(host.service("patroni").is_enabled for host in lab.hosts.values())
+
+
 def test_cut_during_password_rotation(lab: Lab) -> None:
     """Patroni's files have the new passwords and PostgreSQL has the old ones, so replicas cannot connect until the next run."""
     print(lab.interrupt(0, "rotate_passwords", after="Write the files of PgBouncer"))
@@ -189,22 +254,14 @@ def test_cut_during_reshard(lab: Lab) -> None:
     values = {f"key:{number}": b"x" for number in range(1000)}
     weight = "{{ 1 if inventory_hostname == 'node1' else 3 }}"
     instances = [{"port": port, "weight": weight} for port in (7001, 7002)]
-    site = functools.partial(
-        lab.play, "site", "--tags", "valkey", valkey_appendfsync="always", valkey_instances=instances
-    )
+    variables: dict[str, Any] = {"valkey_appendfsync": "always", "valkey_instances": instances}
     with valkey_load.cluster_client(7001, lab.valkey_login) as client:
         client.mset_nonatomic(values)
-    with ThreadPoolExecutor() as pool:
-        run = pool.submit(site, valkey_migration_keys_per_second=5, expect="failure")
-        moving = "grep --quiet --recursive --include='*.aof' RESTORE /var/lib/valkey"
-        assert eventually(lambda: any(host.run(moving).succeeded for host in lab.hosts.values()), bool, 120)
-        power_off(lab.name, lab.all_hosts)
-        run.result()
-    power_on(lab.name, lab.all_hosts)
-    wait_until_booted(lab)
+    moving = "sleep 0.5 && grep --quiet --recursive --include='*.aof' RESTORE /var/lib/valkey"
+    cut_playbook_when(lab, moving, "site", "--tags", "valkey", valkey_migration_keys_per_second=5, **variables)
     for host in lab.hosts.values():
         assert "valkey-server@" not in host.run("journalctl --grep='Main process exited'").stdout
-    site()
+    lab.play("site", "--tags", "valkey", **variables)
     wait_until_healthy(lab)
     with valkey_load.cluster_client(7001, lab.valkey_login) as client:
         assert None not in client.mget_nonatomic(list(values))

@@ -311,7 +311,9 @@ def _member_notes(name: str, config: Mapping[str, Any]) -> list[Note]:
     if server.get("pre_promote"):
         note("lost", "pre_promote", "the cluster's own program before a promotion is not called any more")
     methods = [
-        method for method in server.get("create_replica_methods") or [] if method not in ("basebackup", "pgbackrest")
+        method
+        for method in server.get("create_replica_methods") or []
+        if method not in ("basebackup", "copy_site", "pgbackrest")
     ]
     if methods:
         note(

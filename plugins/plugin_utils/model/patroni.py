@@ -124,7 +124,7 @@ def plan(cluster: Cluster, host: Host) -> Plan:
 def _configuration(cluster: Cluster, host: Host, facts: Facts) -> Plan:
     postgresql, port = host["cluster_platform"]["postgresql"], host.ports["postgresql"]
     dynamic, local = _dynamic(host), _local_parameters(host, facts)
-    standby = {"port": port, "create_replica_methods": ["copy_site", "basebackup"], **host["patroni_standby_cluster"]}
+    standby = {"port": port, "create_replica_methods": ["copy_site"], **host["patroni_standby_cluster"]}
     # Members of release 0.1 present neither user certificates nor a password to each other. An existing cluster starts to present
     # both first, and requires them once all hosts do (demand.yml), so that an interrupted run locks no member out.
     strict = not facts.legacy_authentication or bool(host.variables.get("__patroni_strict"))

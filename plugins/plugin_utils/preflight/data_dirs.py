@@ -92,7 +92,8 @@ def _moved(host: Host, probe: Probe, wanted: str, version: str) -> Iterator[Prob
 
 def _wanted(host: Host, probe: Probe, item: PostgresqlDir, version: str) -> Iterator[Problem]:
     name = str(host.value("cluster_name", ""))
-    ours = item.version == version and probe.patroni_scope == name and probe.patroni_data_dir == item.path
+    # Without a version, this may be an interrupted bootstrap, which the patroni role recognizes.
+    ours = item.version in (version, "") and probe.patroni_scope == name and probe.patroni_data_dir == item.path
     if item.mount:
         yield Problem(
             rule="postgresql_data_dir_mount",
@@ -102,9 +103,9 @@ def _wanted(host: Host, probe: Probe, item: PostgresqlDir, version: str) -> Iter
             allowed="a folder on the file system: a mount point can be neither renamed nor made anew, which replicas and restores need",
             remedy=f"set patroni_data_dir to a folder below it, such as {item.path}/data, before the first installation",
             # A cluster that lives there keeps working; what can't be done is refused where it is asked for.
-            warning=ours,
+            warning=ours and bool(item.version),
         )
-    elif not item.empty and item.version != version:
+    elif not item.empty and not ours and item.version != version:
         found = f"data of PostgreSQL {item.version}" if item.version else "files that are not PostgreSQL's"
         yield _foreign(host, item.path, found, f"PostgreSQL {version}'s data, or nothing")
     elif not item.empty and not ours:

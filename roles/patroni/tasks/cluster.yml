@@ -21,6 +21,11 @@
     group/holdfast.persistence.patroni: "{{ cluster_plan.patroni.connection }}"
   register: __patroni_cluster
 
+- name: cluster | Start Patroni at boot
+  holdfast.persistence._service:
+    units: [{name: patroni.service, enabled: true}]
+  when: __patroni_data.state == 'empty'
+
 - name: cluster | Check that Patroni presents the current certificate
   ansible.builtin.include_tasks: certificate.yml
   # Patroni has just read its certificate if it was not running before.

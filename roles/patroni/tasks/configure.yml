@@ -8,7 +8,7 @@
     or cluster_plan.tls.revoked | length > 0 or not cluster_plan.platform.patroni.quorum or cluster_plan.patroni.enables_watchdog
 
 - name: configure | Check that the data directory belongs to this cluster
-  holdfast.persistence._patroni_data_directory:
+  holdfast.persistence._patroni_data_directory: &data_directory
     path: "{{ cluster_plan.patroni.data_dir }}"
     cluster_name: "{{ cluster_plan.name }}"
     version: "{{ cluster_plan.platform.postgresql.version }}"
@@ -19,6 +19,16 @@
   module_defaults:
     group/holdfast.persistence.patroni: "{{ cluster_plan.patroni.connection }}"
   register: __patroni_data
+
+# This is a task of its own, because every member must have seen the bootstrap lock before one of them releases it.
+- name: configure | Undo an interrupted bootstrap
+  holdfast.persistence._patroni_data_directory:
+    <<: *data_directory
+    undo_bootstrap: true
+    wal_path: "{{ cluster_plan.patroni.wal_path }}"
+  module_defaults:
+    group/holdfast.persistence.patroni: "{{ cluster_plan.patroni.connection }}"
+  when: __patroni_data.bootstrap_interrupted and __patroni_start | default(true)
 
 - name: configure | Check that PostgreSQL accepts the parameters
   holdfast.persistence._postgresql_settings:
@@ -40,6 +50,7 @@
       - {path: /usr/local/lib/holdfast/unreachable-repositories, src: unreachable-repositories, mode: "0755"}
       - {path: /usr/local/lib/holdfast/restore-wal, src: restore-wal, mode: "0755"}
       - {path: /usr/local/lib/holdfast/archive-wal, src: archive-wal, mode: "0755"}
+      - {path: /usr/local/lib/holdfast/create-replica, src: create-replica, mode: "0755"}
       - {path: /usr/local/lib/holdfast/copy-site, src: copy-site, mode: "0755"}
       - {path: /usr/local/lib/holdfast/watchdog, src: watchdog, mode: "0755"}
       - {path: /usr/local/lib/holdfast/role-changed, src: role-changed, mode: "0755"}
@@ -53,7 +64,8 @@
     units:
       # Restarting Patroni restarts PostgreSQL and can cause a failover, so only update.yml does that.
       - name: patroni.service
-        enabled: true
+        # After a power failure, Patroni would take a partly initialized data directory for a complete one.
+        enabled: "{{ __patroni_data.state != 'empty' }}"
         reload_on:
           - /etc/patroni/config.yml
           - "{{ cluster_plan.patroni.certificate }}"

@@ -10,6 +10,7 @@
     absent_units: [patroni.service]
     absent_paths:
       - "{{ cluster_plan.patroni.data_dir }}"
+      - "{{ cluster_plan.patroni.data_dir }}.incomplete"
       - "{{ cluster_plan.patroni.wal_path or cluster_plan.patroni.data_dir }}"
       - /etc/patroni/config.yml
       - /etc/systemd/system/patroni.service.d/holdfast.conf
@@ -19,6 +20,7 @@
       - /usr/local/lib/holdfast/unreachable-repositories
       - /usr/local/lib/holdfast/archive-wal
       - /usr/local/lib/holdfast/copy-site
+      - /usr/local/lib/holdfast/create-replica
       - /run/patroni-guard
       - /var/lib/postgresql/.pgpass-patroni
       - /var/lib/holdfast/restore
