@@ -59,18 +59,22 @@
       changed_when: false
       check_mode: false
 
-    - name: See whether the cluster was made
-      ansible.builtin.stat:
-        path: /etc/patroni/config.yml
-        get_checksum: false
-        get_mime: false
+    # A standby cluster whose creation was interrupted does not start at boot.
+    - name: Check whether the cluster was created
+      ansible.builtin.shell:
+        cmd: >-
+          test -e /etc/patroni/config.yml
+          && { systemctl is-enabled patroni.service || ! grep --quiet '"standby_cluster": {' /etc/patroni/config.yml; }
       register: __adopt_configured
+      changed_when: false
+      failed_when: __adopt_configured.rc not in [0, 1]
+      check_mode: false
 
     - name: Ask who leads
       holdfast.persistence.patroni_cluster_info:
         wait: 30
       register: __adopt_cluster
-      when: __adopt_configured.stat.exists
+      when: __adopt_configured.rc == 0
 
     - name: Keep what the other plays need
       ansible.builtin.set_fact:

@@ -93,6 +93,11 @@ bootstrap_interrupted:
   type: bool
   returned: success
   sample: false
+new_cluster:
+  description: Whether RV(state) is V(empty), Patroni is not running here, and no peer has data.
+  type: bool
+  returned: success
+  sample: false
 parent:
   description: Folder in which the directory lies, empty where that does not exist.
   type: str
@@ -210,13 +215,10 @@ def abandoned_bootstrap(params: dict) -> Keys | None:
     is elected (Patroni 4.0.7, bootstrap and post_bootstrap in ha.py), so no client has written to such a cluster.
     """
     # The role enables the unit once the member has run.
-    if os.path.lexists(ENABLED) or not os.path.exists(CONFIG) or is_running(params):
+    if os.path.lexists(ENABLED) or "holdfast.persistence" not in (text := read_text(CONFIG)) or is_running(params):
         return None
-    config = yaml_load(read_text(CONFIG))
+    config = yaml_load(text)
     if (config.get("scope"), config.get("postgresql", {}).get("data_dir")) != (params["cluster_name"], params["path"]):
-        return None
-    keys = keys_of(config, 10)
-    if keys.get("initialize") != Entry("") or keys.get(LEADER):
         return None
     for url in params["peers"]:
         try:
@@ -226,7 +228,8 @@ def abandoned_bootstrap(params: dict) -> Keys | None:
             raise
         except PatroniError:
             continue
-    return keys
+    keys = keys_of(config, 10)
+    return keys if keys.get("initialize") == Entry("") and not keys.get(LEADER) else None
 
 
 def undo_bootstrap(module: AnsibleModule) -> None:
@@ -262,9 +265,11 @@ def run(params: dict) -> dict[str, object]:
         "certificates": digest([params["ca_cert"], params["client_cert"]]),
         "parent": parent if os.path.isdir(parent) else "",
         "bootstrap_interrupted": abandoned_bootstrap(params) is not None,
+        "new_cluster": False,
     }
     if directory.is_empty or result["bootstrap_interrupted"]:
-        return {**result, "state": "empty"}
+        new = not is_running(params) and running_system(params, params["peers"]) is None
+        return {**result, "state": "empty", "new_cluster": new}
     if is_running(params):
         url = urlsplit(params["url"])
         own = Endpoint("Patroni", url.hostname, url.port, params["client_cert"])

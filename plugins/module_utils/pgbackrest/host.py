@@ -480,6 +480,8 @@ class LocalHost:
     def set_aside(self, state: State) -> None:
         # PostgreSQL outlives a Patroni that is paused, and a trial that was interrupted.
         self.server.stop()
+        # create-replica would take the restored WAL and tablespaces for those of its interrupted copy.
+        self.directories(state).remove(f"{self._data}.incomplete")
         if self.settings.clone:
             # The previous clone's WAL segments can have the same names as those of the next.
             with rights_of_user(USER), contextlib.suppress(FileNotFoundError):

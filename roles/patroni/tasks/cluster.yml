@@ -24,7 +24,7 @@
 - name: cluster | Start Patroni at boot
   holdfast.persistence._service:
     units: [{name: patroni.service, enabled: true}]
-  when: __patroni_data.state == 'empty'
+  when: __patroni_data.new_cluster
 
 - name: cluster | Check that Patroni presents the current certificate
   ansible.builtin.include_tasks: certificate.yml

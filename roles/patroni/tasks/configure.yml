@@ -65,7 +65,7 @@
       # Restarting Patroni restarts PostgreSQL and can cause a failover, so only update.yml does that.
       - name: patroni.service
         # After a power failure, Patroni would take a partly initialized data directory for a complete one.
-        enabled: "{{ __patroni_data.state != 'empty' }}"
+        enabled: "{{ not __patroni_data.new_cluster }}"
         reload_on:
           - /etc/patroni/config.yml
           - "{{ cluster_plan.patroni.certificate }}"

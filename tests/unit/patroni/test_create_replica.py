@@ -40,3 +40,9 @@ def test_data_directory_can_be_a_symbolic_link(tmp_path: Path) -> None:
     (tmp_path / "data").symlink_to("disk")
     assert create(tmp_path) == 0
     assert (tmp_path / "disk/global/pg_control").exists()
+
+
+def test_canceled_copy_stops(tmp_path: Path) -> None:
+    assert create(tmp_path, "kill $PPID && sleep 5 && touch survived") == 1
+    assert create(tmp_path) == 0
+    assert not (tmp_path / "survived").exists()
