@@ -3,7 +3,7 @@
 
 from __future__ import annotations
 
-from harness.lab import Lab, eventually
+from harness.lab import Lab
 
 DISK = "/srv/wal"
 PATRONICTL = "patronictl --config-file /etc/patroni/config.yml"
@@ -17,17 +17,14 @@ def wal_directory(lab: Lab, name: str) -> str:
 def reinitialize(lab: Lab, name: str) -> None:
     """Rebuild a member with Patroni, after a switchover if it is the leader."""
     if lab.leader() == name:
-        candidate = min(set(lab.hosts) - {name})
-        lab.hosts[name].check_output(f"{PATRONICTL} switchover lab --leader {name} --candidate {candidate} --force")
-        assert eventually(lab.leader, lambda leader: leader == candidate) == candidate
-        lab.wait_for_replicas()
+        lab.play("switchover", patroni_wal_dir=DISK)
     lab.hosts[name].check_output(f"{PATRONICTL} reinit lab {name} --force --wait")
     lab.wait_for_replicas(180)
 
 
 def test_wal_stays_on_its_disk_through_reinitialization_and_restore(lab: Lab) -> None:
     lab.play("_site/patroni", patroni_wal_dir=DISK)
-    for name in lab.hosts:
+    for name in sorted(lab.hosts, key=lab.leader().__eq__):
         reinitialize(lab, name)
         assert wal_directory(lab, name) == f"{DISK}/lab"
     assert lab.play("_site/patroni", patroni_wal_dir=DISK).changes == {}
