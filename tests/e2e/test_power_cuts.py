@@ -144,8 +144,11 @@ def test_cut_of_all_hosts(lab: Lab) -> None:
 
 def test_cut_of_all_hosts_with_default_settings(lab: Lab) -> None:
     """Valkey may lose its last writes, but must start without help."""
+    started = int(time.time())
     cut_under_load(lab, lab.all_hosts, 3)
-    journal = "\n".join(host.check_output("journalctl --unit='valkey-server@*'") for host in lab.hosts.values())
+    journal = "\n".join(
+        host.check_output(f"journalctl --since=@{started} --unit='valkey-server@*'") for host in lab.hosts.values()
+    )
     print(*(line for line in journal.splitlines() if "Its start waits" in line or "server starts" in line), sep="\n")
     assert journal.count("cannot be elected") == len(lab.hosts)
 
@@ -257,10 +260,11 @@ def test_cut_during_reshard(lab: Lab) -> None:
     variables: dict[str, Any] = {"valkey_appendfsync": "always", "valkey_instances": instances}
     with valkey_load.cluster_client(7001, lab.valkey_login) as client:
         client.mset_nonatomic(values)
+    started = int(time.time())
     moving = "sleep 0.5 && grep --quiet --recursive --include='*.aof' RESTORE /var/lib/valkey"
     cut_playbook_when(lab, moving, "site", "--tags", "valkey", valkey_migration_keys_per_second=5, **variables)
     for host in lab.hosts.values():
-        assert "valkey-server@" not in host.run("journalctl --grep='Main process exited'").stdout
+        assert "valkey-server@" not in host.run(f"journalctl --since=@{started} --grep='Main process exited'").stdout
     lab.play("site", "--tags", "valkey", **variables)
     wait_until_healthy(lab)
     with valkey_load.cluster_client(7001, lab.valkey_login) as client:
