@@ -44,10 +44,11 @@ def render(results: Mapping[str, Result]) -> str:
     """Return the page as Markdown."""
     counts = Counter(result.verdict for result in results.values())
     totals = ", ".join(f"{counts[verdict]} {verdict}" for verdict in (PASSED, FAILED, NOT_RUN))
+    hours = sum(result.seconds or 0 for result in results.values()) / 3600
     rows = [
         (f"`{test}`".replace("|", "\\|"), r.verdict, r.commit, r.date, "" if r.seconds is None else str(r.seconds))
         for test, r in sorted(results.items())
     ]
-    return HEADER.format(totals=f"{len(results)} tests: {totals}.") + "".join(
+    return HEADER.format(totals=f"{len(results)} tests: {totals}. Those that ran took {hours:.1f} hours.") + "".join(
         f"| {' | '.join(row)} |\n" for row in rows
     )
