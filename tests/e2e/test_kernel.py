@@ -19,6 +19,8 @@ from harness.workload import refused
 GREEDY = "SET work_mem = '100GB'; SELECT count(*) FROM (SELECT repeat('x', 1000000) || g FROM generate_series(1, 8000) g ORDER BY 1) s"
 HOLD_400_MB = "SET work_mem = '1GB'; DECLARE c CURSOR WITH HOLD FOR SELECT repeat('x', 1000000) || g FROM generate_series(1, 400) g"
 SERVICES = "systemctl show --property=InvocationID patroni etcd pgbouncer valkey-server@7001 valkey-server@7002"
+# One test injects both, because building the machine takes longer than either fault.
+DISK_FAULTS = {"hang": "suspend --nolockfs --noflush", "EIO": "wipe_table --force --nolockfs"}
 
 
 @pytest.fixture
@@ -109,20 +111,18 @@ def test_watchdog_resets_a_frozen_primary_but_not_one_that_steps_down(machine: M
     assert shell.file("/dev/watchdog").user == "postgres"
 
 
-@pytest.mark.parametrize(
-    "fault", ["suspend --nolockfs --noflush", "wipe_table --force --nolockfs"], ids=["hang", "EIO"]
-)
-def test_failing_data_disk_causes_a_failover(machine: Machine, fault: str) -> None:
+def test_failing_data_disk_causes_a_failover(machine: Machine) -> None:
     lab, shell = machine.lab, machine.shell
-    timeline = promote(machine)
-    with Ledger(functools.partial(lab.connect, lab.addresses["node1"])) as ledger:
-        assert eventually(lambda: ledger.acknowledged, bool)
-        shell.check_output(f"dmsetup --noudevsync {fault} data")
-        print(f"writes resumed after {ledger.wait_for_recovery(time.time(), 120):.0f} s")
-        machine.power_off()
-        machine.power_on()
-        assert lab.wait_for_replicas(240) > timeline
-    assert ledger.lost() == []
+    for name, fault in DISK_FAULTS.items():
+        timeline = promote(machine)
+        with Ledger(functools.partial(lab.connect, lab.addresses["node1"])) as ledger:
+            assert eventually(lambda: ledger.acknowledged, bool)
+            shell.check_output(f"dmsetup --noudevsync {fault} data")
+            print(f"{name}: writes resumed after {ledger.wait_for_recovery(time.time(), 120):.0f} s")
+            machine.power_off()
+            machine.power_on()
+            assert lab.wait_for_replicas(240) > timeline, name
+        assert ledger.lost() == [], name
 
 
 def test_boot_without_the_data_disk(machine: Machine) -> None:
