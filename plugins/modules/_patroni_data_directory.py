@@ -268,8 +268,11 @@ def run(params: dict) -> dict[str, object]:
         "new_cluster": False,
     }
     if directory.is_empty or result["bootstrap_interrupted"]:
-        new = not is_running(params) and running_system(params, params["peers"]) is None
-        return {**result, "state": "empty", "new_cluster": new}
+        # In check mode, a new host has no certificate with which to query the members.
+        exists = os.path.exists(params["client_cert"]) and (
+            is_running(params) or running_system(params, params["peers"])
+        )
+        return {**result, "state": "empty", "new_cluster": not exists}
     if is_running(params):
         url = urlsplit(params["url"])
         own = Endpoint("Patroni", url.hostname, url.port, params["client_cert"])

@@ -293,12 +293,10 @@ def test_data_directory(patroni: Patroni, connection: dict[str, Any], tmp_path: 
     ours = str(data_directory(tmp_path / "ours"))
     foreign = str(data_directory(tmp_path / "foreign", system="42"))
 
-    assert run_module("_patroni_data_directory", {**beside, "path": str(tmp_path / "missing")})["state"] == "empty"
-    for arguments, new in ((beside, False), (nobody, True)):
-        assert (
-            run_module("_patroni_data_directory", {**arguments, "path": str(tmp_path / "missing")})["new_cluster"]
-            is new
-        )
+    missing = str(tmp_path / "missing")
+    for arguments, new in ((beside, False), (nobody, True), ({**nobody, "client_cert": missing}, True)):
+        result = run_module("_patroni_data_directory", {**arguments, "path": missing})
+        assert (result["state"], result["new_cluster"]) == ("empty", new)
     assert run_module("_patroni_data_directory", {**beside, "path": ours})["state"] == "ours"
     assert "belongs to the database system 42" in fail_module("_patroni_data_directory", {**beside, "path": foreign})
     assert "never ran under Patroni" in fail_module("_patroni_data_directory", {**nobody, "path": ours})
