@@ -125,7 +125,8 @@ class Bouncer:
 
     def close(self) -> None:
         """End it at once."""
-        self.process.send_signal(signal.SIGQUIT)
+        # PgBouncer 1.18 has no handler for SIGQUIT, which the background jobs of a shell script ignore.
+        self.process.kill()
         self.process.wait(timeout=20)
 
 

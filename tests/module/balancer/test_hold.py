@@ -110,8 +110,9 @@ class Balancer:
         self._process = subprocess.Popen(self._command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
         deadline = time.monotonic() + 60
         while True:
-            with contextlib.suppress(ConnectionRefusedError):
-                socket.create_connection(("127.0.0.1", self.front)).close()
+            # Unlike the ports, which open one by one, the admin socket answers only when HAProxy has started.
+            with contextlib.suppress(ConnectionRefusedError, FileNotFoundError):
+                self.servers("members")
                 return self
             assert time.monotonic() < deadline, "HAProxy did not start"
             # A port that is not open yet refuses at once: without a rest this would take the core that HAProxy starts on.

@@ -4,13 +4,12 @@
 from __future__ import annotations
 
 import re
-import time
 from pathlib import Path
 
 import pytest
 from ansible_collections.holdfast.persistence.plugins.module_utils.status.targets import single_query
 from run_module import run_module, start_play
-from valkey_servers import ValkeyServers
+from valkey_servers import ValkeyServers, wait_for
 
 KEYS = 1_000_000
 # Slow enough for several lines on any machine.
@@ -29,8 +28,9 @@ def test_a_reshard_of_a_million_keys_says_how_far_it_is(tmp_path: Path) -> None:
         source, target = servers.ports
         servers.cli(source, "CLUSTER", "ADDSLOTSRANGE", "0", "16383")
         servers.cli(target, "CLUSTER", "MEET", "127.0.0.1", str(source))
-        while len(re.findall("connected", servers.cli(source, "CLUSTER", "NODES"))) < 2:
-            time.sleep(0.1)
+        ready = {"cluster_state:ok", "cluster_known_nodes:2"}
+        wait_for(lambda: all(ready <= set(text.split()) for text in servers.all("CLUSTER", "INFO").values()))
+        wait_for(lambda: not any("handshake" in text for text in servers.all("CLUSTER", "NODES").values()))
         servers.cli(source, "DEBUG", "POPULATE", str(KEYS))
         desired = {
             "host": "127.0.0.1",
