@@ -11,6 +11,8 @@ minor_changes:
     preflight role - warn if ansible-core is newer than the tested releases, 2.19 to 2.22 (rule ``ansible_core_untested``).
 bugfixes:
   - >-
+    With ansible-core 2.22, the cluster's name and the hosts' addresses are no longer replaced by ``$REDACTED$`` in the output.
+  - >-
     The collection can be installed with ansible-core 2.22. ``requires_ansible`` no longer has an upper bound.
   - >-
     The installation instructions work from a clone or a tarball, without Ansible Galaxy.

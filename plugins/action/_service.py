@@ -12,6 +12,7 @@ from pathlib import Path
 from ansible.errors import AnsibleActionFail
 
 from ..lookup._template import render
+from ..module_utils.files.reconcile import END_OF_CONTENT
 from ..module_utils.programs.layout import VERSION, command_text, path_of
 from ..module_utils.refusal import Refusal
 from ..modules._service import DOCUMENTATION
@@ -56,6 +57,8 @@ class ActionModule(RemoteAction):
             file["content"] = Path(self._find_needle("files", entry["src"])).read_text(encoding="utf-8")
         elif "lines" in entry:
             file["content"] = "".join(f"{line}\n" for line in entry["lines"])
+        if file.get("content"):
+            file["content"] = f"{file['content']}{END_OF_CONTENT}"
         return file
 
 

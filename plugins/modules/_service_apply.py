@@ -42,7 +42,7 @@ options:
     default: []
     suboptions:
       path: {description: Absolute path., type: path, required: true}
-      content: {description: Content of the file. A path without content is a directory., type: str}
+      content: {description: Content of the file. A trailing NUL is removed. A path without content is a directory., type: str}
       owner: {description: Name of the owning user., type: str, default: root}
       group: {description: Name of the owning group. The name of the user if not given., type: str}
       mode: {description: "Permissions in octal. The default is V(0644), or V(0755) for a directory.", type: str}

@@ -37,7 +37,6 @@ options:
   questions:
     description: JSON with C(options) and C(candidates) of each question, the servers that may answer. The action plugin gives it.
     type: json
-    default: "{}"
 requirements:
   - What the engines of the host need, as M(holdfast.persistence.valkey_cluster_info) and the like say
 attributes:
@@ -96,13 +95,13 @@ def main() -> None:
             "retry": {"type": "bool", "default": False},
             "query": {"type": "str"},
             "warn": {"type": "str"},
-            # As text, which Ansible hides as a whole: of a mapping it would hide every value, wherever that is told.
-            "questions": {"type": "json", "default": "{}", "no_log": True},
+            # Ansible would mask each value of a mapping, and also a default, wherever it appears in the output.
+            "questions": {"type": "json", "no_log": True},
         },
         supports_check_mode=True,
     )
     try:
-        module.exit_json(changed=False, answers=ask(run, json.loads(module.params["questions"])), errors=[])
+        module.exit_json(changed=False, answers=ask(run, json.loads(module.params["questions"] or "{}")), errors=[])
     except ValueError as error:
         module.fail_json(msg=f"questions: {error}")
 

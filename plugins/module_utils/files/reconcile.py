@@ -16,6 +16,9 @@ from .content import give, make_folders, replace_file
 from .disk import read
 from .state import DesiredFile, Difference, compare, parse_mode, show
 
+# ansible-core 2.22 masks the stripped value of a no_log option in all later output, so a file that holds the cluster's name or an
+# address would hide it in every message (findings/ansible_no_log_masks_later_output.sh). Content with this suffix matches nothing.
+END_OF_CONTENT = "\0"
 FILE = {
     "path": {"type": "path", "required": True},
     "content": {"type": "str", "no_log": True},
@@ -35,7 +38,8 @@ def to_desired(params: dict) -> DesiredFile:
     except ValueError as error:
         raise Refusal(f"{params['path']}: {error}", "Correct the option mode") from error
     owner = params["owner"]
-    return DesiredFile(params["path"], params["content"], owner, params["group"] or owner, mode, params["sensitive"])
+    content = None if is_folder else params["content"].removesuffix(END_OF_CONTENT)
+    return DesiredFile(params["path"], content, owner, params["group"] or owner, mode, params["sensitive"])
 
 
 def ids(desired: DesiredFile) -> tuple[int, int]:
