@@ -2,3 +2,4 @@
 bugfixes:
   - update playbook - inventories without PostgreSQL hosts are accepted.
   - restore_logical playbook - the temporary user expires after 24 hours in every time zone of the controller.
+  - haproxy role - a new balancer no longer takes the virtual IP for a moment, which reset client connections.

@@ -92,6 +92,7 @@ def test_host_joins_every_tier_and_is_removed_while_primary(lab: Lab) -> None:
     create_hosts(grown)
     with under_load(lab, "added"):
         grown.play("site")
+    assert "Entering MASTER STATE" not in grown.hosts["node4"].check_output("journalctl --unit=keepalived")
     assert patroni_members(lab) == [*NODES, "node4"]
     assert_streaming(grown)
     assert etcd_voters(lab) == ["backup1", *NODES, "node4"]

@@ -36,7 +36,7 @@
         enabled: true
         restart_on: [/etc/systemd/system/keepalived.service.d/holdfast.conf]
         reload_on: [/etc/keepalived/keepalived.conf]
-        defer: [restart, reload]
+        defer: [start, restart, reload]
         only_if: *vip
   register: __haproxy_configured
 
@@ -45,4 +45,10 @@
   holdfast.persistence._service:
     units: "{{ __haproxy_configured.deferred }}"
   throttle: 1
-  when: __haproxy_configured.deferred | length > 0
+  when: __haproxy_configured.deferred | length > 0 and __haproxy_configured.units['keepalived.service'].state == 'active'
+
+# A new balancer receives no advertisements until the others list it as a peer, and would take the address from its holder.
+- name: Start keepalived
+  holdfast.persistence._service:
+    units: "{{ __haproxy_configured.deferred }}"
+  when: __haproxy_configured.deferred | length > 0 and __haproxy_configured.units['keepalived.service'].state != 'active'
