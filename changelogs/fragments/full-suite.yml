@@ -3,3 +3,5 @@ bugfixes:
   - update playbook - inventories without PostgreSQL hosts are accepted.
   - restore_logical playbook - the temporary user expires after 24 hours in every time zone of the controller.
   - haproxy role - a new balancer no longer takes the virtual IP for a moment, which reset client connections.
+minor_changes:
+  - switchover playbook - clients wait less, because the pools resume and reconnect sooner after the promotion.

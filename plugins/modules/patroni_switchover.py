@@ -158,7 +158,7 @@ answer:
 import contextlib
 import threading
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
@@ -168,7 +168,7 @@ from ..module_utils.patroni.cluster import Cluster, parse_cluster
 from ..module_utils.patroni.connection import argument_spec, client_of
 from ..module_utils.patroni.rest import Client, PatroniError
 from ..module_utils.patroni.switchover import DesiredState, Plan, may_pass, plan
-from ..module_utils.pgbouncer.hold import leads
+from ..module_utils.pgbouncer.hold import DEMOTION_SECONDS, leads
 from ..module_utils.pgbouncer.remote import OPTION, Pools, open_pools
 from ..module_utils.postgresql import lock_delay, reader
 from ..module_utils.postgresql.reader import find_driver
@@ -178,6 +178,7 @@ POLL_SECONDS = 0.1
 AWAIT_SECONDS = 0.5
 CHECKPOINTS = 3
 SHORT_SECONDS = 1.0
+RECONNECT_SECONDS = 1.0
 
 
 class Waker(threading.Thread):
@@ -308,40 +309,45 @@ def unpaused() -> Iterator[None]:
 
 def switch_paused(module: AnsibleModule, client: Client, cluster: Cluster, chosen: Plan) -> dict[str, Any]:
     """Pause the pools, if any, and switch; where that fails, resume them. Raises what switch() raises."""
+    # These load certificates and query Patroni, which clients should not have to wait for.
+    candidate = cluster.member(chosen.candidate)
+    new = client_of(module.params, candidate.api_url.removesuffix("/patroni") if candidate else "")
+    waker = Waker(module, cluster, chosen, waking.call_of(client.get("/config")))
     pools = pools_of(module.params)
     if pools is None:
-        return switch(module, client, cluster, chosen)
+        return switch(client, new, chosen, waker, module.params["wait"])
     with unpaused():
         took = pools.pause(module.params["pools"]["pause_timeout"])
     try:
-        return {**switch(module, client, cluster, chosen), "pause_took": took}
+        result = switch(client, new, chosen, waker, module.params["wait"])
     except (Refusal, PatroniError):
         # Each host resumes its pools anyway; what went wrong with the switchover is the news.
         with contextlib.suppress(Refusal):
             pools.resume()
         raise
+    # The next task starts Python on every balancer, where it would compete with the pools while they reconnect.
+    time.sleep(RECONNECT_SECONDS)
+    return {**result, "pause_took": took}
 
 
-def switch(module: AnsibleModule, client: Client, cluster: Cluster, chosen: Plan) -> dict[str, Any]:
-    """Ask Patroni and watch; return seconds and answer. Raises Refusal and PatroniError."""
-    candidate = cluster.member(chosen.candidate)
-    base = candidate.api_url if candidate else ""
-    new = client_of(module.params, base.removesuffix("/patroni"))
-    waker: Waker | None = Waker(module, cluster, chosen, waking.call_of(client.get("/config")))
+def switch(client: Client, new: Client, chosen: Plan, waker: Waker, wait: float) -> dict[str, Any]:
+    """Request the switchover and wait until `new` accepts writes. Returns seconds and answer. Raises Refusal and PatroniError."""
     begun = time.monotonic()
-    request = Request(client, chosen, module.params["wait"])
+    request = Request(client, chosen, wait)
+
+    def wait_until(reached: Callable[[Client], bool]) -> None:
+        while not reached(new):
+            if request.refused is not None:
+                raise Refusal(f"Patroni refused: {request.refused}. {chosen.leader} still leads")
+            if time.monotonic() - begun > wait:
+                raise Refusal(missed(client, chosen, wait, request))
+            time.sleep(POLL_SECONDS)
+
     request.start()
-    while not takes_writes(new):
-        if waker and holds_lock(new):
-            waker.start()
-            waker = None
-        if request.refused is not None:
-            raise Refusal(f"Patroni refused: {request.refused}. {chosen.leader} still leads")
-        if time.monotonic() - begun > module.params["wait"]:
-            raise Refusal(missed(client, chosen, module.params["wait"], request))
-        time.sleep(POLL_SECONDS)
-    if waker:
-        waker.start()
+    request.join(DEMOTION_SECONDS)
+    wait_until(holds_lock)
+    waker.start()
+    wait_until(takes_writes)
     return {"seconds": round(time.monotonic() - begun, 3), "answer": request.answer}
 
 

@@ -206,6 +206,7 @@ from typing import Any
 from ansible.module_utils.basic import AnsibleModule
 
 from ..module_utils.files.content import make_folders
+from ..module_utils.pgbouncer.hold import CONFIG, FOLDER, MARK, REPORT
 from ..module_utils.pgbouncer.local import connect, is_paused, predecessors
 from ..module_utils.pgbouncer.pause import quoted
 from ..module_utils.pgbouncer.renew import known, reconnect, to_renew
@@ -214,9 +215,6 @@ from ..module_utils.refusal import Refusal
 
 UNIT = "holdfast-pgbouncer-hold.service"
 PROGRAM = "pgbouncer-hold"
-FOLDER = "/run/holdfast"
-CONFIG = f"{FOLDER}/pgbouncer-hold.json"
-REPORT = f"{FOLDER}/pgbouncer-hold-report.json"
 # Beyond the hold's own limits systemd ends it.
 SPARE_SECONDS = 5
 POLL_SECONDS = 0.1
@@ -291,7 +289,8 @@ def pause(module: AnsibleModule) -> dict[str, Any]:
             "--service-type=notify",
             "--description=Hold PgBouncer's pools for a switchover",
             f"--property=RuntimeMaxSec={limit:g}",
-            f"--property=ExecStopPost={' '.join(start_of(PROGRAM))} --release",
+            # Starting Python for nothing would take CPU time from the pools while they reconnect.
+            f"--property=ExecStopPost=/bin/sh -c '[ ! -e {MARK} ] || exec {' '.join(start_of(PROGRAM))} --release'",
             *start_of(PROGRAM),
         ]
     )

@@ -42,13 +42,15 @@ def switchovers(tree: Tree, count: int) -> list[tuple[float, float]]:
         lab = Lab.load()
     Pgbench.initialize(lab, scale=4)
     found = []
-    with Pgbench(lab, "prepared", script="tpcb-like", rate=100), Ledger.pooled(lab, prepared=True) as ledger:
+    with Pgbench(lab, "prepared", script="tpcb-like", rate=100) as pgbench, Ledger.pooled(lab, prepared=True) as ledger:
         for _run in range(count):
             started = time.time()
             summary = Run(0, tree.play("playbooks/switchover.yml", **JSON_OUTPUT), "").summary
             found.append((ledger.longest_wait(started), float(summary["switchover_seconds"])))
-    if ledger.errors or ledger.lost():
-        sys.exit(f"{tree.name}: {len(ledger.lost())} writes were lost; client errors: {ledger.errors}")
+    if ledger.errors or ledger.lost() or pgbench.failed:
+        sys.exit(
+            f"{tree.name}: {len(ledger.lost())} writes were lost; client errors: {ledger.errors}\n{pgbench.output}"
+        )
     return found
 
 
@@ -84,10 +86,11 @@ def main() -> None:
             f"{costs[0].tasks / costs[0].hosts:.0f} | {statistics.median(cost.processor for cost in costs):.0f} |"
         )
     if switched:
-        print("\n| tree | switchovers | Patroni's call | longest wait of a client |\n|---|---|---|---|")
+        print("\n| tree | switchovers | Patroni's call | longest wait of a client | ratio |\n|---|---|---|---|---|")
     for tree, pairs in switched.items():
         waits, calls = zip(*pairs, strict=True)
-        print(f"| {tree.name} | {len(pairs)} | {spread(calls)} | {spread(waits)} |")
+        ratio = statistics.median(waits) / statistics.median(wait for wait, _call in switched[trees[0]])
+        print(f"| {tree.name} | {len(pairs)} | {spread(calls)} | {spread(waits)} | {ratio:.2f} |")
 
 
 if __name__ == "__main__":

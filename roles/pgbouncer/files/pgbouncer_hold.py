@@ -23,7 +23,15 @@ from typing import Any
 from ansible_collections.holdfast.persistence.plugins.module_utils.haproxy.runtime import ask
 from ansible_collections.holdfast.persistence.plugins.module_utils.haproxy.stats import parse_stats, routes
 from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.rest import Client, PatroniError
-from ansible_collections.holdfast.persistence.plugins.module_utils.pgbouncer.hold import Step, leads, next_step
+from ansible_collections.holdfast.persistence.plugins.module_utils.pgbouncer.hold import (
+    CONFIG,
+    DEMOTION_SECONDS,
+    MARK,
+    REPORT,
+    Step,
+    leads,
+    next_step,
+)
 from ansible_collections.holdfast.persistence.plugins.module_utils.pgbouncer.local import connect, is_paused, resume_all
 from ansible_collections.holdfast.persistence.plugins.module_utils.pgbouncer.pause import (
     pause_all,
@@ -33,11 +41,6 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.pgbouncer.pau
 from ansible_collections.holdfast.persistence.plugins.module_utils.pgbouncer.pools import parse_pools
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 
-FOLDER = "/run/holdfast"
-CONFIG = f"{FOLDER}/pgbouncer-hold.json"
-REPORT = f"{FOLDER}/pgbouncer-hold-report.json"
-# There while a pause is this program's: the pause of somebody else is not lifted, and the databases in it were paused before.
-MARK = f"{FOLDER}/pgbouncer-hold-paused"
 POLL_SECONDS = 0.1
 ARMED_POLL_SECONDS = 0.05
 ANSWER_SECONDS = 2.0
@@ -142,16 +145,20 @@ class Watch:
             # It says that it is not a primary, or says nothing.
             return False
 
-    def inspect(self) -> Step:
-        """Return the next step.
+    def route(self) -> bool:
+        """Point HAProxy at the new primary if there is one. Returns whether read-write connections now reach only that member.
 
-        The old leader is not asked: it gave the lock away after its PostgreSQL had ended, and while it ends it answers late.
+        The old leader is not queried: it released the lock after PostgreSQL had stopped, and it responds slowly during the shutdown.
         """
         answers = list(self._workers.map(self._leads, self._candidates))
         found = [name for name, does in zip(self._candidates, answers, strict=True) if does]
         if not found:
-            return Step()
-        return next_step(self._old, found, self._routes())
+            return False
+        step = next_step(self._old, found, self._routes())
+        if step.up or step.down:
+            self._publish(step)
+            step = next_step(self._old, found, self._routes())
+        return step.resume
 
     def _routes(self) -> list[str]:
         try:
@@ -160,7 +167,7 @@ class Watch:
             print(f"HAProxy does not tell its servers: {error}", file=sys.stderr)
             return []
 
-    def publish(self, step: Step) -> None:
+    def _publish(self, step: Step) -> None:
         """Tell HAProxy what its next checks would find."""
         commands = [f"set server {self._backend}/{step.up} health up"] if step.up else []
         commands += [f"set server {self._backend}/{name} health down" for name in step.down]
@@ -174,17 +181,12 @@ class Watch:
 
 def wait(watch: Watch | None, deadline: float) -> str:
     """Wait until the pools can continue; return why."""
-    reported = False
+    stopping.wait(min(DEMOTION_SECONDS, deadline - time.monotonic()))
     while not stopping.is_set():
         if time.monotonic() >= deadline:
             return "the time was over"
-        step = watch.inspect() if watch else Step()
-        if step.resume:
+        if watch and watch.route():
             return "new primary"
-        if watch and (step.up or step.down) and not reported:
-            watch.publish(step)
-            reported = True
-            continue
         stopping.wait(POLL_SECONDS)
     return "asked to"
 
