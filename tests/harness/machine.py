@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Turn one host of a running lab into a machine with its own kernel (User-Mode Linux), which is reached over SSH."""
+"""Turn one host of a running lab into a machine with its own kernel, which is reached over SSH."""
 
 from __future__ import annotations
 
@@ -10,36 +10,34 @@ import signal
 import subprocess
 from collections.abc import Iterator
 from dataclasses import replace
-from pathlib import Path
 
 from faults.lab import run
 from testinfra import get_host
 
-from harness import ROOT
+from harness import hypervisors
 from harness.disks import disk_of
+from harness.hypervisors import MAC, TAP
 from harness.lab import Lab, eventually
 from harness.ssh import over_ssh
 
-TAP = "holdfast-tap"
-MEMORY_MIB = 2048
 DATA = "/var/lib/postgresql"
 # This runs in the container, whose file system then becomes the machine's.
 PREPARE = """
-DEBIAN_FRONTEND=noninteractive apt-get install -qq --no-install-recommends dmsetup kmod udev
+DEBIAN_FRONTEND=noninteractive apt-get install -qq --no-install-recommends dmsetup kmod udev {vm.guest_packages}
 rm /etc/systemd/system/systemd-udevd.service
 cat > /etc/systemd/system/lab-disk.service << 'END'
 [Unit]
 Description=Map the data disk, so that tests can make it fail
-ConditionPathExists=/dev/ubdb
+ConditionPathExists={vm.data_device}
 After=systemd-udevd.service
 DefaultDependencies=no
 [Service]
 Type=oneshot
-ExecStart=sh -ec 'modprobe dm-mod; echo 0 $$(blockdev --getsz /dev/ubdb) linear /dev/ubdb 0 | dmsetup create data'
+ExecStart=sh -ec 'modprobe dm-mod; echo 0 $$(blockdev --getsz {vm.data_device}) linear {vm.data_device} 0 | dmsetup create data'
 END
 systemctl add-wants sysinit.target lab-disk.service
 echo '/dev/mapper/data {data} ext4 nofail,x-systemd.device-timeout=60' > /etc/fstab
-printf '[Match]\\nName=vec0\\n[Network]\\nAddress={address}/24\\nKeepConfiguration=yes\\n' > /etc/systemd/network/lab.network
+printf '[Match]\\nMACAddress={mac}\\n[Network]\\nAddress={address}/24\\nKeepConfiguration=yes\\n' > /etc/systemd/network/lab.network
 systemctl enable systemd-networkd
 """
 
@@ -49,10 +47,10 @@ class Machine:
 
     def __init__(self, lab: Lab, name: str) -> None:
         self.name = name
-        self._kernel = Path(run(ROOT / "tools/servers", "forky", "user-mode-linux", "base-files", timeout=900).strip())
+        self._hypervisor = hypervisors.select()
         self._root, self._data = disk_of(lab.name, name), disk_of(lab.name, f"{name}-data")
         self._process: subprocess.Popen[bytes] | None = None
-        # This kernel lacks the nftables family `inet` and transparent huge pages.
+        # User-Mode Linux lacks the nftables family `inet` and transparent huge pages.
         inventory = lab.directory / "machine.json"
         variables = {"host_internal_ports": "open", "host_transparent_hugepages": "unchanged", "ansible_timeout": 60}
         inventory.write_text(json.dumps({"all": {"hosts": {name: variables}}}))
@@ -68,7 +66,7 @@ class Machine:
     def create(self) -> None:
         """Stop the host's container, copy its files to a system disk and a data disk, and connect a network device."""
         lab, container = self._original, f"{self.lab.name}-{self.name}"
-        script = PREPARE.format(data=DATA, address=lab.addresses[self.name])
+        script = PREPARE.format(data=DATA, address=lab.addresses[self.name], mac=MAC, vm=self._hypervisor)
         lab.hosts[self.name].check_output(
             "sh -ec %s", f"{script}systemctl disable holdfast-firewall holdfast-firewall-watch"
         )
@@ -86,9 +84,7 @@ class Machine:
         )
         run("cp", "--archive", "--no-target-directory", f"{root}{DATA}", data)
         run("find", f"{root}{DATA}", "-mindepth", "1", "-delete")
-        (modules,) = self._kernel.glob("usr/lib/uml/modules/*")
-        run("cp", "--archive", "--no-target-directory", modules.parent, root / "usr/lib/modules")
-        run("chroot", root, "depmod", modules.name)
+        self._hypervisor.install(root)
         (root / ".dockerenv").unlink()
         (root / "etc/hostname").write_text(f"{self.name}\n")
         (root / "etc/hosts").write_text(f"127.0.0.1 localhost {self.name}\n")
@@ -100,28 +96,7 @@ class Machine:
 
     def power_on(self, *, data_disk: bool = True) -> None:
         """Boot, and wait for SSH. The console's output is next to the disks."""
-        arguments = [f"mem={MEMORY_MIB}M", "seccomp=on", "rw", "con=null", "con0=null,fd:1", "uml_dir=/tmp"]
-        # Its own watchdog driver would take /dev/watchdog.
-        arguments += [
-            "initcall_blacklist=harddog_miscdev_init",
-            f"vec0:transport=tap,ifname={TAP},gro=1,mac=02:00:00:00:00:01",
-        ]
-        arguments += [f"ubda=/run/{self._root.image.name}", *([f"ubdb=/run/{self._data.image.name}"] * data_disk)]
-        # The kernel executes itself again, so it needs a chroot with its own libraries.
-        script = (
-            'mount --rbind /dev "$0/dev"; mount --rbind /proc "$0/proc"; mount -t tmpfs none "$0/tmp";'
-            'mount --bind "$1" "$0/run"; shift; TMPDIR=/tmp exec chroot "$0" /usr/bin/linux.uml "$@"'
-        )
-        command = [
-            "unshare",
-            "--mount",
-            "sh",
-            "-ec",
-            script,
-            str(self._kernel),
-            str(self._root.path.parent),
-            *arguments,
-        ]
+        command = self._hypervisor.command([self._root.image, *[self._data.image] * data_disk])
         with self._root.image.with_suffix(".log").open("w") as console:
             self._process = subprocess.Popen(
                 command, stdin=subprocess.DEVNULL, stdout=console, stderr=console, start_new_session=True
