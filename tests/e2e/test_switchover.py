@@ -3,10 +3,11 @@
 
 from __future__ import annotations
 
+import json
 import os
-import statistics
 import time
 from functools import partial
+from pathlib import Path
 
 import pytest
 from harness.lab import Lab, eventually
@@ -49,60 +50,50 @@ def make_asynchronous(lab: Lab, name: str) -> None:
     assert eventually(excluded, bool)
 
 
-@pytest.mark.parametrize("protocol", ["prepared", "simple"])
-def test_switchover_under_load_causes_no_errors(lab: Lab, protocol: str) -> None:
-    stalls, latencies = [], []
+def test_switchover_under_load_causes_no_errors(lab: Lab) -> None:
+    """Clients with and without prepared statements share the same switchovers. tests/bench/install.py measures their wait."""
     Pgbench.initialize(lab, scale=4)
     with (
-        Pgbench(lab, protocol, script="tpcb-like", rate=100) as pgbench,
-        Ledger.pooled(lab, prepared=protocol == "prepared") as ledger,
+        Pgbench(lab, "prepared", script="tpcb-like", rate=50) as prepared,
+        Pgbench(lab, "simple", script="tpcb-like", rate=50) as simple,
+        Ledger.pooled(lab, prepared=True) as ledger,
     ):
         for _run in range(RUNS):
-            before, started = lab.leader(), time.time()
+            before = lab.leader()
             summary = lab.play("switchover").summary
-            time.sleep(1)
-            stalls.append(ledger.longest_wait(started))
-            latencies.append(pgbench.longest_wait(started))
-            print(
-                f"{before} -> {summary['leader']}: stall {stalls[-1]:.2f} s, pgbench {latencies[-1]:.2f} s, "
-                f"pauses {summary['pause_seconds']}, Patroni {summary['switchover_seconds']} s, "
-                f"load {os.getloadavg()[0]:.0f}, by {set(summary['resumed_by'].values())}",
-                flush=True,
-            )
             assert summary["previous_leader"] == before
             assert summary["leader"] == lab.leader() != before
+            assert set(summary["resumed_by"].values()) == {"new primary"}
             assert ledger.errors == []
-    print(
-        f"{RUNS} switchovers, {len(ledger.acknowledged)} transactions, stall median {statistics.median(stalls):.2f} s, "
-        f"worst {max(stalls):.2f} s; pgbench stall median {statistics.median(latencies):.2f} s"
-    )
     assert ledger.lost() == []
-    assert ledger.acknowledged
-    assert max(stalls) < HOLD_SECONDS
-    assert (pgbench.failed, pgbench.errors) == (0, [])
-    assert int(lab.sql("SELECT count(*) FROM pgbench_history", "orderdb")) >= pgbench.transactions > 0
+    assert 0 < ledger.longest_wait() < HOLD_SECONDS
+    for pgbench in (prepared, simple):
+        assert (pgbench.failed, pgbench.errors) == (0, [])
+    committed = int(lab.sql("SELECT count(*) FROM pgbench_history", "orderdb"))
+    assert committed >= prepared.transactions + simple.transactions > 0
 
 
-@pytest.mark.parametrize("members", [3, 2])
-def test_switchover_under_light_load(lab: Lab, members: int) -> None:
-    """Measures the wait with idle CPUs. With two members, only the old primary can acknowledge the new primary's commits."""
-    if members == 2:
-        make_asynchronous(lab, min(set(lab.hosts) - {lab.leader()}))
-    measured: dict[str, list[float]] = {"stall": [], "pause": [], "Patroni": []}
+def test_switchover_and_back_with_two_members(lab: Lab) -> None:
+    """Only the old primary can acknowledge the new primary's commits."""
+    first = lab.leader()
+    make_asynchronous(lab, min(set(lab.hosts) - {first}))
     with Ledger.pooled(lab, prepared=True, pause=0.1) as ledger:
-        for _run in range(RUNS):
-            started = time.time()
-            summary = lab.play("switchover").summary
-            measured["stall"].append(ledger.longest_wait(started))
-            measured["pause"].append(max(summary["pause_seconds"].values()))
-            measured["Patroni"].append(summary["switchover_seconds"])
-    for name, seconds in measured.items():
-        print(
-            f"{members} members, {name}: {statistics.median(seconds):.2f} s ({min(seconds):.2f} to {max(seconds):.2f})"
-        )
+        assert lab.play("switchover").summary["leader"] != first
+        assert lab.play("switchover").summary["leader"] == first
     assert ledger.errors == []
     assert ledger.lost() == []
-    assert max(measured["stall"]) < HOLD_SECONDS
+    assert 0 < ledger.longest_wait() < HOLD_SECONDS
+
+
+@pytest.mark.nondestructive
+def test_pools_resume_when_the_helper_that_holds_them_is_killed(lab: Lab, tmp_path: Path) -> None:
+    task = {"holdfast.persistence.pgbouncer_pool": {"state": "paused", "hold": 120}}
+    play = tmp_path / "pause.json"
+    play.write_text(json.dumps([{"hosts": "node1", "gather_facts": False, "tasks": [task]}]))
+    lab.play(play)
+    assert not none_paused(pool_states(lab))
+    lab.hosts["node1"].check_output("systemctl kill --kill-whom=main --signal=KILL holdfast-pgbouncer-hold.service")
+    assert none_paused(eventually(lambda: pool_states(lab), none_paused, MARGIN_SECONDS))
 
 
 def test_pools_resume_after_an_interrupted_switchover(lab: Lab) -> None:
@@ -136,6 +127,7 @@ def test_unknown_candidate_is_rejected(lab: Lab) -> None:
     assert none_paused(pool_states(lab))
 
 
+@pytest.mark.nondestructive
 def test_long_transaction_cancels_the_switchover(lab: Lab) -> None:
     before = lab.leader()
     with lab.connect(autocommit=False) as connection:
