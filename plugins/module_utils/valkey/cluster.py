@@ -84,6 +84,12 @@ def settled(states: States, endpoints: Iterable[Endpoint]) -> bool:
     return len({view.signature for view in views}) == 1
 
 
+def flagged_primaries(states: States, endpoints: Sequence[Endpoint]) -> set[str]:
+    """Return the IDs of those servers that own slots, but that one of the others flags as failed."""
+    flagged = {node.id for endpoint in endpoints for node in states[endpoint].view.nodes if node.failed and node.slots}
+    return flagged & {states[endpoint].id for endpoint in endpoints}
+
+
 def members(states: States) -> dict[str, Member]:
     """Return the primaries as migration engines want them. A server may not know its address; its port it does."""
     known = {node.id: node for state in states.values() for node in state.view.members if node.address}

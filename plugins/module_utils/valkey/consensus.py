@@ -4,7 +4,7 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
@@ -86,6 +86,14 @@ class Agreement:
     def await_linked(self, replicas: Sequence[Endpoint]) -> None:
         """Wait until replicas stream from their primaries. Raises Refusal after wait_timeout, ValkeyError."""
         self._wait_for(lambda: self._links_down(replicas), len(replicas))
+
+    def await_cleared(self, endpoints: Sequence[Endpoint], nodes: Collection[str]) -> None:
+        """Wait until no server flags these node IDs as failed. Raises Refusal after wait_timeout, ValkeyError.
+
+        A primary that has returned keeps the flag for up to twice the node timeout, and its replica can be elected until then.
+        Source: clearNodeFailureIfNeeded of Valkey 8.1.
+        """
+        self._wait_for(lambda: _flagging(self._ask(endpoints, "CLUSTER", "NODES"), nodes), len(endpoints))
 
     def await_leading(self, endpoint: Endpoint) -> None:
         """Wait until a server is a primary. Raises Refusal after wait_timeout, ValkeyError."""
@@ -175,6 +183,17 @@ class Agreement:
                 raise reply
             found[endpoint] = reply
         return found
+
+
+def _flagging(replies: Mapping[Endpoint, Any], nodes: Collection[str]) -> list[Disagreement]:
+    missing = []
+    for endpoint, reply in replies.items():
+        if isinstance(reply, ReplyError):
+            missing.append(Disagreement(endpoint, reply.problem))
+            continue
+        flagged = [node for node in parse_nodes(reply).nodes if node.failed and node.id in nodes]
+        missing += [Disagreement(endpoint, f"flags {node.address}:{node.port} as failed") for node in flagged]
+    return missing
 
 
 def _unsettled(sight: Sight) -> str:

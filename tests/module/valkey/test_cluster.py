@@ -237,6 +237,19 @@ def test_a_run_ends_when_all_servers_serve() -> None:
         assert all("cluster_state:ok" in text for text in servers.all("CLUSTER", "INFO").values())
 
 
+def test_run_waits_while_a_returned_primary_is_flagged_as_failed() -> None:
+    """Until the flag is cleared, a replica could be elected, which would change the topology right after the run."""
+    with ValkeyServers("8.1", 3) as servers:
+        run_module("valkey_cluster", arguments(servers, replicas=0))
+        servers.all("CONFIG", "SET", "cluster-require-full-coverage", "no")
+        frozen, other, _third = servers.ports
+        servers.processes[frozen].send_signal(signal.SIGSTOP)
+        wait_for(lambda: ",fail " in servers.cli(other, "CLUSTER", "NODES"))
+        servers.processes[frozen].send_signal(signal.SIGCONT)
+        assert not run_module("valkey_cluster", arguments(servers, replicas=0))["changed"]
+        assert not any(",fail " in view for view in servers.all("CLUSTER", "NODES").values())
+
+
 def test_a_cluster_of_another_tool_is_adopted() -> None:
     """valkey-cli makes it, we find nothing to do."""
     with ValkeyServers("8.1", 6) as servers:

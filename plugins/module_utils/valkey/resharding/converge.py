@@ -179,6 +179,9 @@ class Converger:
             if plan.empty:
                 self.report.remaining = 0
                 staying = planner.staying(plan)
+                if flagged := cluster.flagged_primaries(states, staying):
+                    self.cluster.agreement.await_cleared(staying, flagged)
+                    continue
                 if settled(states, staying):
                     # A server that has just started agrees with all others before it serves.
                     self.cluster.agreement.await_open(staying)
