@@ -69,7 +69,9 @@ def restarts() -> list[Any]:
 def test_deferred_restarts_run_on_one_host_at_a_time() -> None:
     deferred = [task for _place, task in all_tasks() if "deferred" in str(task.get(SERVICE, {}).get("units"))]
     assert len(deferred) >= 4
-    assert [task["name"] for task in deferred if task.get("throttle") != 1] == ["firewall | Load or delete the rules"]
+    # Neither task interrupts a running service.
+    parallel = ["Start keepalived", "firewall | Load or delete the rules"]
+    assert [task["name"] for task in deferred if task.get("throttle") != 1] == parallel
 
 
 def test_there_are_restarts() -> None:
