@@ -341,6 +341,7 @@ def switch(client: Client, new: Client, chosen: Plan, waker: Waker, wait: float)
                 raise Refusal(f"Patroni refused: {request.refused}. {chosen.leader} still leads")
             if time.monotonic() - begun > wait:
                 raise Refusal(missed(client, chosen, wait, request))
+            # Patroni answers the request up to a second late, so the candidate is polled instead.
             time.sleep(POLL_SECONDS)
 
     request.start()
