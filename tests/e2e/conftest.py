@@ -6,6 +6,7 @@ from __future__ import annotations
 import os
 import time
 from collections.abc import Iterator
+from pathlib import Path
 from unittest import mock
 
 import pytest
@@ -13,6 +14,9 @@ from faults.watch import Prometheus
 from harness.lab import Lab, eventually
 from harness.plugin import HAS_FAILED, LAB_NAME
 from harness.snapshots import INSTALLED, LabManager
+
+# The file whose `shared` tests have changed the running hosts, if any.
+SHARED_BY = pytest.StashKey[Path | None]()
 
 
 @pytest.fixture(scope="session")
@@ -36,13 +40,17 @@ def lab_manager(pytestconfig: pytest.Config) -> Iterator[LabManager]:
 def lab(request: pytest.FixtureRequest, lab_manager: LabManager) -> Iterator[Lab]:
     """A running lab in the state that the test's `snapshot` marker names; by default, a newly installed cluster.
 
-    The next test gets the same hosts only if this one is marked `nondestructive` and passes.
+    The next test gets the same hosts only if this one passes and is marked `nondestructive`, or if both are `shared` in one file.
     """
     marker = request.node.get_closest_marker("snapshot")
     request.node.stash[LAB_NAME] = lab_manager.name
+    shared = request.path if request.node.get_closest_marker("shared") else None
+    if request.config.stash.get(SHARED_BY, None) not in (None, shared):
+        lab_manager.invalidate()
+    request.config.stash[SHARED_BY] = shared
     with mock.patch.dict(os.environ):
         yield lab_manager.provide(marker.args[0] if marker else INSTALLED)
-    if request.node.stash.get(HAS_FAILED, False) or not request.node.get_closest_marker("nondestructive"):
+    if request.node.stash.get(HAS_FAILED, False) or not (shared or request.node.get_closest_marker("nondestructive")):
         lab_manager.invalidate()
 
 

@@ -174,6 +174,7 @@ def test_switchover_during_a_backup_leaves_no_partial_backup(lab: Lab) -> None:
 
 
 @pytest.mark.parametrize("during", [False, True], ids=["between backups", "during a backup"])
+@pytest.mark.shared
 def test_backup_job_follows_a_failover(lab: Lab, during: bool) -> None:
     def timeline() -> int:
         running = [m["TL"] for m in lab.members() if (m["Role"], m["State"]) == ("Leader", "running")]
@@ -190,6 +191,8 @@ def test_backup_job_follows_a_failover(lab: Lab, during: bool) -> None:
     (label,) = backups.run(lab, *full)["labels"]["postgresql"]
     pgbackrest(lab, "check")
     assert label in labels(lab, "postgresql")
+    lab.backup.run(f"systemctl reset-failed {UNIT}")
+    lab.fault_targets().await_health(180)
 
 
 def kill_after(lab: Lab, seconds: float, *arguments: str) -> None:
@@ -204,6 +207,7 @@ def kill_after(lab: Lab, seconds: float, *arguments: str) -> None:
     [("logical", job("logical", sections=["full", "globals"])), ("postgresql", job("pgbackrest", type="full"))],
     ids=["logical", "pgbackrest"],
 )
+@pytest.mark.shared
 def test_killed_backups_are_not_listed(lab: Lab, engine: str, arguments: tuple[str, ...]) -> None:
     random, started = seeded_random(), time.monotonic()
     backups.run(lab, *arguments)
@@ -272,11 +276,13 @@ def limit_space(lab: Lab, directory: str, mebibytes: int) -> None:
     )
 
 
-def add_space(lab: Lab) -> None:
+def add_space(lab: Lab, mebibytes: int = 2048) -> None:
     """Enlarge the file system of limit_space."""
-    lab.backup.check_output("mount -o remount,size=2g /srv/small")
+    size = int(lab.backup.check_output("df -m --output=size /srv/small").split()[-1])
+    lab.backup.check_output(f"mount -o remount,size={size + mebibytes}m /srv/small")
 
 
+@pytest.mark.shared
 def test_archive_catches_up_after_the_repository_was_unavailable(lab: Lab) -> None:
     lab.backup.check_output("systemctl stop pgbackrest-server")
     assert_archive_catches_up(lab, lambda: lab.backup.check_output("systemctl start pgbackrest-server"))
@@ -288,20 +294,19 @@ def test_archive_catches_up_after_the_repository_was_full(lab: Lab) -> None:
     assert_archive_catches_up(lab, lambda: add_space(lab))
 
 
-@pytest.mark.parametrize(
-    ("mebibytes", "message"), [(30, "Nothing was begun"), (95, "failed on every member")], ids=["before", "during"]
-)
-def test_dump_to_a_full_disk_fails_and_leaves_nothing(lab: Lab, mebibytes: int, message: str) -> None:
+def test_dump_to_a_full_disk_fails_and_leaves_nothing(lab: Lab) -> None:
     dump = job("logical", databases=["orderdb"], sections=["full"])
     # The estimate of the space comes from the previous dump, which does not include the large object.
     backups.run(lab, *dump)
     lab.hosts[lab.leader()].check_output("head -c 120M /dev/urandom > /var/lib/postgresql/random")
     lab.sql("SELECT lo_import('/var/lib/postgresql/random')", "orderdb")
     before = labels(lab, "logical")
-    limit_space(lab, DIRECTORY, mebibytes)
-    assert message in backups.error(lab, *dump)
-    assert partial_directories(lab) == []
-    assert labels(lab, "logical") == before
+    limit_space(lab, DIRECTORY, 30)
+    for extra, message in ((0, "Nothing was begun"), (65, "failed on every member")):
+        add_space(lab, extra)
+        assert message in backups.error(lab, *dump)
+        assert partial_directories(lab) == []
+        assert labels(lab, "logical") == before
     add_space(lab)
     backups.run(lab, *dump)
 

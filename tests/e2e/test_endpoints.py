@@ -90,6 +90,7 @@ def test_lab_python_node_and_java(endpoints: Path, tmp_path: Path) -> None:
 
 
 @pytest.mark.dotnet
+@pytest.mark.shared
 def test_lab_marten_appends_and_projects_during_a_switchover(lab: Lab, endpoints: Path, tmp_path: Path) -> None:
     strings = clients.strings(endpoints / "orders")
     pool, daemon = ({"WITNESS_CONNECTION": strings[name]} for name in ("ordersdb", "ordersdb_daemon"))
@@ -103,6 +104,7 @@ def test_lab_marten_appends_and_projects_during_a_switchover(lab: Lab, endpoints
 
 
 @pytest.mark.dotnet
+@pytest.mark.shared
 def test_lab_actors_lose_no_event_during_a_switchover(lab: Lab, endpoints: Path) -> None:
     with ThreadPoolExecutor(1) as threads:
         actors = threads.submit(assert_actor_cluster_loses_no_event, endpoints / "orders", "ordersdb")
@@ -124,6 +126,7 @@ def test_lab_unknown_application_is_rejected_with_a_suggestion(lab: Lab) -> None
     assert "Write orders" in done.failures
 
 
+@pytest.mark.shared
 def test_lab_retired_application_loses_its_credentials_but_no_data(lab: Lab, endpoints: Path) -> None:
     original, copy = endpoints / "reports", lab.secrets / "reports.copy"
     shutil.copytree(original, copy)

@@ -36,6 +36,8 @@ LONGEST_GAP_SECONDS = 30
 def marten(lab: Lab, directory: Path, route: str, lock: str) -> Iterator[None]:
     """Run writers and two daemons during the block. Assert that at most one daemon is active and that no event is lost."""
     schema, pool = f"{route}_{lock}", connection(lab, *POOL)
+    directory /= schema
+    directory.mkdir()
     # Create the tables first, or both daemons would try to.
     with Application(pool, directory / "tables", "marten", "load", "--schema", schema, "--seconds", "1") as setup:
         setup.result()
@@ -70,6 +72,7 @@ def actors(lab: Lab, directory: Path, seconds: int) -> Application:
 @pytest.mark.usefixtures("no_alerts")
 @pytest.mark.parametrize("lock", LOCKS)
 @pytest.mark.parametrize("route", ROUTES)
+@pytest.mark.shared
 def test_projections_resume_after_switchovers(lab: Lab, tmp_path: Path, route: str, lock: str) -> None:
     with marten(lab, tmp_path, route, lock):
         for _switchover in range(max(1, SWITCHOVERS // 4)):
@@ -80,14 +83,14 @@ def test_projections_resume_after_switchovers(lab: Lab, tmp_path: Path, route: s
 
 
 @pytest.mark.usefixtures("no_alerts")
-@pytest.mark.parametrize("lock", LOCKS)
-def test_projections_resume_after_a_rolling_update(lab: Lab, tmp_path: Path, lock: str) -> None:
+def test_projections_resume_after_a_rolling_update(lab: Lab, tmp_path: Path) -> None:
     containers = [host.backend.name for host in (*lab.hosts.values(), lab.backup)]
     newer_packages.offer(containers, ["postgresql-17", "haproxy", "pgbouncer"], f"+holdfast{int(time.time())}")
-    with marten(lab, tmp_path, "port_5000", lock):
+    with marten(lab, tmp_path, "port_5000", "session"), marten(lab, tmp_path, "port_5000", "transaction"):
         lab.play("update")
 
 
+@pytest.mark.shared
 def test_actors_see_no_error_during_a_switchover(lab: Lab, tmp_path: Path) -> None:
     with actors(lab, tmp_path, 50) as load:
         time.sleep(15)

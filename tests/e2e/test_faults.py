@@ -4,8 +4,6 @@
 from __future__ import annotations
 
 import os
-from dataclasses import replace
-from functools import partial
 from pathlib import Path
 
 import pytest
@@ -13,7 +11,6 @@ from faults import campaign
 from faults.catalogue import FAULTS
 from harness import artifacts
 from harness.lab import Lab
-from harness.snapshots import INSTALLED
 
 BY_NAME = {fault.name: fault for fault in FAULTS}
 # About five minutes, with at least one fault for every component. test_power_cuts.py has the power loss.
@@ -25,10 +22,8 @@ CI_FAULTS = (
 )
 SEEDS = campaign.seeds_of(os.environ.get("HOLDFAST_SEEDS", "1-100"))
 SEEDS_PER_TEST = 10
-# This uses the images of INSTALLED but is not equal to it, so other tests never get hosts that hold the campaign's data.
-CAMPAIGN = replace(INSTALLED, ready=partial(INSTALLED.ready))
-# These faults reconfigure nothing and take no host down, so the next fault can use the same hosts.
-TRANSIENT = {fault.name for fault in FAULTS if fault.chance and not fault.crowding}
+# After a host was down, a new lab is ready sooner than Valkey's primaries are rebalanced. A stepped clock leaves libfaketime loaded.
+TRANSIENT = {fault.name for fault in FAULTS if not fault.crowding and "clock" not in fault.name}
 
 
 @pytest.fixture
@@ -42,9 +37,8 @@ def test_one_fault_of_each_kind(lab: Lab, output: Path) -> None:
     assert campaign.fixed(lab.fault_targets(), [BY_NAME[name] for name in CI_FAULTS], output) == 0
 
 
-@pytest.mark.snapshot(CAMPAIGN)
 @pytest.mark.parametrize(
-    "name", [pytest.param(name, marks=[pytest.mark.nondestructive] if name in TRANSIENT else []) for name in BY_NAME]
+    "name", [pytest.param(name, marks=[pytest.mark.shared] if name in TRANSIENT else []) for name in BY_NAME]
 )
 def test_fault(lab: Lab, name: str, output: Path) -> None:
     assert campaign.fixed(lab.fault_targets(), [BY_NAME[name]], output) == 0

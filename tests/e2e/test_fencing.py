@@ -28,9 +28,10 @@ COMMAND = [CALLER, "{host}"]
 def targets(lab: Lab) -> FaultTargets:
     """The lab's hosts, with the fencing command configured. Each test starts its own power switch."""
     targets = lab.fault_targets()
-    with PowerSwitch(targets):
-        lab.play(PLAYBOOK, patroni_fencing_command=COMMAND)
-    targets.await_health(180)
+    if targets.primary().answers("systemctl is-active patroni-fencing") != "active":
+        with PowerSwitch(targets):
+            lab.play(PLAYBOOK, patroni_fencing_command=COMMAND)
+    targets.await_health(180, spread=False)
     return targets
 
 
@@ -53,13 +54,15 @@ def kill_primary(lab: Lab, targets: FaultTargets) -> tuple[float, str]:
         downtime = ledger.wait_for_recovery(killed, 90)
         log = fencing_log(targets.others(old), killed)
         fault.heal()
-        targets.await_health(240)
+        # No client uses Valkey here, so its primaries need not be rebalanced.
+        targets.await_health(240, spread=False)
     print(f"{old.name}{', also the etcd leader' if etcd_leader else ''}: {downtime:.1f} s of downtime\n{log}")
     assert ledger.lost() == []
     assert lab.leader() != old.name
     return downtime, log
 
 
+@pytest.mark.shared
 def test_fenced_primary_is_replaced_before_the_leader_lock_expires(lab: Lab, targets: FaultTargets) -> None:
     downtimes = []
     with PowerSwitch(targets) as switch:
@@ -72,6 +75,7 @@ def test_fenced_primary_is_replaced_before_the_leader_lock_expires(lab: Lab, tar
     assert statistics.median(downtimes) < TTL_SECONDS / 2
 
 
+@pytest.mark.shared
 def test_partitioned_primary_is_powered_off_and_replaced(lab: Lab, targets: FaultTargets) -> None:
     old = targets.primary()
     with PowerSwitch(targets) as switch, Ledger.reconnecting(lab) as ledger:
@@ -82,10 +86,11 @@ def test_partitioned_primary_is_powered_off_and_replaced(lab: Lab, targets: Faul
         assert switch.requests == [old.name]
         assert old.state == "exited"
         breakage.run("docker", "start", old.container)
-        targets.await_health(240)
+        targets.await_health(240, spread=False)
     assert ledger.lost() == []
 
 
+@pytest.mark.shared
 def test_false_confirmation_does_not_release_the_leader_lock(lab: Lab, targets: FaultTargets) -> None:
     old = targets.primary()
     others = targets.others(old)
@@ -95,7 +100,7 @@ def test_false_confirmation_does_not_release_the_leader_lock(lab: Lab, targets: 
         faults[0].heal()
         return ""
 
-    query = "SELECT timeline_id FROM pg_control_checkpoint()"
+    query = "SELECT left(pg_walfile_name(pg_current_wal_lsn()), 8)"
     timeline = lab.sql(query, host=old.name)
     with PowerSwitch(targets, confirm_but_reconnect) as switch:
         partitioned = time.time()
@@ -108,6 +113,7 @@ def test_false_confirmation_does_not_release_the_leader_lock(lab: Lab, targets: 
     assert lab.sql(query, host=old.name) == timeline
 
 
+@pytest.mark.shared
 def test_failover_waits_for_the_leader_lock_if_the_command_fails(lab: Lab, targets: FaultTargets) -> None:
     with PowerSwitch(targets, lambda _machine: "the BMC is unreachable"):
         downtime, log = kill_primary(lab, targets)
@@ -115,6 +121,7 @@ def test_failover_waits_for_the_leader_lock_if_the_command_fails(lab: Lab, targe
     assert downtime > TTL_SECONDS / 2
 
 
+@pytest.mark.shared
 def test_fencing_is_idempotent_and_can_be_disabled(lab: Lab, targets: FaultTargets) -> None:
     assert lab.play(PLAYBOOK, patroni_fencing_command=COMMAND).changes == {}
     lab.play(PLAYBOOK, patroni_fencing_command=[])

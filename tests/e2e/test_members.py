@@ -173,6 +173,7 @@ def listing(lab: Lab) -> str:
     return str(lab.hosts["node1"].check_output(LIST))
 
 
+@pytest.mark.shared
 def test_module_pauses_and_resumes(lab: Lab, replica: Member) -> None:
     assert replica.run("--check", state="paused")["changed"]
     assert "Maintenance mode" not in listing(lab)
@@ -184,6 +185,7 @@ def test_module_pauses_and_resumes(lab: Lab, replica: Member) -> None:
     assert not replica.run(state="resumed")["changed"]
 
 
+@pytest.mark.shared
 def test_module_sets_and_removes_tags(lab: Lab, replica: Member) -> None:
     assert replica.run("--check", state="tagged", tags={"nofailover": True})["changed"]
     assert "nofailover" not in listing(lab)
@@ -195,6 +197,7 @@ def test_module_sets_and_removes_tags(lab: Lab, replica: Member) -> None:
     lab.play("site", "--tags", "patroni", "--check")
 
 
+@pytest.mark.shared
 def test_module_restarts_reloads_and_reinitializes(lab: Lab, replica: Member, tmp_path: Path) -> None:
     before = replica.run("--check", state="restarted")
     assert before["changed"]

@@ -32,12 +32,14 @@ def etcd_request(lab: Lab, path: str, token: str = "", **body: str) -> Any:
 
 
 @pytest.mark.parametrize(("name", "value"), [("shared_preload_libraries", MISSING_LIBRARY), ("huge_pages", "on")])
+@pytest.mark.shared
 def test_setting_that_prevents_startup_is_rejected(lab: Lab, name: str, value: str) -> None:
     before = dynamic_configuration(lab)
     assert name in lab.play("site", "--tags", "patroni", expect="failure", patroni_parameters={name: value}).failures
     assert dynamic_configuration(lab) == before
 
 
+@pytest.mark.shared
 def test_manual_setting_that_prevents_startup_is_reported_and_reverted(lab: Lab) -> None:
     leader = lab.leader()
     lab.hosts[leader].check_output(f"{PATRONICTL} edit-config --force --pg shared_preload_libraries={MISSING_LIBRARY}")
@@ -61,6 +63,7 @@ def test_extension_is_deferred_until_its_library_is_loaded(lab: Lab) -> None:
     assert lab.sql("SELECT count(*) FROM pg_extension WHERE extname = 'pg_prewarm'", "orderdb") == "0"
 
 
+@pytest.mark.shared
 def test_revoked_pg_rewind_privilege_is_reported_and_granted_again(lab: Lab) -> None:
     lab.sql("REVOKE EXECUTE ON FUNCTION pg_catalog.pg_read_binary_file(text) FROM rewinder")
     assert "rewind_rights" in lab.play("check", expect="any").stdout

@@ -82,7 +82,7 @@ def copies(lab: Lab, label: str) -> dict[str, bool]:
     return {entry["repository"]: entry["good"] for entry in backups if entry["label"] == label}
 
 
-def test_backup_is_uploaded_encrypted_and_fetched(lab: Lab, stores: Path) -> None:
+def assert_backup_is_uploaded_encrypted_and_fetched(lab: Lab, stores: Path) -> None:
     label = holdfast_backup(lab, *DUMP)["labels"]["logical"][0]
     holdfast_backup(lab, *UPLOAD)
     assert copies(lab, label) == EVERYWHERE
@@ -102,8 +102,7 @@ def test_backup_is_uploaded_encrypted_and_fetched(lab: Lab, stores: Path) -> Non
     assert not [name for name in encrypted if "globals" in name or "logical" in name or "manifest" in name]
 
 
-@pytest.mark.usefixtures("stores")
-def test_incomplete_upload_is_never_listed(lab: Lab) -> None:
+def assert_incomplete_upload_is_never_listed(lab: Lab) -> None:
     random = seeded_random()
     completed = 0
     for kill in range(KILLS):
@@ -120,10 +119,7 @@ def test_incomplete_upload_is_never_listed(lab: Lab) -> None:
     print(f"{KILLS} uploads killed; {completed} copies were already complete")
 
 
-@pytest.mark.usefixtures("stores")
-def test_unreachable_store_is_reported(lab: Lab) -> None:
-    holdfast_backup(lab, *DUMP)
-    holdfast_backup(lab, *UPLOAD)
+def assert_unreachable_store_is_reported(lab: Lab) -> None:
     rule = f"OUTPUT -p tcp --dport {object_stores.AZURE_PORT} -j REJECT --reject-with tcp-reset".split()
     backup = Machine("backup1", f"{lab.name}-backup1", "")
     backup.network("iptables", "-A", *rule)
@@ -134,6 +130,12 @@ def test_unreachable_store_is_reported(lab: Lab) -> None:
     assert unreachable == ["azure"]
     backup.network("iptables", "-D", *rule)
     assert holdfast_backup(lab, "catalogue")["repositories"]["azure"] == ""
+
+
+def test_uploads_survive_interruptions_and_an_unreachable_store(lab: Lab, stores: Path) -> None:
+    assert_backup_is_uploaded_encrypted_and_fetched(lab, stores)
+    assert_incomplete_upload_is_never_listed(lab)
+    assert_unreachable_store_is_reported(lab)
 
 
 def documented_actions() -> list[str]:

@@ -56,6 +56,7 @@ def test_drill_restores_the_newest_backups(lab: Lab) -> None:
         ),
     ],
 )
+@pytest.mark.shared
 def test_corrupt_backup_is_reported(lab: Lab, engine: str, files: str, message: str) -> None:
     metric = f'holdfast_backup_drill_failed{{engine="{engine}"}}'
     label = back_up(lab, engine)

@@ -37,6 +37,7 @@ def transitional_secrets(lab: Lab) -> list[Path]:
     return [*lab.secrets.glob("*.next"), *lab.secrets.glob("*.previous")]
 
 
+@pytest.mark.nondestructive
 def test_invalid_input_is_rejected_before_any_change(lab: Lab) -> None:
     refused(lab, "one of nothing, begin, switch, finish", "rotate_certificates", rotate_certificates_ca="start")
     refused(lab, "without --limit", "rotate_certificates", "--limit", "node1")
@@ -47,9 +48,11 @@ def test_invalid_input_is_rejected_before_any_change(lab: Lab) -> None:
         weak.write_text(content)
         refused(lab, message, "rotate_passwords", "--tags", "postgresql")
     assert transitional_secrets(lab) == [weak]
+    weak.unlink()
 
 
 @pytest.mark.usefixtures("no_alerts")
+@pytest.mark.shared
 def test_certificates_are_rotated_without_a_restart(lab: Lab) -> None:
     data(lab)
     before, processes = certificate_digests(lab), started(lab)
@@ -63,11 +66,15 @@ def test_certificates_are_rotated_without_a_restart(lab: Lab) -> None:
     check(lab)
 
 
+@pytest.mark.shared
 def test_ca_is_replaced_in_three_steps(lab: Lab) -> None:
+    """Each step is interrupted and resumed. The test of a lost secrets directory runs them without interruption."""
     data(lab)
+    random = seeded_random()
     for step, trusted in (("begin", 2), ("switch", 2), ("finish", 1)):
         before = authorities(lab)
         with applications(lab):
+            print(lab.interrupt(random.uniform(5, 40), "rotate_certificates", rotate_certificates_ca=step))
             lab.play("rotate_certificates", rotate_certificates_ca=step)
         after = authorities(lab)
         assert len(after) == trusted, step
@@ -81,11 +88,16 @@ def test_ca_is_replaced_in_three_steps(lab: Lab) -> None:
 
 
 @pytest.mark.usefixtures("no_alerts")
+@pytest.mark.shared
 def test_passwords_are_rotated_without_a_restart(lab: Lab) -> None:
+    """The rotation is interrupted and resumed. test_playbooks.py runs it without interruption."""
     data(lab)
+    random = seeded_random()
     old, processes = {name: lab.secret(name) for name in PASSWORDS}, started(lab)
     # A new connection can read a password just before it is replaced.
     with applications(lab, logins=False):
+        for _kill in range(KILLS):
+            print(lab.interrupt(random.uniform(5, 40), "rotate_passwords"))
         rotate_passwords(lab)
     assert [name for name in PASSWORDS if lab.secret(name) == old[name]] == []
     assert started(lab) == processes
@@ -96,31 +108,6 @@ def test_passwords_are_rotated_without_a_restart(lab: Lab) -> None:
         lab.play("rotate_passwords", rotate_passwords_finish=True)
     assert transitional_secrets(lab) == []
     lab.backup.check_output("holdfast-backup now --engines logical,valkey")
-    unchanged(lab)
-    check(lab)
-
-
-def test_interrupted_ca_rotation_resumes(lab: Lab) -> None:
-    data(lab)
-    random = seeded_random()
-    with applications(lab, logins=False):
-        for _kill in range(KILLS):
-            print(lab.interrupt(random.uniform(5, 60), "rotate_certificates", rotate_certificates_ca="begin"))
-        for step in ("begin", "switch", "finish"):
-            lab.play("rotate_certificates", rotate_certificates_ca=step)
-    unchanged(lab)
-    check(lab)
-
-
-def test_interrupted_password_rotation_resumes(lab: Lab) -> None:
-    data(lab)
-    random = seeded_random()
-    tags = ("--tags", "postgresql")
-    with applications(lab, logins=False):
-        for _kill in range(KILLS):
-            print(lab.interrupt(random.uniform(5, 60), "rotate_passwords", *tags))
-        rotate_passwords(lab, *tags)
-        lab.play("rotate_passwords", *tags, rotate_passwords_finish=True)
     unchanged(lab)
     check(lab)
 

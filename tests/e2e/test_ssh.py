@@ -260,12 +260,14 @@ def test_one_of_two_concurrent_runs_is_rejected(operator: Operator) -> None:
     assert "is changing this cluster now" in failures[0]
 
 
+@pytest.mark.shared
 def test_switchover(operator: Operator) -> None:
     before = operator.lab.leader()
     operator.play("switchover")
     assert operator.lab.leader() != before
 
 
+@pytest.mark.shared
 def test_backup_and_restore(operator: Operator) -> None:
     lab = operator.lab
     operator.play("backup")
@@ -288,18 +290,22 @@ def test_documented_command_in_check_mode(operator: Operator, command: documente
     assert done.returncode == 0 or REJECTIONS.search(done.failures), done.failures
 
 
+@pytest.mark.shared
 def test_rotate_certificates(operator: Operator) -> None:
     operator.play("rotate_certificates")
     assert operator.play("check").changes == {}
 
 
+@pytest.mark.shared
 def test_rotate_passwords(operator: Operator) -> None:
     operator.play("rotate_passwords")
     assert operator.play("check").changes == {}
     operator.play("rotate_passwords", "--extra-vars", "rotate_passwords_finish=true")
+    operator.write_credentials()
     assert operator.play("check").changes == {}
 
 
+@pytest.mark.shared
 def test_replace_node(lab: Lab, operator: Operator) -> None:
     subprocess.run(["docker", "rm", "--force", "--volumes", f"{lab.name}-node3"], check=True)
     create_hosts(lab)
@@ -314,15 +320,13 @@ def test_replace_node(lab: Lab, operator: Operator) -> None:
     assert {member["Member"] for member in members} == {"node1", "node2", "node3", "node4"}
 
 
-def test_remove_node(operator: Operator) -> None:
+def test_remove_node_and_destroy(operator: Operator) -> None:
     operator.play("remove_node", "--extra-vars", "remove_node_host=node4")
     assert {member["Member"] for member in operator.lab.members()} == {"node1", "node2", "node3"}
     inventory = operator.home / "inventory/foreign/hosts.yml"
     inventory.write_text(yaml.safe_dump({"all": {"vars": yaml.safe_load(inventory.read_text())["all"]["vars"]}}))
     assert operator.play("site").changes == {}
 
-
-def test_destroy(operator: Operator) -> None:
     assert operator.play("destroy", "--extra-vars", f"confirm_destroy={operator.lab.cluster}").changes
-    for host in operator.lab.hosts.values():
-        assert not host.file("/etc/patroni/config.yml").exists
+    for name in ("node1", "node2", "node3"):
+        assert not operator.lab.hosts[name].file("/etc/patroni/config.yml").exists

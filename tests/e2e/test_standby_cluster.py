@@ -57,6 +57,7 @@ def wait_for_marker(lab: Lab, host: str, number: int) -> None:
     wait_for_result(lab, host, f"SELECT count(*) FROM markers WHERE number = {number}", "1")
 
 
+@pytest.mark.nondestructive
 def test_standby_cluster_replicates_and_is_idempotent(lab: Lab) -> None:
     assert lab.sql(IN_RECOVERY, host="node2") == "t"
     lab.sql("INSERT INTO markers VALUES (1)", host="node1")

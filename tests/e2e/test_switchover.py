@@ -50,6 +50,7 @@ def make_asynchronous(lab: Lab, name: str) -> None:
     assert eventually(excluded, bool)
 
 
+@pytest.mark.shared
 def test_switchover_under_load_causes_no_errors(lab: Lab) -> None:
     """Clients with and without prepared statements share the same switchovers. tests/bench/install.py measures their wait."""
     Pgbench.initialize(lab, scale=4)
@@ -96,6 +97,7 @@ def test_pools_resume_when_the_helper_that_holds_them_is_killed(lab: Lab, tmp_pa
     assert none_paused(eventually(lambda: pool_states(lab), none_paused, MARGIN_SECONDS))
 
 
+@pytest.mark.shared
 def test_pools_resume_after_an_interrupted_switchover(lab: Lab) -> None:
     random = seeded_random()
     with Ledger.pooled(lab, prepared=True) as ledger:

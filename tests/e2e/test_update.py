@@ -78,8 +78,7 @@ def assert_no_failures(*runs: Pgbench) -> None:
         assert run.failed == 0
 
 
-def test_check_mode_reports_upgrades_and_restarts(lab: Lab) -> None:
-    offer(lab)
+def assert_check_mode_reports_upgrades_and_restarts(lab: Lab) -> None:
     for host in lab.all_hosts.values():
         host.check_output("apt-get -qq update")
     before, leader = processes(lab), lab.leader()
@@ -94,7 +93,7 @@ def test_check_mode_reports_upgrades_and_restarts(lab: Lab) -> None:
 
 
 def test_unhealthy_member_stops_the_update_before_any_change(lab: Lab) -> None:
-    offer(lab)
+    offer(lab, PACKAGES["patroni.service"])
     before = processes(lab)
     stopped = min(set(lab.hosts) - {lab.leader()})
     lab.hosts[stopped].check_output("systemctl stop patroni")
@@ -113,6 +112,7 @@ def test_unhealthy_member_stops_the_update_before_any_change(lab: Lab) -> None:
 
 def test_rolling_update_of_all_tiers_causes_no_errors(lab: Lab) -> None:
     offer(lab)
+    assert_check_mode_reports_upgrades_and_restarts(lab)
     Pgbench.initialize(lab)
     before, leader = processes(lab), lab.leader()
     with Pgbench(lab, "prepared") as prepared, Pgbench(lab, "simple") as simple:
@@ -161,17 +161,20 @@ def test_interrupted_update_resumes(lab: Lab) -> None:
     assert lab.play(*update).changes == {}
 
 
-@pytest.mark.parametrize("connections", [210, 190], ids=["increase", "decrease"])
-def test_rolling_restart_applies_max_connections(lab: Lab, connections: int) -> None:
+@pytest.mark.parametrize("difference", [10, -10], ids=["increase", "decrease"])
+@pytest.mark.shared
+def test_rolling_restart_applies_max_connections(lab: Lab, difference: int) -> None:
     """An increase must reach the replicas first. A decrease must reach the primary first, which restarts with the pools paused."""
     Pgbench.initialize(lab)
+    current = int(lab.sql("SHOW max_connections"))
+    connections = current + difference
     setting = ("--tags", "patroni", "--extra-vars", f'{{"patroni_max_connections": {connections}}}')
     assert lab.play("site", *setting).changes
     assert eventually(lambda: pending_restarts(lab), lambda names: names == set(lab.hosts), 30) == set(lab.hosts)
     checked = lab.play("update", "--check", *setting, update_packages=False)
     assert set(checked.changes) >= set(lab.hosts) or "waits for a restart" in checked.stdout
-    if connections > 200:
-        assert f"max_connections 200 -> {connections}" in checked.stdout
+    if difference > 0:
+        assert f"max_connections {current} -> {connections}" in checked.stdout
     before = processes(lab)
     with Pgbench(lab, "prepared") as prepared, Pgbench(lab, "simple") as simple:
         done = lab.play("update", *setting, update_packages=False)

@@ -179,11 +179,13 @@ def test_host_is_added_and_removed(lab: Lab) -> None:
     assert_converged(lab)
 
 
+@pytest.mark.nondestructive
 def test_removal_below_three_hosts_is_rejected(lab: Lab) -> None:
     assert "[valkey_primaries]" in lab.play("remove_node", expect="failure", remove_node_host="node3").failures
     assert len(nodes(lab)) == 6
 
 
+@pytest.mark.shared
 def test_failed_host_is_replaced(lab: Lab) -> None:
     """Clients see errors only until the failover, and lose at most the writes of the last second before the failure."""
     assert "still answers" in lab.play("replace_node", expect="failure", replace_node_host="node3").stdout
@@ -205,6 +207,7 @@ def test_failed_host_is_replaced(lab: Lab) -> None:
     assert_converged(lab)
 
 
+@pytest.mark.shared
 def test_primaries_are_rebalanced_without_the_controller(lab: Lab) -> None:
     assert primaries_by_host(lab) == [1, 1, 1]
     subprocess.run(["docker", "kill", f"{lab.name}-node2"], check=True, capture_output=True)

@@ -95,7 +95,8 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
             key=lambda item: (not item.get_closest_marker("snapshot"), not item.get_closest_marker("nondestructive"))
         )
     elif wanted == "e2e-full":
-        items.sort(key=lambda item: (item.path, not item.get_closest_marker("nondestructive")))
+        reuse = ("nondestructive", "shared")
+        items.sort(key=lambda item: (item.path, [not item.get_closest_marker(name) for name in reuse]))
     page = next((plugin for plugin in config.pluginmanager.get_plugins() if isinstance(plugin, ResultsPage)), None)
     if page:
         page.list_tests(items)
