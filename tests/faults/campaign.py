@@ -98,7 +98,7 @@ def fixed(lab: Lab, faults: Sequence[Fault], folder: Path) -> int:
     trials: list[Trial] = []
     begin = time.monotonic()
     print(f"{len(faults)} faults; the lab has to be well first", flush=True)
-    lab.await_health(READY)
+    lab.await_health(READY, spread=False)
     prepare(lab)
     with Clients(lab, history):
         time.sleep(SETTLE)

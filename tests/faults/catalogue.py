@@ -38,7 +38,7 @@ class Until(Enum):
 class Fault:
     """One way to break the lab.
 
-    hold: seconds until it is healed, at most; until: what ends it earlier.
+    hold: seconds until it is healed; until: what ends it earlier. Unless that is TIME, service must resume before it is healed.
     freezes: it stops what has to end the old primary: without a watchdog device that one stays open, though with nobody
     to confirm its commits. crowding: it takes a host, so none may have most of Valkey's primaries.
     chance: whether schedules by chance may choose it.

@@ -23,6 +23,8 @@ SHARDS = tuple(f"valkey plain {shard}" for shard in range(valkey_clients.SHARDS)
 PATIENCE = 8.0
 # What is not well again after so many seconds does not come back by itself. How long that takes is a figure, and fails no fault.
 RECOVERY_LIMIT = 300.0
+# The limit in docs/guarantees.md for a failover without fencing.
+FAILOVER_LIMIT = 90.0
 
 
 def attempt(lab: Lab, fault: Fault, history: History) -> Trial:
@@ -32,7 +34,7 @@ def attempt(lab: Lab, fault: Fault, history: History) -> Trial:
     if wound:
         try:
             _struck(trial, wound, history)
-            _hold(fault, trial, history)
+            hold(fault, trial, history)
         except LabError as error:
             trial.problem = f"did not happen: {error}"
         finally:
@@ -86,14 +88,30 @@ def _recover(lab: Lab, trials: Sequence[Trial], history: History) -> None:
         history.events.append(Event(trial.healthy, "healthy", trial.fault, trial.target))
 
 
-def _hold(fault: Fault, trial: Trial, history: History) -> None:
-    """Let a fault last until what it waits for was seen, at most for its time."""
+def hold(fault: Fault, trial: Trial, history: History) -> None:
+    """Keep a fault in place until its condition is met. If service does not resume meanwhile, the trial fails."""
     since = time.monotonic()
     while (left := since + fault.hold - time.monotonic()) > 0:
         if fault.until is not Until.TIME and _over(fault, trial, history, since):
             time.sleep(min(1.0, left))
             return
         time.sleep(min(0.2, left))
+    # Removing the fault now would hide a failover that never happens.
+    while fault.until is not Until.TIME and not _resumed(fault, trial, history, since + fault.hold):
+        if time.monotonic() - since > FAILOVER_LIMIT:
+            trial.problem = f"service did not resume within {FAILOVER_LIMIT:.0f} s while the fault lasted"
+            return
+        time.sleep(0.2)  # The clients' threads add to the history meanwhile.
+
+
+def _resumed(fault: Fault, trial: Trial, history: History, since: float) -> bool:
+    """Return whether clients have written since a monotonic time, or, for a frozen primary, whether it has been replaced.
+
+    The kernel of a paused container still acknowledges packets, so its clients do not time out as they would on a real host.
+    """
+    if fault.freezes:
+        return checker.taken_over(history.probes, trial.target, trial.start) is not None
+    return checker.served(history.operations, SHARDS if fault.until is Until.KEYS else WAYS, since)
 
 
 def _over(fault: Fault, trial: Trial, history: History, since: float) -> bool:
