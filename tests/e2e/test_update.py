@@ -130,6 +130,9 @@ def test_rolling_update_of_all_tiers_causes_no_errors(lab: Lab) -> None:
         # Patroni's executable is the Python interpreter, which was not upgraded.
         assert [unit for unit in units if units[unit][1] == before[name][unit][1] and unit != "patroni.service"] == []
         assert units["patroni.service"][0] != before[name]["patroni.service"][0]
+    # pgbouncer-renew reconnects only every five minutes. Nothing else may keep HAProxy's old worker alive.
+    for host in lab.hosts.values():
+        host.check_output("systemctl restart pgbouncer-renew")
     stale = eventually(lambda: stale_processes(lab), lambda found: not any(found.values()), 30)
     assert stale == dict.fromkeys(lab.hosts, "")
     assert lab.leader() != leader
