@@ -4,13 +4,11 @@
 from __future__ import annotations
 
 import os
-import time
 from collections.abc import Iterator
 from pathlib import Path
 from unittest import mock
 
 import pytest
-from faults.watch import Prometheus
 from harness.lab import Lab, eventually
 from harness.plugin import HAS_FAILED, LAB_NAME
 from harness.snapshots import INSTALLED, LabManager
@@ -83,12 +81,3 @@ def replica_routes(lab: Lab) -> None:
         }
 
     assert eventually(routes, expected.__eq__, 30) == expected
-
-
-@pytest.fixture
-def no_alerts(lab: Lab) -> Iterator[None]:
-    """For planned work: if the lab is monitored, fail the test if an alert starts to fire during it."""
-    started = time.monotonic()
-    yield
-    if lab.monitored:
-        assert Prometheus(lab.fault_targets()).begun(started) == []

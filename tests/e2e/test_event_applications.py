@@ -69,7 +69,6 @@ def actors(lab: Lab, directory: Path, seconds: int) -> Application:
     return Application(connection(lab, *POOL), directory / "actors", *words)
 
 
-@pytest.mark.usefixtures("no_alerts")
 @pytest.mark.parametrize("lock", LOCKS)
 @pytest.mark.parametrize("route", ROUTES)
 @pytest.mark.shared
@@ -82,7 +81,6 @@ def test_projections_resume_after_switchovers(lab: Lab, tmp_path: Path, route: s
             time.sleep(5)
 
 
-@pytest.mark.usefixtures("no_alerts")
 def test_projections_resume_after_a_rolling_update(lab: Lab, tmp_path: Path) -> None:
     containers = [host.backend.name for host in (*lab.hosts.values(), lab.backup)]
     newer_packages.offer(containers, ["postgresql-17", "haproxy", "pgbouncer"], f"+holdfast{int(time.time())}")

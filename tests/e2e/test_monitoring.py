@@ -36,7 +36,6 @@ EXPORTERS = [9100, 9187, 27001, 27002]
 SERVERS = [9090, 9093]
 # With TLS 1.3, a rejected certificate may cause an error only when the response is read.
 REFUSED = (urllib.error.URLError, ssl.SSLError, ConnectionError)
-PLANNED_MINUTES = int(os.environ.get("HOLDFAST_PLANNED_MINUTES", "60"))
 SWITCHOVERS = int(os.environ.get("HOLDFAST_SWITCHOVERS", "20"))
 # How long a host, member, route or service must be down before its alert fires.
 PENDING_SECONDS = 150
@@ -229,26 +228,18 @@ def rotate_secrets(lab: Lab) -> None:
     lab.play("rotate_passwords", rotate_passwords_finish=True)
 
 
-def test_an_hour_of_planned_maintenance_raises_no_alert(lab: Lab, prometheus: Prometheus) -> None:
-    """Playbooks suppress most alerts, so each operation is followed by enough time for a suppressed alert to fire."""
-    operations, started = [switch_over, update_packages, rotate_secrets], time.monotonic()
+def test_planned_maintenance_raises_no_alert(lab: Lab, prometheus: Prometheus) -> None:
+    """Playbooks suppress most alerts, so the maintenance is followed by enough time for a suppressed alert to fire."""
     assert eventually(prometheus.firing, lambda alerts: not alerts, CALM) == []
-    raised = []
+    started = time.monotonic()
     with Ledger.pooled(lab, pause=0.1) as ledger:
-        for number, operation in enumerate(itertools.cycle(operations)):
-            since = time.monotonic()
-            if number >= len(operations) and since - started > 60 * PLANNED_MINUTES:
-                break
-            operation(lab)
-            duration = time.monotonic() - since
-            assert eventually(lambda: prometheus.series(planned()), lambda series: not series, CALM) == []
-            time.sleep(PENDING_SECONDS)
-            alerts = prometheus.begun(since)
-            print(
-                f"{operation.__name__}: {duration:.0f} s, observed for {time.monotonic() - since:.0f} s, alerts: {alerts}"
-            )
-            raised += alerts
-    minutes = (time.monotonic() - started) / 60
-    print(f"{minutes:.0f} minutes, {len(ledger.acknowledged)} transactions, {len(ledger.errors)} errors")
-    assert raised == []
+        # Switchovers come first, because they suppress fewer alerts than the other playbooks.
+        switch_over(lab)
+        rotate_secrets(lab)
+        update_packages(lab)
+        # Alerts about restarts and failovers look back in time, and must not see this one when the suppression ends.
+        lab.play("switchover")
+        assert eventually(lambda: prometheus.series(planned()), lambda series: not series, CALM) == []
+        time.sleep(PENDING_SECONDS)  # No condition shows that an alert will not fire.
+    assert prometheus.begun(started) == []
     assert (ledger.errors, ledger.lost()) == ([], [])

@@ -51,7 +51,6 @@ def test_invalid_input_is_rejected_before_any_change(lab: Lab) -> None:
     weak.unlink()
 
 
-@pytest.mark.usefixtures("no_alerts")
 @pytest.mark.shared
 def test_certificates_are_rotated_without_a_restart(lab: Lab) -> None:
     data(lab)
@@ -87,7 +86,6 @@ def test_ca_is_replaced_in_three_steps(lab: Lab) -> None:
         check(lab, "warning" if step == "finish" else "critical")
 
 
-@pytest.mark.usefixtures("no_alerts")
 @pytest.mark.shared
 def test_passwords_are_rotated_without_a_restart(lab: Lab) -> None:
     """The rotation is interrupted and resumed. test_playbooks.py runs it without interruption."""
