@@ -4,5 +4,6 @@ bugfixes:
   - restore_logical playbook - the temporary user expires after 24 hours in every time zone of the controller.
   - haproxy role - a new balancer no longer takes the virtual IP for a moment, which reset client connections.
   - valkey_cluster, valkey_slots - after an outage, wait until no primary is flagged as failed, because its replica can still be elected.
+  - valkey role - the timer that rebalances primaries is started again after a rolling upgrade, instead of by the next run.
 minor_changes:
   - switchover playbook - clients wait less, because the pools resume and reconnect sooner after the promotion.

@@ -139,6 +139,7 @@ def test_rolling_update_of_all_tiers_causes_no_errors(lab: Lab) -> None:
     lab.wait_for_replicas(0)
     assert pending_restarts(lab) == set()
     assert lab.etcd_members() == dict.fromkeys(lab.hosts, True)
+    assert [name for name, host in lab.hosts.items() if host.run("systemctl is-active valkey-respread.timer").rc] == []
     updated = processes(lab)
     assert lab.play("update").changes == {}
     assert processes(lab) == updated

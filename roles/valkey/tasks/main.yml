@@ -35,7 +35,8 @@
   ansible.builtin.include_tasks: rolling_restart.yml
   when: __valkey_restart_steps | length > 0
 
-# The timer needs a cluster. On hosts whose servers were already running, service.yml has installed it.
+# The timer needs a cluster. On hosts whose servers were already running, service.yml has installed it,
+# but a rolling upgrade stops it again.
 - name: Keep the primaries spread over the hosts
   ansible.builtin.import_tasks: respread.yml
-  when: not __valkey_configured.running
+  when: not __valkey_configured.running or __valkey_restart_steps | length > 0
