@@ -206,7 +206,7 @@ from typing import Any
 from ansible.module_utils.basic import AnsibleModule
 
 from ..module_utils.files.content import make_folders
-from ..module_utils.pgbouncer.hold import CONFIG, FOLDER, MARK, REPORT
+from ..module_utils.pgbouncer.hold import CONFIG, DIRECTORY, MARK, REPORT
 from ..module_utils.pgbouncer.local import connect, is_paused, predecessors
 from ..module_utils.pgbouncer.pause import quoted
 from ..module_utils.pgbouncer.renew import known, reconnect, to_renew
@@ -275,7 +275,7 @@ def pause(module: AnsibleModule) -> dict[str, Any]:
         module.fail_json(
             msg=f"{path_of(PROGRAM)} is missing: run playbooks/site.yml (--tags pgbouncer) first. Nothing was changed."
         )
-    make_folders(FOLDER)
+    make_folders(DIRECTORY)
     run = uuid.uuid4().hex
     with open(os.open(CONFIG, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), "w", encoding="utf-8") as stream:
         json.dump(hold_config(params, run), stream)

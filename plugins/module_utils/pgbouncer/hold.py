@@ -11,11 +11,11 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 from typing import Any
 
-FOLDER = "/run/holdfast"
-CONFIG = f"{FOLDER}/pgbouncer-hold.json"
-REPORT = f"{FOLDER}/pgbouncer-hold-report.json"
+DIRECTORY = "/run/holdfast"
+CONFIG = f"{DIRECTORY}/pgbouncer-hold.json"
+REPORT = f"{DIRECTORY}/pgbouncer-hold-report.json"
 # Exists while pgbouncer-hold is responsible for a pause, and lists the databases that were already paused.
-MARK = f"{FOLDER}/pgbouncer-hold-paused"
+MARK = f"{DIRECTORY}/pgbouncer-hold-paused"
 PRIMARY_ROLES = frozenset({"primary", "master"})
 # Patroni needs about this long to check the candidate and stop the primary. Polling the candidate in that time only delays the checks,
 # because each request costs it a TLS handshake.
