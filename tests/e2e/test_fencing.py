@@ -90,7 +90,7 @@ def test_partitioned_primary_is_powered_off_and_replaced(lab: Lab, targets: Faul
     assert ledger.lost() == []
 
 
-@pytest.mark.shared
+# Not shared: after this attempt, no member fences the same leader for 90 s.
 def test_false_confirmation_does_not_release_the_leader_lock(lab: Lab, targets: FaultTargets) -> None:
     old = targets.primary()
     others = targets.others(old)
