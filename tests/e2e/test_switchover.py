@@ -5,7 +5,6 @@ from __future__ import annotations
 
 import json
 import os
-import time
 from functools import partial
 from pathlib import Path
 
@@ -99,16 +98,21 @@ def test_pools_resume_when_the_helper_that_holds_them_is_killed(lab: Lab, tmp_pa
 
 @pytest.mark.shared
 def test_pools_resume_after_an_interrupted_switchover(lab: Lab) -> None:
-    random = seeded_random()
-    with Ledger.pooled(lab, prepared=True) as ledger:
+    """The delay counts from the task that pauses the pools, because the time before that task depends on the machine."""
+    random, task, unattended = seeded_random(), "Pause all pools and switch over", 0
+    with Ledger.pooled(lab, prepared=True, pause=0.1) as ledger:
         for _kill in range(KILLS):
-            print(lab.interrupt(random.uniform(2, 12), "switchover"))
-            killed = time.time()
-            states = eventually(lambda: pool_states(lab), none_paused, HOLD_SECONDS + MARGIN_SECONDS)
-            print(f"pools resumed {time.time() - killed:.1f} s later")
-            assert none_paused(states), states
+            before = lab.leader()
+            interrupted = lab.interrupt(random.uniform(0, 4), "switchover", after=task)
+            print(interrupted)
             for host in lab.hosts.values():
                 assert eventually(partial(hold_state, host), lambda state: state == "inactive") == "inactive"
+            assert none_paused(pool_states(lab))
+            lab.wait_for_replicas()
+            unattended += task in interrupted.task and lab.leader() != before
+    print(f"{unattended} switchovers finished without the playbook; longest wait {ledger.longest_wait():.1f} s")
+    assert unattended, "no kill interrupted a switchover"
+    assert ledger.longest_wait() < HOLD_SECONDS + MARGIN_SECONDS
     assert ledger.errors == []
     assert ledger.lost() == []
 
