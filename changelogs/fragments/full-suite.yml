@@ -5,5 +5,8 @@ bugfixes:
   - haproxy role - a new balancer no longer takes the virtual IP for a moment, which reset client connections.
   - valkey_cluster, valkey_slots - after an outage, wait until no primary is flagged as failed, because its replica can still be elected.
   - valkey role - the timer that rebalances primaries is started again after a rolling upgrade, instead of by the next run.
+  - >-
+    valkey role, Kubernetes export - on Valkey 9 the ``replication`` user can write keys. Without that permission,
+    atomic migration failed for every slot with keys, and ``auto`` fell back to moving them key by key.
 minor_changes:
   - switchover playbook - clients wait less, because the pools resume and reconnect sooner after the promotion.

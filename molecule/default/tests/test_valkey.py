@@ -158,8 +158,10 @@ def test_replication_user_may_only_replicate(lab: Lab) -> None:
         assert connection.ping()
         with pytest.raises(valkey.exceptions.NoPermissionError):
             connection.get("anything")
-        with pytest.raises(valkey.exceptions.NoPermissionError):
-            connection.set("anything", "value")
+        # From Valkey 9 on, atomic slot migration needs write access.
+        if lab.suite != "forky":
+            with pytest.raises(valkey.exceptions.NoPermissionError):
+                connection.set("anything", "value")
 
 
 def value_of(number: int) -> str:

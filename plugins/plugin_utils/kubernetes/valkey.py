@@ -8,6 +8,7 @@ import json
 from typing import Any
 
 from ...module_utils.refusal import Refusal
+from ..model.valkey import SLOT_IMPORT_RULES
 from .model import Manifest, Tier, Valkey, manifest, mebibytes, secret
 
 PORT = 6379
@@ -111,7 +112,7 @@ def users(valkey: Valkey) -> str:
         "user default off resetchannels -@all",
         f"user admin on {_hash(valkey.admin_password)} ~* &* +@all",
         f"user replication on {_hash(valkey.replication_password)} resetchannels -@all +psync +replconf +ping"
-        + (" +cluster|syncslots" if not valkey.version.startswith("8.") else ""),
+        + (f" {SLOT_IMPORT_RULES}" if not valkey.version.startswith("8.") else ""),
         # For probes, which would have to carry a password in the manifest otherwise.
         "user probe on nopass resetchannels -@all +ping",
     ]

@@ -7,11 +7,14 @@ from ..urls import uri_host
 from . import secrets
 from .cluster import Cluster, Host, Plan, only
 
+# The target of an atomic slot migration runs the source's writes as the replication user, and checks them against its ACL.
+# Source: https://valkey.io/blog/atomic-slot-migration-acl-requirements/, confirmed with Valkey 9.1.2.
+SLOT_IMPORT_RULES = "~* +cluster|syncslots +select +multi +exec +@write -flushall -flushdb -swapdb -migrate -function"
 # The ACL rules of the collection's own users. valkey_config keeps the text in braces only for that version and later ones.
 RULES = {
     "admin": "~* &* +@all",
     # valkey-yield needs INFO.
-    "replication": "resetchannels -@all +psync +replconf +ping +info{since 9.0: +cluster|syncslots}",
+    "replication": f"resetchannels -@all +psync +replconf +ping +info{{since 9.0: {SLOT_IMPORT_RULES}}}",
     "respread": "resetchannels -@all +cluster|nodes +cluster|failover +info",
     # The exporter cannot read the configuration, which includes the replication password.
     "monitor": "resetchannels -@all +ping +info +cluster|info +cluster|nodes +client|setname +client|setinfo +slowlog|len"

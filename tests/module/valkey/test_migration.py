@@ -7,11 +7,14 @@ import os
 import random
 import subprocess
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
+from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.host.config import for_version
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.valkey import RULES
 from run_module import fail_module, run_module, start
-from valkey_load import Load, fill, missing
-from valkey_servers import ValkeyServers
+from valkey_load import Load, cluster_client, fill, missing
+from valkey_servers import PASSWORD, ValkeyServers
 
 STRINGS, HASHES = 20_000, 20
 # As the role sets it: a drained primary stays one.
@@ -64,6 +67,35 @@ def test_clients_notice_nothing(version: str, secure: bool, databases: int, way:
         assert missing(servers.ports[0], *data) == []
         servers.witness()
         assert not run_module("valkey_cluster", desired(servers, [1, 1, 1, 0]))["changed"]
+
+
+def test_atomic_migration_works_with_the_roles_replication_user() -> None:
+    """The target checks each command of the snapshot and of the concurrent writes against that user's ACL."""
+    key = "{a}"
+    script = (
+        "local key = KEYS[1]; server.call('RPUSH', key .. 'list', 1, 2); server.call('LPOP', key .. 'list');"
+        "server.call('SADD', key .. 'set', 1); server.call('ZINCRBY', key .. 'sorted', 1, 'member');"
+        "server.call('HINCRBY', key .. 'hash', 'field', 1); server.call('EXPIRE', key .. 'hash', 600);"
+        "server.call('XADD', key .. 'stream', '*', 'field', 1); return server.call('INCR', key)"
+    )
+    # The delay, in microseconds for each key, makes the snapshot overlap with writes.
+    with ValkeyServers("9.1", 4, secure=True, settings={**SETTINGS, "rdb-key-save-delay": "100000"}) as servers:
+        rules = for_version(RULES["replication"], "9.1.2").split()
+        servers.all("ACL", "SETUSER", "replication", "on", f">{PASSWORD}", *rules)
+        servers.all("CONFIG", "SET", "primaryuser", "replication")
+        run_module("valkey_cluster", desired(servers, [1, 1, 1, 0]))
+        with cluster_client(servers.ports[0], servers.login) as client, ThreadPoolExecutor(1) as pool:
+            writes = client.eval(script, 1, key)
+            weights = [int(servers.cli(port, "DBSIZE") == "0") for port in servers.ports]
+            moving = pool.submit(run_module, "valkey_cluster", desired(servers, weights))
+            while not moving.done():
+                writes += 1
+                assert client.eval(script, 1, key) == writes
+        assert moving.result()["migration"] == "atomic"
+        assert servers.cli(servers.ports[weights.index(0)], "DBSIZE") == "0"
+        assert set(servers.all("ACL", "LOG").values()) == {""}
+        for command in (("GET", key), ("FLUSHALL",), ("FUNCTION", "FLUSH")):
+            assert "no permissions" in servers.cli(servers.ports[0], "ACL", "DRYRUN", "replication", *command)
 
 
 def settle(servers: ValkeyServers, arguments: dict[str, object], data: tuple[int, int, dict[str, object], int]) -> int:
