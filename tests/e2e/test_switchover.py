@@ -107,6 +107,8 @@ def test_pools_resume_after_an_interrupted_switchover(lab: Lab, monkeypatch: pyt
             before = lab.leader()
             interrupted = lab.interrupt(random.uniform(0.5, 4), "switchover", after=task)
             print(interrupted)
+            states = eventually(lambda: pool_states(lab), none_paused, HOLD_SECONDS + MARGIN_SECONDS)
+            assert none_paused(states), states
             for host in lab.hosts.values():
                 assert eventually(partial(hold_state, host), lambda state: state == "inactive") == "inactive"
             assert none_paused(pool_states(lab))
