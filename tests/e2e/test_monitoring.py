@@ -237,9 +237,10 @@ def test_planned_maintenance_raises_no_alert(lab: Lab, prometheus: Prometheus) -
         switch_over(lab)
         rotate_secrets(lab)
         update_packages(lab)
-        # Alerts about restarts and failovers look back in time, and must not see this one when the suppression ends.
-        lab.play("switchover")
-        assert eventually(lambda: prometheus.series(planned()), lambda series: not series, CALM) == []
-        time.sleep(PENDING_SECONDS)  # No condition shows that an alert will not fire.
+    # Alerts about restarts and failovers look back in time, and must not see this switchover when the suppression ends.
+    # It is rejected until the ledger's clients have left the PgBouncer process that the update replaced.
+    lab.play("switchover")
+    assert eventually(lambda: prometheus.series(planned()), lambda series: not series, CALM) == []
+    time.sleep(PENDING_SECONDS)  # No condition shows that an alert will not fire.
     assert prometheus.begun(started) == []
     assert (ledger.errors, ledger.lost()) == ([], [])
