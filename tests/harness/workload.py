@@ -74,9 +74,9 @@ def applications(lab: Lab, *, logins: bool = True, connect_timeout: int = 30) ->
         print("\n".join(reconnecting.errors))
 
 
-def rotate_passwords(lab: Lab, *arguments: str) -> None:
+def rotate_passwords(lab: Lab) -> None:
     """Rotate the passwords and rewrite connection.env."""
-    lab.play("rotate_passwords", *arguments)
+    lab.play("rotate_passwords")
     lab.play("molecule/default/connection.yml")
 
 
