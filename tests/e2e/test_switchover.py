@@ -97,10 +97,8 @@ def test_pools_resume_when_the_helper_that_holds_them_is_killed(lab: Lab, tmp_pa
 
 
 @pytest.mark.shared
-def test_pools_resume_after_an_interrupted_switchover(lab: Lab, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_pools_resume_after_an_interrupted_switchover(lab: Lab) -> None:
     """The delay counts from the task that pauses the pools, because the time before that task depends on the machine."""
-    # Otherwise Ansible prints a task's name only with its first result, when the switchover is over.
-    monkeypatch.setenv("ANSIBLE_DISPLAY_SKIPPED_HOSTS", "true")
     random, task, unattended = seeded_random(), "Pause all pools and switch over", 0
     with Ledger.pooled(lab, prepared=True, pause=0.1) as ledger:
         for _kill in range(KILLS):

@@ -158,7 +158,7 @@ class Lab:
     ) -> Interrupted:
         """Start a playbook and kill it that many seconds after it starts, or after the play or task named `after` starts.
 
-        Raises AssertionError if the playbook fails before it is killed.
+        Raises AssertionError if the playbook fails before it is killed, or never reaches `after`.
         """
         words = playbook.command(self.inventories, name, arguments, variables)
         return playbook.interrupt(words, {**os.environ, **playbook.SETTINGS}, seconds, after)

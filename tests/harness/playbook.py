@@ -123,6 +123,8 @@ def run(words: Sequence[str], environment: Mapping[str, str], cwd: Path = ROOT) 
 
 def interrupt(words: Sequence[str], environment: Mapping[str, str], seconds: float, after: str) -> Interrupted:
     """Run a command line and kill it, as when the controller is lost; modules that it started on hosts keep running."""
+    # Otherwise Ansible prints a task's name only with its first result.
+    environment = {**environment, "ANSIBLE_DISPLAY_SKIPPED_HOSTS": "true"}
     process = subprocess.Popen(
         words, cwd=ROOT, env=environment, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT
     )
@@ -145,6 +147,7 @@ def interrupt(words: Sequence[str], environment: Mapping[str, str], seconds: flo
     with artifacts.playbook_log() as log:
         print(f"$ {shlex.join(words)}", text, f"exit status {process.returncode}", sep="\n", file=log)
     assert killed or process.returncode == 0, text[-3000:]
+    assert not after or f" [{after}]" in text, f"The playbook never reached a play or task named '{after}'."
     tasks = [line.rstrip("* ") for line in text.splitlines() if line.startswith(("TASK [", "RUNNING HANDLER ["))]
     return Interrupted(process.returncode == 0, seconds, tasks[-1] if tasks else "")
 
