@@ -17,8 +17,6 @@ import time
 from harness.snapshots import INSTALLED, LabManager
 from labs import BASE, both_trees, machine, measure, spread
 
-# The last commit without snapshots.
-
 
 def restore(manager: LabManager) -> float:
     """Return the seconds that it takes to replace the running hosts with those of the snapshot, and to run check.yml."""

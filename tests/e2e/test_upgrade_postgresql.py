@@ -13,10 +13,10 @@ from typing import Any
 
 import pytest
 from harness import upgrades, workload
-from harness.lab import Lab, eventually
+from harness.lab import Lab
 from harness.ledger import Ledger
 from harness.playbook import Run, seeded_random
-from harness.upgrades import GIB
+from harness.upgrades import GIB, digest
 
 pytestmark = pytest.mark.snapshot(upgrades.UPGRADED_HOSTS)
 
@@ -38,12 +38,6 @@ def server_version(lab: Lab) -> int:
         return int(row[0]) // 10000
 
 
-def digest(lab: Lab) -> object:
-    """Return the row count and a checksum of the table that upgrades.fill created."""
-    with lab.connect(connect_timeout=120) as connection:
-        return connection.execute("SELECT count(*), sum(hashtextextended(t::text, 0)) FROM upgrade_rows t").fetchone()
-
-
 def upgrade_without_client_errors(lab: Lab) -> None:
     # A login can wait for the whole pause, which upgrade_hold limits to 110 s. Its length depends on the machine.
     with workload.applications(lab, connect_timeout=120):
@@ -59,13 +53,14 @@ def upgrade_with_interruptions(lab: Lab, kills: int) -> None:
     with Ledger.pooled(lab, prepared=True, pause=0.1) as ledger:
         # The delay grows, so that early kills occur while PostgreSQL is stopped and later ones after it has restarted.
         for kill in range(kills):
-            seconds = generator.uniform(12, 20 + kill**2)
+            seconds = generator.uniform(5, 12 + kill**2 / 2)
             print(lab.interrupt(seconds, PLAYBOOK, after="Upgrade while the pools wait", confirm_upgrade=lab.cluster))
         upgrade(lab)
     print(f"{len(ledger.acknowledged)} transactions, downtime {ledger.downtime():.0f} s, {len(ledger.errors)} errors")
     assert ledger.lost() == []
 
 
+@pytest.mark.shared
 def test_in_place_upgrade_requires_a_successful_rehearsal(lab: Lab) -> None:
     lab.backup.check_output("holdfast-backup now --engines postgresql")
     before = server_version(lab)
@@ -111,6 +106,7 @@ def test_in_place_upgrade(lab: Lab, kills: int) -> None:
     workload.unchanged(lab)
 
 
+@pytest.mark.shared
 def test_logical_upgrade_rejects_tables_that_it_cannot_replicate(lab: Lab) -> None:
     with lab.connect() as connection:
         connection.execute("CREATE TABLE without_key (value json)")
@@ -154,52 +150,3 @@ def test_logical_upgrade_resumes_switches_over_and_rolls_back(lab: Lab) -> None:
     lab.play("restore_drill", restore_drill_engines="postgresql")
     upgrade(lab, upgrade_action="cleanup")
     workload.unchanged(lab)
-
-
-def test_manual_pg_upgrade_for_comparison(lab: Lab) -> None:
-    """Measure the downtime of `pg_upgrade --link` without the playbook, for the table in docs/upgrade_postgresql.md.
-
-    The steps are from "Major Upgrade of PostgreSQL Version" in Patroni's documentation, with all preparation done beforehand.
-    """
-    config, postgres = "/etc/patroni/config.yml", "cd /var/lib/postgresql && runuser -u postgres --"
-    upgrades.fill(lab)
-    rows, old = digest(lab), server_version(lab)
-    primary = lab.hosts[lab.leader()]
-    replicas = [host for host in lab.hosts.values() if host is not primary]
-    new = int(primary.check_output("apt-cache depends postgresql | grep --only-matching '[0-9]*$' | grep ."))
-    data = {version: f"/var/lib/postgresql/{version}/{lab.cluster}" for version in (old, new)}
-    programs = {version: f"/usr/lib/postgresql/{version}/bin" for version in (old, new)}
-    start = f"sed -i 's|postgresql/{old}/|postgresql/{new}/|' {config} && systemctl start patroni"
-    for host in lab.hosts.values():
-        host.check_output(f"apt-get --yes --no-install-recommends install postgresql-{new}")
-    primary.check_output(f"{postgres} {programs[new]}/initdb --locale=C.UTF-8 --data-checksums {data[new]}")
-    primary.check_output(f"{postgres} psql -c CHECKPOINT")
-    query = "SELECT count(*) FROM pg_stat_replication WHERE state = 'streaming' AND application_name LIKE 'node%'"
-
-    with Ledger.pooled(lab, prepared=True, pause=0.1) as ledger:
-        # Downtime is measured between writes, so some must precede the upgrade and some must follow it.
-        time.sleep(5)
-        for host in replicas:
-            host.check_output("systemctl stop patroni")
-        replicas_stopped = time.time()
-        primary.check_output("systemctl stop patroni")
-        primary.check_output(
-            f"{postgres} {programs[new]}/pg_upgrade --link --jobs=2 -b {programs[old]} -d {data[old]} -D {data[new]}"
-        )
-        primary.check_output(f"{postgres} cp {data[old]}/patroni.dynamic.json {data[new]}")
-        answers = f"{lab.cluster}\\nYes I am aware\\n"
-        primary.check_output(f"printf '{answers}' | patronictl -c {config} remove {lab.cluster}")
-        primary.check_output(start)
-        eventually(lambda: primary.run(f"{postgres} pg_isready").rc, lambda code: code == 0, 120)
-        for host in replicas:
-            host.check_output(start)
-        streaming = eventually(lambda: int(primary.run(f'{postgres} psql -Atc "{query}"').stdout or 0), bool, 900)
-        unreplicated = time.time() - replicas_stopped
-        time.sleep(10)
-    print(
-        f"PostgreSQL {old} to {new} with {GIB:g} GiB, manually: downtime {ledger.downtime():.1f} s, "
-        f"{len(ledger.errors)} errors, {len(ledger.lost())} writes lost, no replica for {unreplicated:.0f} s"
-    )
-    assert streaming > 0
-    assert primary.check_output(f"{postgres} psql -Atc 'SHOW server_version'").startswith(f"{new}.")
-    assert digest(lab) == rows

@@ -18,6 +18,7 @@ from harness.ledger import Ledger
 from harness.playbook import seeded_random
 from harness.snapshots import wait_until_healthy
 from harness.upgrades import NEW_SUITE
+from testinfra.host import Host
 
 pytestmark = pytest.mark.snapshot(upgrades.OLD_RELEASE)
 
@@ -25,6 +26,13 @@ CLIENTS = 8
 # A client is disconnected when its balancer reboots, and again when the virtual IP moves on.
 DISCONNECTS = 2
 INDEX_FILE = "SELECT pg_relation_filenode('words_pkey')"
+PLAY = "Bring hosts to the next release, one after the other"
+
+
+def is_upgraded(host: Host) -> bool:
+    """Return whether a host is up and has finished its upgrade."""
+    script = f"grep -x VERSION_CODENAME={NEW_SUITE} /etc/os-release && test ! -e /etc/holdfast/upgrading"
+    return bool(host.run(script).succeeded)
 
 
 def cut_power_during_unpacking(lab: Lab) -> None:
@@ -62,8 +70,8 @@ def test_invalid_target_release_is_rejected(lab: Lab) -> None:
     workload.refused(lab, "upgrade_to is 'sid'", "upgrade_release", upgrade_to="sid")
 
 
-@pytest.mark.parametrize("kills", [0, upgrades.KILLS], ids=["uninterrupted", "interrupted"])
-def test_rolling_upgrade_loses_no_write(lab: Lab, kills: int) -> None:
+def test_interrupted_upgrade_resumes_and_loses_no_write(lab: Lab) -> None:
+    """The tests of upgrade_postgresql.yml start from an upgrade that was not interrupted."""
     upgrades.allow_reboots(lab)
     workload.data(lab)
     index_file = create_collated_index(lab)
@@ -72,11 +80,12 @@ def test_rolling_upgrade_loses_no_write(lab: Lab, kills: int) -> None:
         Ledger.pooled(lab, clients=CLIENTS, pause=0.1) as ledger,
         valkey_load.Load(7001, workload.KEYS, workload.valkey_access(lab), pause=workload.VALKEY_PAUSE) as cluster,
     ):
-        if kills:
-            cut_power_during_unpacking(lab)
+        cut_power_during_unpacking(lab)
         generator = seeded_random()
-        for _kill in range(kills):
-            print(lab.interrupt(generator.uniform(30, 120), "upgrade_release", upgrade_to=NEW_SUITE))
+        for _kill in range(upgrades.KILLS):
+            if all(map(is_upgraded, lab.all_hosts.values())):
+                break
+            print(lab.interrupt(generator.uniform(5, 120), "upgrade_release", after=PLAY, upgrade_to=NEW_SUITE))
         lab.play("upgrade_release", upgrade_to=NEW_SUITE)
     seen = cluster.seen
     print(
@@ -87,10 +96,8 @@ def test_rolling_upgrade_loses_no_write(lab: Lab, kills: int) -> None:
     print(*ledger.errors, *seen["errors"], sep="\n")
     assert ledger.lost() == []
     assert seen["wrong"] == []
-    assert len(ledger.errors) <= CLIENTS * (DISCONNECTS + kills)
     for host in lab.all_hosts.values():
-        assert host.check_output("grep -o 'VERSION_CODENAME=.*' /etc/os-release") == f"VERSION_CODENAME={NEW_SUITE}"
-        assert not host.file("/etc/holdfast/upgrading").exists
+        assert is_upgraded(host)
         assert host.check_output("dpkg --audit") == ""
         assert host.file("/usr/sbin/policy-rc.d").contains("invoke-rc.d")
 
@@ -109,3 +116,4 @@ def test_rolling_upgrade_loses_no_write(lab: Lab, kills: int) -> None:
     lab.backup.check_output("holdfast-backup now --engines postgresql")
     output = lab.backup.check_output("runuser -u postgres -- pgbackrest --stanza=lab check --log-level-console=info")
     assert "check command end: completed successfully" in output
+    assert len(ledger.errors) <= CLIENTS * DISCONNECTS

@@ -52,3 +52,9 @@ def fill(lab: Lab) -> None:
                 "INSERT INTO upgrade_rows (text) SELECT repeat(md5(g::text), 31) FROM generate_series(1, %s) g",
                 ((1 << 27) // ROW_BYTES,),
             )
+
+
+def digest(lab: Lab) -> object:
+    """Return the row count and a checksum of the table that `fill` created."""
+    with lab.connect(connect_timeout=120) as connection:
+        return connection.execute("SELECT count(*), sum(hashtextextended(t::text, 0)) FROM upgrade_rows t").fetchone()
