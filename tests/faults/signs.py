@@ -120,6 +120,15 @@ SIGNS = {
     "host killed during rolling restart": replace(_LOST, played=True),
     "power loss": Sign("HostDown", critical=("PostgreSQLNoPrimary", "EtcdNoQuorum")),
 }
+# One fault for each alert and service, and two during maintenance. Faults that raise the same alert are kept apart, because
+# Alertmanager waits two minutes between notifications for one alert name.
+REPRESENTATIVE = (
+    *("primary's Patroni killed", "replica stopped", "etcd follower killed", "PgBouncer stopped"),
+    *("HAProxy killed", "Valkey primary gone", "keepalived killed", "postmaster killed", "clock stepped back"),
+    *("Valkey replica killed", "primary half cut", "PgBouncer killed", "replica killed", "power loss"),
+    *("postmaster stopped", "etcd quorum lost", "WAL disk full", "clock stepped forward"),
+    *("primary killed during rolling update", "host killed during rolling restart"),
+)
 
 
 def problems(fault: str, seen: Seen) -> list[str]:
@@ -141,6 +150,7 @@ INTRODUCTION = """# Alerts, measured
 
 Which [alert](../monitoring.md#alerts) each [fault](../faults.md) raises, and when.
 Written by `make e2e-full SELECT=alerts`; the last fault was struck on {day}.
+A run updates one row for each alert and service, or every row with `HOLDFAST_ALL_ALERT_FAULTS=1`.
 The lab has the timing profile `fast`, a scrape every 15 s, and no clients.
 Each fault lasts until a webhook has its alert, unless the tier heals the fault by itself.
 

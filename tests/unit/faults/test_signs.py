@@ -6,7 +6,7 @@ from __future__ import annotations
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.monitoring.alerts import Timing, alerts
 from faults.alerts import PAGE, read
 from faults.catalogue import FAULTS
-from faults.signs import SIGNS, Seen, page, problems
+from faults.signs import REPRESENTATIVE, SIGNS, Seen, page, problems
 
 SEVERITIES = {alert.name: alert.severity for alert in alerts(Timing(40, 65, 5, 1))}
 
@@ -16,6 +16,11 @@ def test_every_fault_has_an_alert_that_exists_or_a_reason() -> None:
     for fault, sign in SIGNS.items():
         assert (sign.alert in SEVERITIES) != bool(sign.why), fault
         assert {SEVERITIES[name] for name in sign.critical} <= {"critical"}, fault
+
+
+def test_representative_faults_cover_every_alert_and_service() -> None:
+    covered = {(SIGNS[fault].alert, SIGNS[fault].unit) for fault in REPRESENTATIVE}
+    assert covered == {(sign.alert, sign.unit) for sign in SIGNS.values()}
 
 
 def test_late_undelivered_and_undeclared_alerts_are_problems() -> None:
