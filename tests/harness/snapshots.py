@@ -43,7 +43,7 @@ PRIMARY = "psql -XAtU postgres -c 'SELECT NOT pg_is_in_recovery()'"
 MARKER = "/var/lib/lab-snapshot"
 BOOT = f"""
 if [ -e {MARKER} ]; then
-  for directory in /var/lib/postgresql /var/lib/pgbackrest /var/lib/holdfast /var/lib/valkey; do
+  for directory in /var/lib/postgresql /var/lib/pgbackrest /var/lib/holdfast /var/lib/valkey /srv/wal; do
     [ -d $directory ] || continue
     cp --archive $directory $directory.new
     rm -r $directory
