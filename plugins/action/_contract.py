@@ -7,6 +7,7 @@
 from __future__ import annotations
 
 import gc
+import importlib
 import os
 from pathlib import Path
 
@@ -35,6 +36,8 @@ DEPRECATED = ("site_all_tiers", "site_all_tiers_after")
 # Ansible imports this action in its main process at the start of every playbook, and forks a worker for each task and host.
 # A garbage collection in a worker would scan, and thereby copy, everything it has inherited (see gc.freeze in Python's documentation).
 os.register_at_fork(after_in_child=gc.freeze)
+# Every worker that uses this lookup would otherwise compile the planners again, including while clients wait.
+importlib.import_module("..lookup._decide", __package__)
 
 
 class ActionModule(ActionBase):

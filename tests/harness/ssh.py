@@ -25,7 +25,7 @@ def over_ssh(lab: Lab) -> Lab:
     with ThreadPoolExecutor() as pool:
         list(pool.map(lambda host: host.check_output(SETUP, public), lab.all_hosts.values()))
     variables = {
-        "ansible_connection": "ansible.builtin.ssh",
+        "ansible_connection": "ssh",
         "ansible_host": "{{ cluster_address }}",
         "ansible_user": "root",
         "ansible_ssh_private_key_file": str(key),
