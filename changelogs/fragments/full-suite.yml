@@ -3,6 +3,7 @@ bugfixes:
   - update playbook - inventories without PostgreSQL hosts are accepted.
   - restore_logical playbook - the temporary user expires after 24 hours in every time zone of the controller.
   - haproxy role - a new balancer no longer takes the virtual IP for a moment, which reset client connections.
+  - preflight - reject a new balancer while ``--limit`` excludes the others, which left two hosts holding the virtual IP.
   - valkey_cluster, valkey_slots - after an outage, wait until no primary is flagged as failed, because its replica can still be elected.
   - valkey role - the timer that rebalances primaries is started again after a rolling upgrade, instead of by the next run.
   - >-

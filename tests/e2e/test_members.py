@@ -86,6 +86,14 @@ def test_unsafe_removal_or_replacement_is_rejected(lab: Lab) -> None:
     assert (patroni_members(lab), etcd_voters(lab)) == before
 
 
+@pytest.mark.nondestructive
+def test_new_balancer_is_rejected_if_limit_excludes_the_others(lab: Lab, tmp_path: Path) -> None:
+    inventory = tmp_path / "hosts.json"
+    inventory.write_text(json.dumps({"balancer": {"hosts": {"backup1": None}}}))
+    refused(lab.including(inventory), "[vip_peers]", "site", "--limit", "backup1")
+    assert lab.play("site", "--limit", "node2", "--tags", "haproxy").changes == {}
+
+
 def test_host_joins_every_tier_and_is_removed_while_primary(lab: Lab) -> None:
     Pgbench.initialize(lab)
     grown = lab.including(INVENTORIES / "converged_grown")

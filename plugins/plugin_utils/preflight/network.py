@@ -341,6 +341,26 @@ def virtual_address(inventory: Inventory) -> Iterator[Problem]:
             yield from _evaluate_vip(text, host, inventory)
 
 
+@rule("vip_peers", reads=("cluster_hosts_down",))
+def balancer_peers(inventory: Inventory) -> Iterator[Problem]:
+    """Reject a new balancer while --limit excludes others. They would send it no VRRP advertisements, so it would take the address too."""
+    balancers = inventory.members("balancer")
+    for host in balancers:
+        if not host.probe or any(one.process in ("haproxy", "pgbouncer") for one in host.probe.listeners):
+            continue
+        down = host.value("cluster_hosts_down") or ()
+        excluded = ", ".join(other.name for other in balancers if not other.probe and other.name not in down)
+        if excluded and host.value("cluster_vip"):
+            yield Problem(
+                rule="vip_peers",
+                hosts=(host.name,),
+                subject="--limit",
+                found=f"a balancer that is not running yet, in a run that excludes {excluded}",
+                allowed="a run that includes all running balancers, because otherwise two hosts can hold the virtual IP",
+                remedy=f"add {excluded} to --limit, or remove --limit",
+            )
+
+
 def _evaluate_vip(text: str, host: Host, inventory: Inventory) -> Iterator[Problem]:
     vip = parse_address(text)
     if vip is None:

@@ -143,6 +143,15 @@ class TestNetwork:
     def test_a_virtual_address_without_balancers(self, sample):
         assert sample.groups(balancer=()).variables(cluster_vip="192.0.2.100").rules() == ["vip_without_balancer"]
 
+    def test_new_balancer_needs_the_other_balancers_in_the_run(self, sample):
+        limited = sample.host("node3", probe=None).probe("node1", listeners=(Listener(5000, "0.0.0.0", "haproxy", ""),))
+        assert "vip_peers" not in limited.rules()
+        limited = limited.variables(cluster_vip="192.0.2.100")
+        problem = limited.only("vip_peers")
+        assert problem.hosts == ("node2",)
+        assert "node3" in problem.remedy
+        assert "vip_peers" not in limited.variables(cluster_hosts_down=["node3"]).rules()
+
     def test_two_instances_on_one_port(self, sample):
         problem = sample.variables(valkey_instances=[{"port": 7001}, {"port": 7001}]).only("port_clash")
         assert problem.found == "2 times Valkey instance 7001"
