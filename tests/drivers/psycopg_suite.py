@@ -29,6 +29,8 @@ KNOWN = {
     "expect PostgreSQL's spelling of an encoding": ("test_encoding_env_var",),
     "read pg_prepared_statements": ("test_auto_prepare", "test_evict_lru_deallocate", "test_prepared"),
     "count round trips, and pass when run apart": ("test_executemany_trace_returning",),
+    # With psycopg 3.3.9, its statements raised PipelineAborted in 367 of 1,500 runs on PostgreSQL and in 23 through the pool.
+    "fail intermittently without a pool too": ("test_errors_raised_on_commit",),
     "use the unnamed statement in a later round": ("test_exec_prepared_binary_in", "test_exec_prepared_binary_out", "test_nparams_types"),
     "rely on a SET of an earlier transaction": ("test_encrypt_password_query",),
 }  # fmt: skip
