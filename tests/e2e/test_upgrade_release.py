@@ -16,7 +16,8 @@ from harness import upgrades, workload
 from harness.lab import Lab
 from harness.ledger import Ledger
 from harness.playbook import seeded_random
-from harness.snapshots import wait_until_healthy
+from harness.readiness import retry
+from harness.snapshots import wait_until_booted, wait_until_healthy
 from harness.upgrades import NEW_SUITE
 from testinfra.host import Host
 
@@ -41,7 +42,8 @@ def cut_power_during_unpacking(lab: Lab) -> None:
     with ThreadPoolExecutor(1) as pool:
         upgrade = pool.submit(lab.play, "upgrade_release", expect="failure", upgrade_to=NEW_SUITE)
         while not upgrade.done():
-            states = lab.backup.check_output("dpkg-query --show --showformat '${db:Status-Status}\\n'")
+            # No program can start at the moment when dpkg replaces the C library.
+            states = lab.backup.run("dpkg-query --show --showformat '${db:Status-Status}\\n'").stdout
             if states.count("unpacked") > 20:
                 subprocess.run(["docker", "kill", container], check=True, capture_output=True)
                 break
@@ -86,6 +88,8 @@ def test_interrupted_upgrade_resumes_and_loses_no_write(lab: Lab) -> None:
             if all(map(is_upgraded, lab.all_hosts.values())):
                 break
             print(lab.interrupt(generator.uniform(5, 120), "upgrade_release", after=PLAY, upgrade_to=NEW_SUITE))
+            # The killed run may have started a reboot.
+            retry(lambda: wait_until_booted(lab))
         lab.play("upgrade_release", upgrade_to=NEW_SUITE)
     seen = cluster.seen
     print(
