@@ -127,7 +127,8 @@ REPRESENTATIVE = (
     *("HAProxy killed", "Valkey primary gone", "keepalived killed", "postmaster killed", "clock stepped back"),
     *("Valkey replica killed", "primary half cut", "PgBouncer killed", "replica killed", "power loss"),
     *("postmaster stopped", "etcd quorum lost", "WAL disk full", "clock stepped forward"),
-    *("primary killed during rolling update", "host killed during rolling restart"),
+    # update.yml comes last, because it suppresses HostDown.
+    *("host killed during rolling restart", "primary killed during rolling update"),
 )
 
 
