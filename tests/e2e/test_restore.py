@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import os
 import subprocess
+import time
 from random import Random
 from typing import Any, Literal
 
@@ -298,11 +299,17 @@ def kill(lab: Lab, random: Random, longest: float, variables: dict[str, Any]) ->
 
 def test_killed_restore_resumes(lab: Lab) -> None:
     random, kills = seeded_random(), 0
+    # Kills must fall within a restore, whose duration depends on the machine.
+    variables, started = create_target(lab), time.monotonic()
+    restore(lab, **variables)
+    duration = time.monotonic() - started
     while kills < KILLS:
         variables = create_target(lab)
-        while kills < KILLS and kill(lab, random, 70, variables):
+        while kills < KILLS and kill(lab, random, duration, variables):
             kills += 1
-        restore(lab, **variables)
+        # After a resumed run has finished, another restore would hide its result.
+        if kills == KILLS:
+            restore(lab, **variables)
         assert_rows(lab, "before")
     assert lab.play("site").changes == {}
 
