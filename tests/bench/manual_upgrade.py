@@ -16,14 +16,14 @@ from harness import upgrades
 from harness.lab import Lab, eventually
 from harness.ledger import Ledger
 from harness.snapshots import LabManager
-from harness.upgrades import GIB, digest
+from harness.upgrades import GIB, digest, server_version
 
 
 def measure(lab: Lab) -> None:
     """Upgrade the lab while clients write, and print what they saw."""
     config, postgres = "/etc/patroni/config.yml", "cd /var/lib/postgresql && runuser -u postgres --"
     upgrades.fill(lab)
-    rows, old = digest(lab), int(lab.sql("SHOW server_version_num")) // 10000
+    rows, old = digest(lab), server_version(lab)
     primary = lab.hosts[lab.leader()]
     replicas = [host for host in lab.hosts.values() if host is not primary]
     new = int(primary.check_output("apt-cache depends postgresql | grep --only-matching '[0-9]*$' | grep ."))
@@ -55,7 +55,7 @@ def measure(lab: Lab) -> None:
             host.check_output(start)
         streaming = eventually(lambda: int(primary.run(f'{postgres} psql -Atc "{query}"').stdout or 0), bool, 900)
         unreplicated = time.time() - replicas_stopped
-        time.sleep(10)
+        time.sleep(10)  # The downtime ends only with a write after the upgrade.
     print(
         f"PostgreSQL {old} to {new} with {GIB:g} GiB, manually: downtime {ledger.downtime():.1f} s, "
         f"{len(ledger.errors)} errors, {len(ledger.lost())} writes lost, no replica for {unreplicated:.0f} s"

@@ -9,10 +9,10 @@ from pathlib import Path
 import pytest
 from faults import campaign
 from faults.catalogue import FAULTS
+from faults.trials import BY_NAME
 from harness import artifacts
 from harness.lab import Lab
 
-BY_NAME = {fault.name: fault for fault in FAULTS}
 # About five minutes, with at least one fault for every component. test_power_cuts.py has the power loss.
 CI_FAULTS = (
     *("postmaster killed", "primary's host killed", "primary half cut"),

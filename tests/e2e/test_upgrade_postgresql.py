@@ -16,7 +16,7 @@ from harness import upgrades, workload
 from harness.lab import Lab
 from harness.ledger import Ledger
 from harness.playbook import Run, seeded_random
-from harness.upgrades import GIB, digest
+from harness.upgrades import GIB, digest, server_version
 
 pytestmark = pytest.mark.snapshot(upgrades.UPGRADED_HOSTS)
 
@@ -27,15 +27,6 @@ SURNAMES = "Angelo Arcy Brien Connor Dell Hara Malley Neill Reilly Sullivan ange
 
 def upgrade(lab: Lab, **options: Any) -> Run:
     return lab.play(PLAYBOOK, confirm_upgrade=lab.cluster, **options)
-
-
-def server_version(lab: Lab) -> int:
-    """Return the major version, and assert that PgBouncer reports the same version at login, which drivers rely on."""
-    with lab.connect(connect_timeout=120) as connection:
-        row = connection.execute("SHOW server_version_num").fetchone()
-        assert row is not None
-        assert connection.info.server_version == int(row[0])
-        return int(row[0]) // 10000
 
 
 def upgrade_without_client_errors(lab: Lab) -> None:

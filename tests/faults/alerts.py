@@ -61,11 +61,10 @@ class Watched:
         self._rules = prometheus.rules()
 
     def in_turn(self, faults: Sequence[Fault]) -> Iterator[Fault]:
-        """Yield each fault when its alert would be news. Those with playbooks come last, as playbooks keep alerts quiet."""
-        for played in (False, True):
-            left = [fault for fault in faults if SIGNS[fault.name].played == played]
-            while left:
-                yield left.pop(left.index(self._next(left)))
+        """Yield each fault as soon as its alert is neither active nor suppressed."""
+        left = list(faults)
+        while left:
+            yield left.pop(left.index(self._next(left)))
 
     def _next(self, left: Sequence[Fault]) -> Fault:
         deadline = time.monotonic() + CALM

@@ -54,6 +54,15 @@ def fill(lab: Lab) -> None:
             )
 
 
+def server_version(lab: Lab) -> int:
+    """Return the major version, and assert that PgBouncer reports the same version at login, which drivers rely on."""
+    with lab.connect(connect_timeout=120) as connection:
+        row = connection.execute("SHOW server_version_num").fetchone()
+        assert row is not None
+        assert connection.info.server_version == int(row[0])
+        return int(row[0]) // 10000
+
+
 def digest(lab: Lab) -> object:
     """Return the row count and a checksum of the table that `fill` created."""
     with lab.connect(connect_timeout=120) as connection:
