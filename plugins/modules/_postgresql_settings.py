@@ -85,11 +85,14 @@ problems:
 """
 
 import os
+from collections.abc import Iterator
+from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
 
 from ..module_utils.postgresql.reader import read_settings
-from ..module_utils.postgresql.settings import host_problems, parse_pages, problems
+from ..module_utils.postgresql.session import DATABASES, connect
+from ..module_utils.postgresql.settings import ESSENTIAL_LIBRARIES, host_problems, library_names, parse_pages, problems
 
 
 def has_library(folder: str, library: str) -> bool:
@@ -103,6 +106,22 @@ def of_host(parameters: dict[str, object], folder: str) -> list[str]:
     with open("/proc/meminfo", encoding="utf-8") as stream:
         pages = parse_pages(stream.read())
     return list(host_problems(parameters, lambda library: has_library(folder, library), pages))
+
+
+def libraries_in_use(params: dict[str, Any]) -> Iterator[str]:
+    """Yield a problem for each library that the parameters would unload although a database depends on it."""
+    kept = library_names(params["parameters"].get("shared_preload_libraries") or "")
+    with connect(params, "postgres", []) as session:
+        loaded = library_names(session.query("SHOW shared_preload_libraries")[0]["shared_preload_libraries"])
+        removed = sorted((loaded - kept).intersection(ESSENTIAL_LIBRARIES))
+        databases = [row["datname"] for row in session.query(DATABASES)] if removed else []
+    for database in databases:
+        with connect(params, database, []) as session:
+            for row in session.inspect("SELECT extname FROM pg_extension WHERE extname::text = ANY (%s)", removed):
+                yield (
+                    f"{row['extname']} would no longer be preloaded, but the database {database} has that extension; "
+                    "declare it in patroni_databases, or run DROP EXTENSION first"
+                )
 
 
 def main() -> None:
@@ -123,6 +142,8 @@ def main() -> None:
     found = list(problems(params["parameters"], settings, params["extension_prefixes"])) if settings is not None else []
     if params["library_dir"]:
         found += of_host(params["parameters"], params["library_dir"])
+    if settings is not None:
+        found += libraries_in_use(params)
     if found:
         msg = "Settings are refused, nothing was changed: " + "; ".join(found)
         module.fail_json(msg=msg, checked=settings is not None, problems=found)

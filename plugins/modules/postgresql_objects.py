@@ -17,6 +17,7 @@ description:
   - Creates and updates any number of roles and databases in one module execution. It never drops one.
   - Roles and databases with C(exclusive) also lose what they do not declare; see O(confirm_revoke). Others keep it.
   - Revokes C(CONNECT) and C(TEMPORARY) from C(PUBLIC) on the declared databases. Users that had these privileges keep them.
+  - Creates the listed extensions and those that they require, and updates the listed ones to the version of their package.
   - Passwords are sent as SCRAM verifiers, so that none appears in the server's log.
   - On a replica it changes nothing, and only returns RV(server).
   - It runs on the server's host, as a system user that PostgreSQL accepts as its superuser.
@@ -153,9 +154,10 @@ from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
 
-from ..module_utils.postgresql import access, admission, defaults, objects, revocation
+from ..module_utils.postgresql import access, admission, defaults, extensions, objects, revocation
 from ..module_utils.postgresql.reader import find_driver
 from ..module_utils.postgresql.session import LOGIN, Session, connect
+from ..module_utils.postgresql.settings import library_names
 from ..module_utils.refusal import Refusal
 
 SERVER = """
@@ -170,11 +172,6 @@ DATABASES = (
     "SELECT datname, pg_get_userbyid(datdba) AS owner, datconnlimit AS connection_limit FROM pg_catalog.pg_database"
 )
 SCHEMAS = "SELECT nspname, pg_get_userbyid(nspowner) AS owner FROM pg_catalog.pg_namespace"
-
-
-def libraries(text: str) -> set[str]:
-    """Return the names in a value of shared_preload_libraries."""
-    return {name.strip() for name in text.split(",")} - {""}
 
 
 class Reconciler:
@@ -224,13 +221,12 @@ class Reconciler:
         self._revoke(session, session.inspect(revocation.DATABASE_PRIVILEGES))
         return len(rows) == len(roles) and all(one["name"] in existing for one in databases)
 
-    def database(self, session: Session, name: str, not_loaded: set[str]) -> None:
+    def database(self, session: Session, name: str) -> None:
         """Reconcile the contents of one database."""
         params = self._params
         database: dict[str, Any] = next((one for one in params["databases"] if one["name"] == name), {"name": name})
-        extensions = {row["extname"] for row in session.query("SELECT extname FROM pg_catalog.pg_extension")}
         schemas = {row["nspname"]: row["owner"] for row in session.query(SCHEMAS)}
-        session.apply(objects.content_changes(database, extensions | not_loaded, schemas))
+        session.apply(objects.content_changes(database, schemas))
         for script in params["scripts"]:
             if name in script["databases"]:
                 self._converge(session, f"update {script['name']} in {name}", script["state"], [script["sql"]])
@@ -253,27 +249,46 @@ class Reconciler:
         session.apply(self.consent.approve(revocation.of_privileges(self.declared, self.consent.recorded, rows)))
 
 
+def reconcile_extensions(
+    module: AnsibleModule, database: dict[str, Any], not_loaded: set[str], changes: list[str], only_plan: bool
+) -> None:
+    """Create and update the extensions of a database. Raises Refusal and the driver's errors."""
+    with connect(module.params, database["name"], changes) as session:
+        installed = session.inspect(extensions.INSTALLED)
+    for change in extensions.changes(database, installed, not_loaded):
+        # TimescaleDB accepts an update only as the first statement of a session.
+        with connect(module.params, database["name"], changes, only_plan) as session:
+            session.apply([change])
+    for warning in extensions.without_update(database, installed):
+        module.warn(warning)
+
+
 def run(module: AnsibleModule, changes: list[str]) -> dict[str, Any]:
     """Reconcile everything if the server is a primary; return `server` and `unconfirmed`. Raises Refusal and the driver's errors."""
     params = module.params
     with connect(params, "postgres", changes) as session:
         (server,) = session.query(SERVER)
-    not_loaded = libraries(params["preload_libraries"]) - libraries(server.pop("libraries"))
+    not_loaded = library_names(params["preload_libraries"]) - library_names(server.pop("libraries"))
     if server["replica"] and not params["require_primary"]:
         return {"server": server, "unconfirmed": []}
-    if waiting := sorted(not_loaded & {name for one in params["databases"] for name in one.get("extensions") or ()}):
+    if not_loaded:
+        listed = {name for one in params["databases"] for name in one.get("extensions") or ()}
+        waiting = ", ".join(sorted(name for name in listed if extensions.waits_for_restart(name, not_loaded)))
+        then = f", then run site.yml again to create the extensions {waiting}" if waiting else ""
         module.warn(
-            f"The extensions {', '.join(waiting)} need libraries in shared_preload_libraries that PostgreSQL has not loaded yet."
-            " Run update.yml to restart PostgreSQL, then run site.yml again."
+            f"PostgreSQL must restart to load {', '.join(sorted(not_loaded))} (shared_preload_libraries)."
+            f" Run update.yml for a rolling restart{then}."
         )
     only_plan = module.check_mode or server["replica"]
     with_scripts = (name for script in params["scripts"] for name in script["databases"])
     with connect(params, "postgres", changes, only_plan) as session:
         reconciler = Reconciler(params, session, server["replica"])
         if reconciler.cluster(session) or not only_plan:
+            for database in (one for one in params["databases"] if one.get("extensions")):
+                reconcile_extensions(module, database, not_loaded, changes, only_plan)
             for name in dict.fromkeys([*with_scripts, *(one["name"] for one in params["databases"])]):
                 with connect(params, name, changes, only_plan) as inside:
-                    reconciler.database(inside, name, not_loaded)
+                    reconciler.database(inside, name)
             if reconciler.declared.scopes():
                 session.apply(reconciler.consent.record(reconciler.declared))
     if server["replica"] and changes:

@@ -11,11 +11,11 @@ from typing import Any
 import object_stores
 import psycopg
 import pytest
-from harness import INVENTORIES, backups, workload
+from harness import backups, workload
 from harness.lab import Lab
+from harness.sites import MOUNT, staging_host
 from harness.snapshots import create_hosts
 
-MOUNT = "/srv/source"
 DIGEST = f"tar --create --numeric-owner --sort=name --directory={MOUNT} . | sha256sum"
 IDENTIFIER = "SELECT system_identifier FROM pg_control_system()"
 SOURCE = """
@@ -57,15 +57,8 @@ def assert_clone(clone: Lab, source_password: str, customers: list[int]) -> None
 
 
 def single_host(lab: Lab) -> tuple[Lab, dict[str, Any]]:
-    """Replace the lab with a bare host that has a writable copy of its repository. Return it and the variables of clone.yml."""
-    clone = Lab.load([INVENTORIES / "sites/staging"])
-    create_hosts(clone)
-    copy = f"docker cp {lab.name}-backup1:/var/lib/pgbackrest - | docker cp - {lab.name}-node4:/srv"
-    subprocess.run(["bash", "-o", "pipefail", "-c", copy], check=True)
-    subprocess.run(["docker", "kill", *(f"{lab.name}-{host}" for host in lab.all_hosts)], check=True)
-    clone.hosts["node4"].check_output(f"mv /srv/pgbackrest {MOUNT} && chmod -R a+rwX {MOUNT}")
-    source = {"cluster_name": "lab", "type": "disk", "path": MOUNT, "passphrase": lab.secret("pgbackrest_main")}
-    return clone, {"confirm_restore": "staging", "clone_source": source, "clone_sql": MASK}
+    clone, options = staging_host(lab)
+    return clone, {**options, "clone_sql": MASK}
 
 
 @pytest.mark.ci

@@ -59,7 +59,7 @@ def test_extension_is_deferred_until_its_library_is_loaded(lab: Lab) -> None:
         patroni_parameters={"shared_preload_libraries": "pg_prewarm"},
         patroni_databases=[{"name": "orderdb", "owner": "orderuser", "extensions": ["pg_prewarm"]}],
     )
-    assert "pg_prewarm need libraries in shared_preload_libraries" in done.stdout + done.stderr
+    assert "again to create the extensions pg_prewarm" in done.stdout + done.stderr
     assert lab.sql("SELECT count(*) FROM pg_extension WHERE extname = 'pg_prewarm'", "orderdb") == "0"
 
 

@@ -12,6 +12,7 @@ import psycopg
 from harness import INVENTORIES
 from harness.lab import Lab
 from harness.ledger import TABLE, Ledger
+from harness.snapshots import create_hosts
 
 EAST = INVENTORIES / "sites/east"
 WEST = INVENTORIES / "sites/west"
@@ -46,3 +47,19 @@ def rejection(lab: Lab, playbook: str, **variables: Any) -> str:
     done = lab.play(playbook, expect="failure", **variables)
     assert done.changes == {}
     return done.stdout
+
+
+# Where staging_host() puts the repository.
+MOUNT = "/srv/source"
+
+
+def staging_host(lab: Lab) -> tuple[Lab, dict[str, Any]]:
+    """Replace the lab with a bare host that has a writable copy of its repository. Return it and the variables of clone.yml."""
+    clone = Lab.load([INVENTORIES / "sites/staging"])
+    create_hosts(clone)
+    copy = f"docker cp {lab.name}-backup1:/var/lib/pgbackrest - | docker cp - {lab.name}-node4:/srv"
+    subprocess.run(["bash", "-o", "pipefail", "-c", copy], check=True)
+    subprocess.run(["docker", "kill", *(f"{lab.name}-{host}" for host in lab.all_hosts)], check=True)
+    clone.hosts["node4"].check_output(f"mv /srv/pgbackrest {MOUNT} && chmod -R a+rwX {MOUNT}")
+    source = {"cluster_name": "lab", "type": "disk", "path": MOUNT, "passphrase": lab.secret("pgbackrest_main")}
+    return clone, {"confirm_restore": "staging", "clone_source": source}

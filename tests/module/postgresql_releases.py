@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import functools
 import os
+import shutil
 from pathlib import Path
 
 import pytest
@@ -30,9 +31,9 @@ def unpack(suite: str, *packages: str) -> Path:
     return Path(download(command, {**os.environ, **cache}).strip())
 
 
-def lay_out(suite: str, version: int, folder: Path) -> Path:
+def lay_out(suite: str, version: int, folder: Path, *extensions: str) -> Path:
     """Make the programs of a release's PostgreSQL below a folder; return the folder that holds them."""
-    root = unpack(suite, f"postgresql-{version}")
+    root = unpack(suite, f"postgresql-{version}", *extensions)
     loader = next(path for path in root.rglob("ld-linux*.so.*") if path.is_file() and not path.is_symlink())
     libraries = [path for path in (loader.parent, *root.glob("usr/lib/*-linux-gnu")) if path.is_dir()]
     bin_dir = folder / f"usr/lib/postgresql/{version}/bin"
@@ -42,10 +43,19 @@ def lay_out(suite: str, version: int, folder: Path) -> Path:
     if not share.exists():
         share.mkdir()
     (share / "postgresql").mkdir(exist_ok=True)
-    (share / "postgresql" / str(version)).symlink_to(root / f"usr/share/postgresql/{version}")
+    own = share / "postgresql" / str(version)
+    if extensions:
+        shutil.copytree(root / f"usr/share/postgresql/{version}", own, symlinks=True)
+        # The packages' installation scripts would provide these through update-alternatives.
+        for control in own.glob("extension/*-3.control"):
+            shutil.copy(control, str(control).replace("-3.control", ".control"))
+        libraries += [*root.glob("usr/lib/*/blas"), *root.glob("usr/lib/*/lapack"), root / "usr/lib"]
+    else:
+        own.symlink_to(root / f"usr/share/postgresql/{version}")
     for program in (root / f"usr/lib/postgresql/{version}/bin").iterdir():
         script = bin_dir / program.name
         search = ":".join(map(str, libraries))
-        script.write_text(f'#!/bin/sh\nexec "{loader}" --library-path "{search}" --argv0 "$0" "{program}" "$@"\n')
+        command = f'exec "{loader}" --library-path "{search}" --argv0 "$0" "{program}" "$@"'
+        script.write_text(f'#!/bin/sh\nexport PROJ_DATA="{root}/usr/share/proj"\n{command}\n')
         script.chmod(0o755)
     return bin_dir

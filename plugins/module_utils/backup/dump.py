@@ -5,7 +5,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any
 
 from .. import own_users
@@ -22,6 +22,8 @@ _LIST_SETTINGS = frozenset(
     }
 )
 _TOC = re.compile(r"^\d+; \d+ \d+ (?P<kind>[A-Z][A-Z ]*[A-Z]) (?P<schema>\S+) (?P<rest>.+) (?P<owner>\S+)$")
+_CRON = re.compile(r"(EXTENSION -|COMMENT - EXTENSION) pg_cron |((ACL|COMMENT) - SCHEMA|[A-Z ]+) cron ")
+_SRIDS = re.compile(r"TABLE DATA \S+ spatial_ref_sys ")
 _ROLE_STATEMENT = re.compile(r'^(CREATE ROLE|ALTER ROLE|COMMENT ON ROLE|GRANT) ("(?:[^"]|"")+"|\S+?)[ ;]')
 _GRANT_TO = re.compile(r'^GRANT ([A-Z ]+ ON PARAMETER \S+|"(?:[^"]|"")+"|\S+) TO ("(?:[^"]|"")+"|[^\s;]+)')
 
@@ -54,6 +56,36 @@ def parse_toc(text: str) -> Toc:
         if match["kind"] == "TABLE":
             tables.append(f"{match['schema']}.{match['rest']}")
     return Toc(tuple(tables), frozenset(owners - {"-"}))
+
+
+@dataclass(frozen=True)
+class Passes:
+    """The lines of `pg_restore --list`, divided by when they are restored."""
+
+    # Schemas, extensions, and PostGIS's coordinate systems, which a column definition can refer to.
+    extensions: list[str] = field(default_factory=list)
+    # TimescaleDB's catalog has foreign keys from the start, so it cannot be loaded in parallel.
+    catalog: list[str] = field(default_factory=list)
+    main: list[str] = field(default_factory=list)
+    # pg_cron can be created only in a database that has its final name.
+    cron: list[str] = field(default_factory=list)
+
+
+def passes(text: str) -> Passes:
+    """Divide the output of `pg_restore --list`. Each entry is in one pass, and keeps its order there."""
+    found = Passes()
+    entries = [(match[0], match[1]) for match in re.finditer(r"^\d+; \d+ \d+ (.*)$", text, re.MULTILINE)]
+    has_cron = any(entry.startswith("EXTENSION - pg_cron ") for _line, entry in entries)
+    for line, entry in entries:
+        if has_cron and _CRON.match(entry):
+            found.cron.append(line)
+        elif re.match(r"(SCHEMA|EXTENSION) - ", entry) or (_SRIDS.match(entry) and "EXTENSION - postgis " in text):
+            found.extensions.append(line)
+        elif re.match(r"TABLE DATA _timescaledb_(catalog|config) |TABLE DATA _timescaledb_internal bgw_", entry):
+            found.catalog.append(line)
+        else:
+            found.main.append(line)
+    return found
 
 
 def data_tables(text: str) -> list[str]:

@@ -30,7 +30,9 @@ SELECT json_agg(json_build_object(
   )) ORDER BY extname)
 FROM pg_extension e WHERE extname <> 'plpgsql'
 """
-_REMEDY = "Add its package to host_packages_extra of the backup host and run site.yml"
+_REMEDY = (
+    "Declare it in patroni_databases, or add its package to host_packages_extra of the backup host, and run site.yml"
+)
 
 
 def check(server: Instance, database: str) -> list[Check]:

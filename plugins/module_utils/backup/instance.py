@@ -16,6 +16,7 @@ from dataclasses import dataclass
 
 from ..files.content import replace_file
 from ..files.rights import rights_of_user
+from ..postgresql.reader import essential_libraries
 from ..postgresql.sql import PSQL_OPTIONS, conninfo
 from ..progress.command import run_program
 from ..progress.work import SELF_EXPLANATORY
@@ -45,7 +46,7 @@ max_prepared_transactions = {max_prepared_transactions}
 max_locks_per_transaction = {max_locks_per_transaction}
 logging_collector = off
 log_destination = stderr
-shared_preload_libraries = ''
+shared_preload_libraries = '{libraries}'
 """
 
 
@@ -181,6 +182,7 @@ def _configure(folder: str, data_dir: str, bin_dir: str, port: int, hot_standby:
     }
     values["max_locks_per_transaction"] = values.pop("max_locks_per_xact")
     values["max_prepared_transactions"] = values.pop("max_prepared_xacts")
+    values["libraries"] = essential_libraries(bin_dir)
     _write(
         f"{folder}/postgresql.conf",
         _SETTINGS.format(folder=folder, port=port, hot_standby="on" if hot_standby else "off", **values),
@@ -194,6 +196,7 @@ def _start(folder: str, data_dir: str, bin_dir: str, timeout: float) -> None:
     options = f"-c config_file={folder}/postgresql.conf -c data_directory={data_dir}"
     # Only the command line overrides the backup's postgresql.auto.conf. A subscription would consume the cluster's changes.
     options += " -c listen_addresses= -c max_logical_replication_workers=0 -c synchronous_standby_names="
+    options += " -c cron.launch_active_jobs=off -c timescaledb.max_background_workers=0"
     command = [f"{bin_dir}/pg_ctl", f"--pgdata={data_dir}", f"--log={folder}/log", "-o", options, "--wait"]
     try:
         run_program([*command, f"--timeout={timeout:.0f}", "start"], user=USER, seconds=timeout + STOP_SECONDS)

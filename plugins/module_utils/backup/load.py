@@ -10,6 +10,7 @@ import contextlib
 import time
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
+from functools import partial
 from typing import Any
 
 from ..own_users import RESTORER
@@ -18,7 +19,16 @@ from ..progress.command import run_program
 from ..refusal import Refusal
 from . import clock, logical
 from .context import Context
-from .dump import Dump, create_statement, data_tables, parse_toc, property_statements, required_roles, role_statements
+from .dump import (
+    Dump,
+    create_statement,
+    data_tables,
+    parse_toc,
+    passes,
+    property_statements,
+    required_roles,
+    role_statements,
+)
 from .selection import DesiredState
 
 SWAP_SECONDS = 60
@@ -85,7 +95,8 @@ def load(
         return {"database": into, "replaces": used}
     with _filled(server, desired, dump, into) as name:
         kept = _swap(server, name, into, exists)
-    return {"database": into, "replaces": used, "kept": kept, "tables": len(dump.toc.tables)}
+    warnings = _start_jobs(server, dump, into)
+    return {"database": into, "replaces": used, "kept": kept, "tables": len(dump.toc.tables), "warnings": warnings}
 
 
 USER_RELATIONS = """
@@ -117,8 +128,7 @@ def _filled(server: Server, desired: DesiredState, dump: Dump, into: str) -> Ite
     server.do(f"DROP DATABASE IF EXISTS {identifier(name)} WITH (FORCE)")
     server.do(create_statement(name, dump.properties))
     try:
-        options = ["--exit-on-error", f"--jobs={desired.parallel}", f"--dbname={conninfo(name)}"]
-        server.run("pg_restore", *options, dump.folder)
+        _restore(server, dump, name, desired.parallel)
         found = int(server.query(_COUNT_TABLES, name))
         if found < len(dump.toc.tables):
             raise Refusal(
@@ -130,6 +140,45 @@ def _filled(server: Server, desired: DesiredState, dump: Dump, into: str) -> Ite
         yield name
     finally:
         server.do(f"DROP DATABASE IF EXISTS {identifier(name)} WITH (FORCE)")
+
+
+_TIMESCALEDB = "SELECT extnamespace::regnamespace FROM pg_catalog.pg_extension WHERE extname = 'timescaledb'"
+
+
+def _restore_entries(server: Server, dump: Dump, database: str, entries: Sequence[str], *options: str) -> None:
+    if entries:
+        common = ["--exit-on-error", "--use-list=/dev/stdin", f"--dbname={conninfo(database)}"]
+        server.run("pg_restore", *common, *options, dump.folder, given="\n".join(entries) + "\n")
+
+
+def _restore(server: Server, dump: Dump, database: str, jobs: int) -> None:
+    """Restore everything but pg_cron into an empty database."""
+    entries, restore = passes(_list(server.context, dump.folder)), partial(_restore_entries, server, dump, database)
+    restore(entries.extensions)
+    if schema := server.query(_TIMESCALEDB, database):
+        server.do(f"SELECT {schema}.timescaledb_pre_restore()", database)
+        restore(entries.main, "--section=pre-data")
+        restore(entries.catalog)
+        restore(entries.main, "--section=data", "--section=post-data", f"--jobs={jobs}")
+        server.do(f"SELECT {schema}.timescaledb_post_restore()", database)
+    else:
+        restore(entries.main, f"--jobs={jobs}")
+
+
+def _start_jobs(server: Server, dump: Dump, database: str) -> list[str]:
+    """Start the job schedulers of a database that has just been renamed. Returns warnings."""
+    if server.query(_TIMESCALEDB, database):
+        server.do("SELECT _timescaledb_functions.start_background_workers()", database)
+    entries = passes(_list(server.context, dump.folder)).cron
+    if entries and server.query("SELECT current_setting('cron.database_name', true)") != database:
+        return [f"pg_cron and its jobs were not restored, because {database} is not the database in cron.database_name"]
+    try:
+        _restore_entries(server, dump, database, entries, "--single-transaction")
+    except Refusal as error:
+        raise Refusal(
+            f"{database} was restored, but pg_cron and its jobs were not: {error}", "Correct that and restore it again"
+        ) from error
+    return []
 
 
 _COUNT_TABLES = """
@@ -199,6 +248,7 @@ def _load_tables(server: Server, desired: DesiredState, dump: Dump, exists: bool
         return {"database": into, "replaces": bool(there), "tables": len(desired.tables)}
     kept = f"before_{clock.now():%Y%m%dt%H%M%S}" if there else ""
     with _filled(server, desired, dump, f"{into}_tables") as name:
+        _require_children(server, name, desired.tables)
         selected = [f"--table={qualified(table)}" for table in desired.tables]
         text = server.run("pg_dump", *selected, f"--dbname={conninfo(name)}")
         schemas = sorted({table.partition(".")[0] for table in desired.tables})
@@ -218,6 +268,23 @@ def _load_tables(server: Server, desired: DesiredState, dump: Dump, exists: bool
         ]
         server.run("psql", *options, given=";\n".join(before) + ";\n" + text, what=f"tables into {into}")
     return {"database": into, "replaces": bool(there), "kept": kept, "tables": len(desired.tables)}
+
+
+_CHILDREN = """
+SELECT nspname || '.' || relname FROM pg_inherits JOIN pg_class c ON c.oid = inhrelid JOIN pg_namespace n ON n.oid = relnamespace
+WHERE inhparent = {table}::regclass ORDER BY 1
+"""
+
+
+def _require_children(server: Server, database: str, tables: Sequence[str]) -> None:
+    """pg_dump --table silently omits the rows in a table's partitions or chunks."""
+    for table in tables:
+        children = server.query(_CHILDREN.format(table=literal(qualified(table))), database).splitlines()
+        if missing := [child for child in children if child not in tables or child.startswith("_timescaledb_")]:
+            raise Refusal(
+                f"The rows of {table} are stored in other tables, such as {missing[0]}. Nothing was changed",
+                "Restore the whole database under another name (restore_into), and copy the rows from there",
+            )
 
 
 def _schema_owner(server: Server, database: str, schema: str) -> str:

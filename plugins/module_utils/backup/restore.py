@@ -42,7 +42,8 @@ def run(context: Context, desired: DesiredState, check: bool = False) -> dict[st
     folder = os.path.join(found.path, logical.DUMP)
     loaded = load(server, desired, folder, found.manifest.extras.get("properties") or {}, check)
     unlogged = found.manifest.extras.get("unlogged") or []
-    return {**done, **loaded, "warnings": _omissions(desired, unlogged, "a dump from a replica")}
+    warnings = [*loaded.get("warnings", ()), *_omissions(desired, unlogged, "a dump from a replica")]
+    return {**done, **loaded, "warnings": warnings}
 
 
 def _find(context: Context, desired: DesiredState) -> store.Found:
@@ -114,7 +115,7 @@ def _physical(context: Context, desired: DesiredState, server: Server, check: bo
             )
             seconds = found.restore_seconds + found.start_seconds
         loaded = load(server, desired, folder, properties, check)
-        warnings = [*plan.warnings, *_omissions(desired, unlogged, "a physical backup")]
+        warnings = [*plan.warnings, *loaded.get("warnings", ()), *_omissions(desired, unlogged, "a physical backup")]
         return {**done, **loaded, "seconds": round(seconds, 1), "warnings": warnings}
 
 

@@ -19,9 +19,13 @@ SESSION = "SET default_transaction_read_only = off; SET statement_timeout = 0; S
 DETACH_SUBSCRIPTIONS = "UPDATE pg_catalog.pg_subscription SET subenabled = false, subslotname = NULL"
 # pg_stats shows samples of the unmasked values, and ANALYZE alone keeps those of a table that has been emptied.
 RENEW_STATISTICS = "DELETE FROM pg_catalog.pg_statistic; DELETE FROM pg_catalog.pg_statistic_ext_data; ANALYZE"
+EXTENSIONS = """
+SELECT coalesce(json_agg(json_build_array(extname, extnamespace::regnamespace, name IS NOT NULL)), '[]')
+FROM pg_catalog.pg_extension LEFT JOIN pg_catalog.pg_available_extensions ON name = extname"""
 # By extension.
 DISABLE_JOBS = {
     "pg_cron": "UPDATE cron.job SET active = false",
+    "pg_partman": "UPDATE {schema}.part_config SET automatic_maintenance = 'off'",
     "pgagent": "UPDATE pgagent.pga_job SET jobenabled = false",
 }
 # PG_CONTROL_MAX_SAFE_SIZE in pg_control.h, and the reflected polynomial of CRC-32C (RFC 3720, section 12.1).

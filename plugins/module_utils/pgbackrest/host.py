@@ -367,9 +367,14 @@ def _detach(server: Server, options: Clone) -> None:
     # A connection limit of -2 marks a database whose DROP was interrupted.
     listed = query("SELECT json_agg(datname) FROM pg_database WHERE datallowconn AND datconnlimit <> -2")
     for database in json.loads(listed):
-        for extension in query("SELECT extname FROM pg_catalog.pg_extension", database).splitlines():
+        for extension, schema, available in json.loads(query(clone.EXTENSIONS, database)):
+            if not available:
+                raise Refusal(
+                    f"The database {database} has the extension {extension}, which is not installed, so the clone was not opened",
+                    "Declare it in patroni_databases and run clone.yml again",
+                )
             if extension in clone.DISABLE_JOBS:
-                query(clone.SESSION + clone.DISABLE_JOBS[extension], database)
+                query(clone.SESSION + clone.DISABLE_JOBS[extension].format(schema=schema), database)
     for index, script in enumerate(options.sql):
         try:
             with Note(f"Running clone_sql[{index}] in {script['database']}"):

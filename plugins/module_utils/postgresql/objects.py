@@ -1,12 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Plan the statements that create and update roles, memberships, databases, extensions and schemas. No I/O.
+"""Plan the statements that create and update roles, memberships, databases and schemas. No I/O.
 
 Nothing is dropped. revocation.py plans the other direction.
 """
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
@@ -101,12 +101,9 @@ def database_changes(desired: Sequence[Entry], actual: Mapping[str, Entry]) -> I
             )
 
 
-def content_changes(database: Entry, extensions: Collection[str], schemas: Mapping[str, str]) -> Iterator[Change]:
-    """Yield the changes inside a database, given the extensions that need no action and the owner of each schema."""
+def content_changes(database: Entry, schemas: Mapping[str, str]) -> Iterator[Change]:
+    """Yield the changes inside a database, given the owner of each schema."""
     where, owner = f"in {database['name']}", database.get("owner")
-    for name in database.get("extensions") or ():
-        if name not in extensions:
-            yield Change(f"create extension {name} {where}", f"CREATE EXTENSION {identifier(name)}")
     # An entry of `access` has its own owner.
     with_access = {entry["schema"] for entry in database.get("access") or ()}
     for name in database.get("schemas") or ():

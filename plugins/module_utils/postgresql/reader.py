@@ -7,14 +7,15 @@ Source: PostgreSQL's manual, versions 13 to 18, "Monitoring Database Activity" a
 from __future__ import annotations
 
 import json
+import os
 from collections.abc import Iterable, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from typing import Any
 
 from ..refusal import Refusal
+from .settings import ESSENTIAL_LIBRARIES, Setting, from_rows
 from .settings import QUERY as SETTINGS_QUERY
-from .settings import Setting, from_rows
 from .state import Server, server_from_row
 
 # By statements, which programs on hosts are put together from.
@@ -127,6 +128,12 @@ def connect(host: str, port: int, user: str = "postgres", database: str = "postg
 def login(params: Mapping[str, Any], database: str = "postgres", **parameters: Any) -> Any:
     """Connect as the module options login_unix_socket, login_port and login_user specify."""
     return connect(params["login_unix_socket"], params["login_port"], params["login_user"], database, **parameters)
+
+
+def essential_libraries(bin_dir: str) -> str:
+    """Return shared_preload_libraries for a temporary copy of a cluster: what its data may need, as far as it is installed."""
+    directory = os.path.join(os.path.dirname(bin_dir), "lib")
+    return ",".join(name for name in ESSENTIAL_LIBRARIES if os.path.exists(f"{directory}/{name}.so"))
 
 
 def verified_tls(options: Mapping[str, Any]) -> dict[str, str]:

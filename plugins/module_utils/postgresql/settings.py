@@ -15,6 +15,8 @@ from typing import Any
 
 QUERY = "SELECT name, vartype, unit, min_val, max_val, enumvals, context FROM pg_catalog.pg_settings"
 
+# Unless these are preloaded, DDL fails in a database with pgaudit, and hypertables appear to be empty.
+ESSENTIAL_LIBRARIES = ("pgaudit", "timescaledb")
 KIB = 1024
 MEMORY = {"B": 1, "kB": KIB, "MB": KIB**2, "GB": KIB**3, "TB": KIB**4}
 # In microseconds.
@@ -79,9 +81,16 @@ def libraries(parameters: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
                 yield name, library.strip().strip('"')
 
 
+def library_names(setting: str) -> set[str]:
+    """Return the names in a value of shared_preload_libraries, without $libdir and suffix."""
+    words = (word.strip().strip("\"'") for word in setting.split(","))
+    return {word.removeprefix("$libdir/").removesuffix(".so") for word in words if word}
+
+
 def _loaded(parameters: Mapping[str, Any]) -> Iterator[str]:
     for _name, library in libraries(parameters):
-        yield library.rpartition("/")[2]
+        name = library.rpartition("/")[2]
+        yield "cron" if name == "pg_cron" else name
 
 
 @dataclass(frozen=True)

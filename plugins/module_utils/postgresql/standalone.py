@@ -12,6 +12,8 @@ from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
+from .settings import library_names
+
 # A standby refuses to start, or stops replaying, where one of these is lower than on its primary.
 NOT_LOWER = (
     "max_connections",
@@ -153,7 +155,7 @@ def _size(server: Server, target: Target) -> Iterator[str]:
         there, here = int(server.settings[name]), int(target.settings.get(name, UNDECLARED))
         if there > here:
             yield f"{name} is {there} there and {here} in the cluster, which must not be lower: raise it in the inventory"
-    missing = _libraries(server.settings["shared_preload_libraries"]) - _libraries(
+    missing = library_names(server.settings["shared_preload_libraries"]) - library_names(
         target.settings.get("shared_preload_libraries", "")
     )
     if missing:
@@ -161,10 +163,6 @@ def _size(server: Server, target: Target) -> Iterator[str]:
             f"shared_preload_libraries has {', '.join(sorted(missing))}, which the cluster doesn't: add it to patroni_parameters, and "
             "its package to the hosts"
         )
-
-
-def _libraries(text: str) -> set[str]:
-    return {word.strip().strip('"') for word in text.split(",") if word.strip()}
 
 
 def _losses(server: Server, target: Target) -> Iterator[tuple[str, str]]:

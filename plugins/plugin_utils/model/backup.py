@@ -4,7 +4,7 @@
 from __future__ import annotations
 
 from ...module_utils.pgbackrest import access
-from . import secrets
+from . import extensions, secrets
 from .cluster import Cluster, Host, Plan, Values, only, unique
 
 STATE_DIR = "/var/lib/holdfast/backup-jobs"
@@ -79,7 +79,8 @@ def pgbackrest_plan(cluster: Cluster, host: Host) -> Plan:
         # The TLS server does not start without an authorized client.
         "peers": sorted({*cluster.group("postgresql"), *cluster.group("backup")} - {host.name}) or [host.name],
         "standby_option": standby[host["pgbackrest_backup_standby"]] if len(sources) > 1 else "n",
-        "packages": [name for one in sets for name in platform["packages"][one]],
+        "packages": [name for one in sets for name in platform["packages"][one]]
+        + only(not host.runs("postgresql"), *extensions.packages(host, cluster)),
         "available": available,
         "all_down": bool(down) and len(down) == len(listed),
         # A host that takes backups checks every member.

@@ -8,7 +8,7 @@ import shlex
 from collections.abc import Iterable, Iterator
 
 from ..preflight.model import VALKEY_BUS_OFFSET, VALKEY_EXPORTER_OFFSET
-from . import boot
+from . import boot, extensions
 from .cluster import Cluster, Host, Plan, only, unique
 
 FIREWALL_RULES = "/etc/holdfast/firewall.nft"
@@ -25,7 +25,7 @@ def plan(cluster: Cluster, host: Host) -> Plan:
     users = [*only(host.runs("balancer"), "pgbouncer"), *only(host.runs("backup"), "holdfast-backup")]
     sets = host["cluster_platform"]["packages"]
     return {
-        "missing_packages": missing_packages(host),
+        "missing_packages": missing_packages(host, cluster),
         "dpkg_interrupted": host.facts.dpkg_interrupted,
         "removable_packages": unique(
             name for one in _package_sets(host) if one not in ("common", "time", "firewall") for name in sets[one]
@@ -57,15 +57,16 @@ def plan(cluster: Cluster, host: Host) -> Plan:
     }
 
 
-def packages(host: Host) -> list[str]:
-    """Return the packages that a probed host needs."""
+def packages(host: Host, cluster: Cluster | None = None) -> list[str]:
+    """Return the packages that a probed host needs. Without the cluster, a backup host's lack the extensions."""
     sets = host["cluster_platform"]["packages"]
-    return unique([*(name for one in _package_sets(host) for name in sets[one]), *host["host_packages_extra"]])
+    listed = [name for one in _package_sets(host) for name in sets[one]]
+    return unique([*listed, *extensions.packages(host, cluster), *host["host_packages_extra"]])
 
 
-def missing_packages(host: Host) -> list[str]:
+def missing_packages(host: Host, cluster: Cluster | None = None) -> list[str]:
     """Return the packages that a host needs and its probe has not found."""
-    return [name for name in packages(host) if host.facts and name not in host.facts.packages]
+    return [name for name in packages(host, cluster) if host.facts and name not in host.facts.packages]
 
 
 def valkey_source(host: Host) -> Plan:

@@ -11,7 +11,7 @@ from ...module_utils.postgresql import defaults
 from ...module_utils.refusal import Refusal
 from ..applications.pool_names import READ_ONLY_SUFFIX, SESSION_SUFFIX
 from ..urls import uri_host, url
-from . import etcd, secrets
+from . import etcd, extensions, secrets
 from .cluster import (
     POSTGRESQL_SOCKET_DIR,
     Cluster,
@@ -27,6 +27,7 @@ from .cluster import (
 )
 
 LIBRARY = "/usr/local/lib/holdfast"
+PRELOAD = "shared_preload_libraries"
 # Every attribute is listed, so that a privilege that someone adds by hand is revoked again.
 PLAIN_FLAGS = ["LOGIN", "NOSUPERUSER", "NOCREATEDB", "NOCREATEROLE", "NOREPLICATION", "NOBYPASSRLS"]
 # The name of each system user's secret, and its attributes.
@@ -134,6 +135,7 @@ def _configuration(cluster: Cluster, host: Host, facts: Facts) -> Plan:
     }
     return {
         "dynamic": dynamic,
+        "packages": [*host["cluster_platform"]["packages"]["postgresql"], *extensions.packages(host)],
         # standby_cluster is set at bootstrap. After that only promote_cluster.yml and demote_cluster.yml add or remove it.
         "standby_dynamic": {**dynamic, "standby_cluster": standby} if host["patroni_standby_cluster"] else dynamic,
         "local_parameters": local,
@@ -201,15 +203,21 @@ def _cluster_parameters(host: Host) -> Plan:
     if host.archiving:
         parameters["archive_command"] = f"{LIBRARY}/archive-wal pgbackrest --stanza={stanza} archive-push %p"
         parameters["archive_timeout"] = f"{host['pgbackrest_archive_timeout']}s"
-    return {
-        **parameters,
-        **host["patroni_parameters"],
-        **host["patroni_dynamic_config"].get("postgresql", {}).get("parameters", {}),
-    }
+    parameters["max_worker_processes"] += sum(one.workers for one in extensions.declared(host))
+    parameters |= extensions.parameters(host)
+    parameters |= host["patroni_parameters"]
+    parameters |= host["patroni_dynamic_config"].get("postgresql", {}).get("parameters", {})
+    return _with_libraries(host, parameters)
+
+
+def _with_libraries(host: Host, parameters: Plan) -> Plan:
+    libraries = extensions.preload(host, parameters.get(PRELOAD) or "")
+    return {**parameters, PRELOAD: libraries} if libraries else parameters
 
 
 def _member_parameters(host: Host) -> Plan:
-    return {**(REPORTING_PARAMETERS if host["patroni_reporting"] else {}), **host["patroni_host_parameters"]}
+    parameters = {**(REPORTING_PARAMETERS if host["patroni_reporting"] else {}), **host["patroni_host_parameters"]}
+    return _with_libraries(host, parameters) if PRELOAD in parameters else parameters
 
 
 def audit(host: Host) -> Plan:
@@ -236,13 +244,13 @@ def _dynamic(host: Host) -> Plan:
         "postgresql": {
             "use_pg_rewind": True,
             "use_slots": True,
-            "parameters": _cluster_parameters(host),
             "recovery_conf": {"restore_command": f'{LIBRARY}/restore-wal {stanza} %f "%p"'} if host.archiving else {},
         },
     }
     if platform["patroni"]["quorum"]:
         config["member_slots_ttl"] = host["patroni_member_slots_ttl"]
-    return _merge(config, host["patroni_dynamic_config"])
+    config = _merge(config, host["patroni_dynamic_config"])
+    return _merge(config, {"postgresql": {"parameters": _cluster_parameters(host)}})
 
 
 def memory_settings(memory: int, connections: int) -> dict[str, str]:

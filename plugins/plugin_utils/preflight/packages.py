@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 
 from .model import Host, Inventory, Problem, rule
@@ -44,5 +45,7 @@ def _remedy(inventory: Inventory, host: Host, package: str, reason: str) -> str:
     names = [name for name, listed in lists.items() if package in listed]
     if not names and package in (host.value("host_packages_extra") or []):
         return "correct host_packages_extra, or add a package source that has it"
+    if not names and re.match(r"postgresql-\d+-", package):
+        return "remove its extension from patroni_databases, or add a package source that has it"
     first = [_OPTIONAL[name] for name in names if name in _OPTIONAL]
     return ", or ".join([*first, "add a package source that has it, or use another release"])

@@ -64,6 +64,7 @@ patroni_hba: []
 # What is in it.
 patroni_users: []
 patroni_databases: []
+patroni_extensions_extra: []
 patroni_event_stores: []
 patroni_akka: []
 

@@ -206,6 +206,23 @@ argument_specs:
         description: Settings of PostgreSQL for this host, on top of those computed from O(patroni_memory) and the number of cores.
         type: dict
         default: {}
+      patroni_extensions_extra:
+        description: More extensions that O(patroni_databases[].extensions) can name, or other packages for a known one.
+        type: list
+        elements: dict
+        default: []
+        options:
+          name:
+            description: The name in C(CREATE EXTENSION).
+            type: str
+            required: true
+          packages:
+            description: Its packages. C(VERSION) is replaced with the PostgreSQL major version.
+            type: list
+            elements: str
+          preload:
+            description: A library to add to C(shared_preload_libraries).
+            type: str
       patroni_extension_prefixes:
         description:
           - Prefixes of settings of extensions that PostgreSQL does not know yet, such as V(auto_explain) of C(auto_explain.log_min_duration).
@@ -315,7 +332,7 @@ argument_specs:
             description: How many connections it takes, on the primary and on each replica; unlimited if not given.
             type: int
           extensions:
-            description: Names of extensions to have in it.
+            description: Extensions to install, preload, create and update, such as V(vector) or V(postgis). See C(docs/extensions.md).
             type: list
             elements: str
           schemas:

@@ -3,7 +3,7 @@
 - name: update | Look at the packages, and at the programs that run
   holdfast.persistence._package_status:
     programs:
-      - {name: patroni.service, packages: "{{ cluster_plan.platform.packages.postgresql }}"}
+      - {name: patroni.service, packages: "{{ cluster_plan.patroni.packages }}"}
       - {name: postgresql, packages: [], pid_file: "{{ cluster_plan.patroni.data_dir }}/postmaster.pid"}
     upgrades: "{{ __options.update_packages }}"
   register: __patroni_status

@@ -13,6 +13,7 @@ from typing import Any
 
 from ...files.rights import rights_of
 from ...refusal import Refusal
+from ..settings import library_names
 from . import prerequisites, queries
 from .server import PORT, Server, empty_folder, make_cluster, upgrade_arguments
 
@@ -42,6 +43,9 @@ def make(old: Server, new: Server, accepted: Collection[str], jobs: int) -> Plan
     """Ask both versions, on the primary while it serves. Nothing of the trial stays. Raises Refusal, OSError."""
     with tried(old, new) as trial:
         problems = list(prerequisites.problems(trial.reported, trial.offered, new.version, trial.libraries))
+        for database in old.read(queries.DATABASES):
+            versions = old.read(queries.EXTENSION_VERSIONS, database)
+            problems += prerequisites.of_extensions(database, versions, trial.offered["libraries"], new.version)
         if not any(word == "" for word, _text in problems):
             problems += _checked(trial, jobs)
         moved: list[prerequisites.Moved] = []
@@ -87,7 +91,7 @@ class Trial:
         self.reported = old.read(queries.SERVER)
         self.libraries = os.path.join(os.path.dirname(new.bin_dir), "lib")
         found = {name.removesuffix(".so") for name in os.listdir(self.libraries)}
-        wanted = prerequisites.libraries(self.reported["carried"]["shared_preload_libraries"])
+        wanted = library_names(self.reported["carried"]["shared_preload_libraries"])
         self.carried = {**self.reported["carried"], "shared_preload_libraries": ",".join(sorted(wanted & found))}
         make_cluster(old.control(), self.server, {})
         with self.running():
@@ -148,7 +152,7 @@ def _details(data_dir: str) -> Iterator[str]:
     with rights_of(data_dir):
         for folder, _folders, names in os.walk(logs):
             for name in sorted(names):
-                if name.endswith(".txt") or name.startswith("pg_upgrade_dump_"):
+                if name.endswith(".txt") or (name.startswith("pg_upgrade_dump_") and name.endswith(".log")):
                     with open(os.path.join(folder, name), encoding="utf-8", errors="replace") as stream:
                         lines = stream.read().splitlines()
                     kept = lines if name.endswith(".txt") else [line for line in lines if "ERROR" in line]

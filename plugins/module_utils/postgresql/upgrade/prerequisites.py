@@ -8,6 +8,8 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
+from ..settings import library_names
+
 # What an operator may accept, by the word that stands in the problem.
 ACCEPTABLE = ("partitions", "schema", "slots")
 # From this version on pg_upgrade carries logical slots.
@@ -69,7 +71,7 @@ def of_any_way(old: Mapping[str, Any], new: Mapping[str, Any], version: int, fol
             "",
             f"PostgreSQL {version} does not know the settings {_list(gone)}: take them out of the inventory, run site.yml, then this again",
         )
-    missing = sorted(libraries(old["carried"]["shared_preload_libraries"]) - set(new["libraries"]))
+    missing = sorted(library_names(old["carried"]["shared_preload_libraries"]) - set(new["libraries"]))
     if missing:
         yield (
             "",
@@ -111,10 +113,16 @@ def _slots(slots: Sequence[Mapping[str, Any]], version: int) -> Iterator[tuple[s
         )
 
 
-def libraries(setting: str) -> set[str]:
-    """Return the names in shared_preload_libraries, without folder and suffix."""
-    words = (word.strip().strip("\"'") for word in setting.split(","))
-    return {word.removeprefix("$libdir/").removesuffix(".so") for word in words if word}
+def of_extensions(
+    database: str, versions: Mapping[str, str], libraries: Collection[str], version: int
+) -> Iterator[tuple[str, str]]:
+    """Yield what a database's extensions prevent, given their versions and the libraries of the new PostgreSQL version."""
+    if (installed := versions.get("timescaledb")) and f"timescaledb-{installed}" not in libraries:
+        yield (
+            "",
+            f"{database} has TimescaleDB {installed}, which the packages for PostgreSQL {version} lack, and pg_upgrade needs the same "
+            "TimescaleDB version on both sides: install a version that supports both, or move the data to ordinary tables and drop it",
+        )
 
 
 def room_needed(databases: int) -> int:
@@ -155,6 +163,13 @@ def rehearsed(errors: str, version: int) -> Iterator[tuple[str, str]]:
             "",
             f"PostgreSQL {version} here is of an older release round than the server that runs, and can't read its tables "
             f"({unknown[0]}): install a newer minor release of {version}, then run this again, or copy the data (upgrade_way: logical)",
+        )
+    elif srids := [text for text in found if text.startswith("Cannot find SRID")]:
+        # findings/postgis_custom_srid_fails_pg_upgrade.sh
+        yield (
+            "",
+            f"pg_upgrade cannot create a geography column with a user-defined SRID ({srids[0]}): run ALTER TABLE ... ALTER COLUMN ... "
+            "TYPE geography, which keeps the SRID of each value, and restore the column's type after the upgrade",
         )
     elif found:
         yield (

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 # Settings that the new server needs as the old one has them: a replica refuses smaller ones, libraries and slots need the others.
 CARRIED = (
+    "cron.database_name",
     "max_connections",
     "max_locks_per_transaction",
     "max_prepared_transactions",
@@ -83,6 +84,8 @@ SELECT json_build_object(
                  FROM pg_collation c JOIN pg_namespace n ON n.oid = c.collnamespace
                  WHERE c.collprovider IN ('c', 'i') AND c.collversion IS DISTINCT FROM pg_collation_actual_version(c.oid)
                    AND c.collencoding IN (-1, (SELECT encoding FROM pg_database WHERE datname = current_database())))) AS stale"""
+
+EXTENSION_VERSIONS = "SELECT coalesce(json_object_agg(extname, extversion), '{}') FROM pg_extension"
 
 # Extensions whose objects are still those of the older release.
 EXTENSIONS = """

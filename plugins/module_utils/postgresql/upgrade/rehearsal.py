@@ -9,6 +9,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from ...refusal import Refusal
+from ..reader import essential_libraries
 from . import after, prerequisites, queries
 from .planning import run_upgrade
 from .server import PORT, Server, make_cluster
@@ -46,7 +47,7 @@ def rehearse(old: Server, new: Server, probes: Sequence[Mapping[str, str]], jobs
     old.stop()
     work = os.path.dirname(new.data_dir)
     make_cluster(old.control(), new, {})
-    carried = {**reported["carried"], "shared_preload_libraries": ""}
+    carried = {**reported["carried"], "shared_preload_libraries": essential_libraries(new.bin_dir)}
     begun = time.monotonic()
     run_upgrade(old, new, carried, work, jobs)
     upgraded = time.monotonic()

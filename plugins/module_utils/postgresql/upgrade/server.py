@@ -103,6 +103,8 @@ class Server:
             "synchronous_standby_names": "",
             "ssl": "off",
             "logging_collector": "off",
+            "cron.launch_active_jobs": "off",
+            "timescaledb.max_background_workers": "0",
         }
         options = as_options({**own, **settings})
         program = os.path.join(self.bin_dir, "pg_ctl")

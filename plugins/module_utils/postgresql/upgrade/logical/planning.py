@@ -52,6 +52,7 @@ def make(old: Server, new: Server, accepted: Collection[str], jobs: int) -> Plan
         problems += needs.of_server(means, trial.reported["slots"], databases)
         for name, found in contents.items():
             problems += needs.of_database(name, found)
+            problems += needs.of_extensions(name, old.read(of_server.EXTENSION_VERSIONS, name))
         with trial.running():
             problems += _schemas(trial, contents)
         size = trial.reported["bytes"]

@@ -77,6 +77,14 @@ def of_database(name: str, contents: Mapping[str, Any]) -> Iterator[tuple[str, s
             yield from _of_table(name, table)
 
 
+def of_extensions(database: str, installed: Collection[str]) -> Iterator[tuple[str, str]]:
+    """Yield the extensions that prevent the copy of a database, as of_server() does."""
+    reasons = {"timescaledb": "new chunks are not replicated", "pg_cron": "jobs could run on both servers"}
+    for name, reason in reasons.items():
+        if name in installed:
+            yield "", f"{database} has the extension {name}, whose {reason}: use upgrade_way=in_place"
+
+
 def _of_table(database: str, table: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
     """Give why nobody would find the rows of a table again."""
     if table["computed"]:

@@ -1,0 +1,54 @@
+# SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
+"""The packages and parameters that follow from the extensions of the declared databases. No I/O."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from ...module_utils.postgresql.extensions import CATALOG, Extension
+from ...module_utils.postgresql.settings import library_names
+from .cluster import Cluster, Host, Plan, unique
+
+
+def declared(host: Host) -> list[Extension]:
+    """Return the extensions of a member's databases, ordered by name. The preflight rejects unknown ones."""
+    own = {
+        one["name"]: Extension(one.get("packages") or (), one.get("preload") or "")
+        for one in host["patroni_extensions_extra"]
+    }
+    # An entry for a known extension changes only where it comes from.
+    known = {**CATALOG, **{name: _override(name, one) for name, one in own.items()}}
+    listed = {name for one in host.declared.lists["patroni_databases"] for name in one.get("extensions") or ()}
+    return [known[name] for name in sorted(listed & known.keys())]
+
+
+def _override(name: str, own: Extension) -> Extension:
+    base = CATALOG.get(name, own)
+    return replace(base, packages=own.packages or base.packages, preload=own.preload or base.preload)
+
+
+def packages(host: Host, cluster: Cluster | None = None) -> list[str]:
+    """Return the extensions' packages for a probed host. A backup host needs those of the cluster's members for its drills."""
+    members = [cluster.hosts[name] for name in cluster.group("postgresql")] if cluster and host.runs("backup") else []
+    version = str(host["cluster_platform"]["postgresql"]["version"])
+    return unique(
+        package.replace("VERSION", version)
+        for member in ([host] if host.runs("postgresql") else members[:1])
+        for extension in declared(member)
+        for package in extension.packages
+    )
+
+
+def parameters(host: Host) -> Plan:
+    """Return the extensions' own parameters."""
+    found = {name: value for extension in declared(host) for name, value in extension.parameters.items()}
+    for database in host.declared.lists["patroni_databases"]:
+        if "pg_cron" in (database.get("extensions") or ()):
+            found["cron.database_name"] = database["name"]
+    return found
+
+
+def preload(host: Host, given: str) -> str:
+    """Return shared_preload_libraries. The operator's value comes first and unchanged, because any change requires a restart."""
+    needed = {extension.preload for extension in declared(host)}
+    return ",".join(filter(None, [given, *sorted(needed - library_names(given))]))

@@ -1,0 +1,149 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Debian's extension packages on real servers: installation, logical restore, and the upgrade from PostgreSQL 17 to 18."""
+
+from __future__ import annotations
+
+import os
+import shutil
+import tempfile
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import plans
+import pytest
+from ansible_collections.holdfast.persistence.plugins.module_utils.backup import load, logical
+from ansible_collections.holdfast.persistence.plugins.module_utils.backup.context import Context
+from ansible_collections.holdfast.persistence.plugins.module_utils.backup.selection import DesiredState
+from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest.host import _ISOLATED
+from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.extensions import CATALOG
+from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade import planning
+from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.logical import planning as copying
+from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.rehearsal import rehearse
+from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.server import Server
+from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from harness.extensions import CASES, record, verify
+from harness.lab import eventually
+from postgresql_releases import lay_out
+from run_module import fail_module, run_module
+
+pytestmark = pytest.mark.full
+USER = "nobody" if os.geteuid() == 0 else os.environ["USER"]
+
+
+def databases(names: Any) -> list[dict[str, Any]]:
+    return [{"name": "orderdb", "owner": "orderuser", "extensions": list(names)}]
+
+
+def start(server: Server, names: Any = tuple(CASES), **more: str) -> None:
+    """Start a server with the parameters that the collection derives from the extensions."""
+    planned = plans.plan(patroni_databases=databases(names))["patroni"]["all_parameters"]
+    kept = ("shared_preload_libraries", "max_worker_processes")
+    settings = {name: str(value) for name, value in planned.items() if "." in name or name in kept}
+    jobs = {"cron.launch_active_jobs": "on", "timescaledb.max_background_workers": "16"}
+    server.start({**settings, **jobs, "fsync": "off", **more}, f"{server.socket_dir}/log")
+
+
+def login(server: Server) -> dict[str, Any]:
+    return {"login_unix_socket": server.socket_dir, "login_port": server.port, "login_user": USER}
+
+
+def declare(server: Server, names: Any, **options: Any) -> dict[str, Any]:
+    roles = [{"name": "orderuser", "flags": ["LOGIN"]}]
+    return run_module("postgresql_objects", {**login(server), "roles": roles, "databases": databases(names), **options})
+
+
+def assert_job_runs(server: Server) -> None:
+    server.ask("TRUNCATE ticks", "orderdb")
+    assert eventually(lambda: server.ask("TABLE ticks", "orderdb"), bool)
+
+
+@pytest.fixture
+def servers() -> Iterator[tuple[Server, Server]]:
+    """A running PostgreSQL 17 with data of every extension, and the place for version 18."""
+    with tempfile.TemporaryDirectory(prefix="hf-", dir="/var/tmp") as directory:
+        shutil.chown(directory, USER)
+        found = []
+        for suite, version in (("trixie", 17), ("forky", 18)):
+            packages = {name.replace("VERSION", str(version)) for one in CATALOG.values() for name in one.packages}
+            bin_dir = lay_out(suite, version, Path(directory, suite), *sorted(packages))
+            found.append(Server(version, f"{directory}/{version}", str(bin_dir), USER, directory, 5432))
+        old, new = found
+        old.run("initdb", "--no-sync", "--auth=trust", "--locale=C.UTF-8", old.data_dir)
+        try:
+            start(old)
+            declare(old, CASES)
+            for case in CASES.values():
+                old.ask(case.fill, "orderdb")
+            yield old, new
+        finally:
+            old.stop()
+            new.stop()
+
+
+def restore(server: Server, **options: Any) -> dict[str, Any]:
+    dump = f"{server.socket_dir}/dump"
+    if not os.path.exists(dump):
+        server.run("pg_dump", *server.reach("orderdb"), "--format=directory", f"--file={dump}")
+    unused = dict.fromkeys(("password", "ca_cert", "client_cert"), "")
+    context = Context({"postgresql": {"bin_dir": server.bin_dir, "port": server.port, "user": USER, **unused}})
+    target, desired = load.Server(context, server.socket_dir, ""), DesiredState("logical", "orderdb", **options)
+    return load.load(target, desired, dump, logical.read_properties(target.query, "orderdb"), check=False)
+
+
+def test_whole_catalog_is_created_once_and_restored(servers: tuple[Server, Server]) -> None:
+    server, names = servers[0], [name for name, one in CATALOG.items() if 17 in one.majors]
+    assert declare(server, names)["changed"]
+    assert not declare(server, names)["changed"]
+    assert restore(server, replace=True)["warnings"] == []
+    assert set(server.ask("SELECT extname FROM pg_extension", "orderdb").split()) == set(names)
+    verify(lambda sql: server.ask(sql, "orderdb"))
+    assert_job_runs(server)
+    scheduler = "SELECT 1 FROM pg_stat_activity WHERE datname = 'orderdb' AND application_name ~ 'Worker Scheduler'"
+    assert eventually(lambda: server.ask(scheduler), bool)
+
+
+def test_restore_under_another_name_and_of_single_tables(servers: tuple[Server, Server]) -> None:
+    server = servers[0]
+    assert "pg_cron and its jobs were not restored" in restore(server, into="copy")["warnings"][0]
+    verify(lambda sql: server.ask(sql, "copy"), CASES.keys() - {"pg_cron"})
+    for table in ("public.readings", "public.invoices"):
+        with pytest.raises(Refusal, match=f"The rows of {table} are stored in other tables"):
+            restore(server, tables=(table,), replace=True)
+    restore(server, tables=("public.places",), replace=True)
+    verify(lambda sql: server.ask(sql, "orderdb"))
+
+
+def test_libraries_in_use_stay_loaded_and_start_during_a_restore(servers: tuple[Server, Server]) -> None:
+    server = servers[0]
+    options = {**login(server), "parameters": {"shared_preload_libraries": "pgaudit"}}
+    problem = fail_module("_postgresql_settings", options)
+    assert "timescaledb would no longer be preloaded, but the database orderdb" in problem
+    assert "pgaudit" not in problem
+    server.stop()
+    start(server, **_ISOLATED)
+    verify(lambda sql: server.ask(sql, "orderdb"))
+
+
+def test_upgrade_rejects_timescaledb_and_keeps_the_others(servers: tuple[Server, Server]) -> None:
+    old, new = servers
+    assert "needs the same TimescaleDB version" in planning.make(old, new, (), 2).problems[0]
+    assert sum("use upgrade_way=in_place" in one for one in copying.make(old, new, (), 2).problems) == 2
+    old.ask("DROP TABLE readings; DROP EXTENSION timescaledb", "orderdb")
+    # PostgreSQL 17.12 adds a column option that 18.6 rejects, with or without extensions. Never do this to real data.
+    for database in ("postgres", "orderdb"):
+        old.ask("UPDATE pg_attribute SET attoptions = NULL WHERE attoptions::text ~ 'pg_attver'", database)
+    (problem,) = planning.make(old, new, ["schema"], 2).problems
+    assert "geography column with a user-defined SRID" in problem
+    old.ask("ALTER TABLE places ALTER position TYPE geography", "orderdb")
+    old.ask("UPDATE pg_attribute SET attoptions = NULL WHERE attrelid::regclass::text ~ '^places'", "orderdb")
+    assert planning.make(old, new, (), 2).problems == ()
+    rehearse(old, new, [], 2)
+    others = sorted(CASES.keys() - {"timescaledb"})
+    Path(new.data_dir, "pg_hba.conf").write_text("local all all trust\n", encoding="utf-8")
+    start(new, others)
+    assert any("update extension pg_repack" in change for change in declare(new, others)["changes"])
+    outdated = "SELECT name FROM pg_available_extensions WHERE installed_version <> default_version"
+    assert new.ask(outdated, "orderdb") == ""
+    assert_job_runs(new)
+    record("upgrade", {**verify(lambda sql: new.ask(sql, "orderdb"), others), "timescaledb": "rejected"})
