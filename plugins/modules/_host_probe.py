@@ -279,6 +279,8 @@ managed:
     rules_drifted: {description: Whether the active firewall rules differ from their file., type: bool}
     foreign_policy: {description: Whether C(/usr/sbin/policy-rc.d) exists and belongs to someone else., type: bool}
     watchdog: {description: Whether O(watchdog_device) is present and in use., type: dict}
+    has_patroni: {description: Whether Patroni has a configuration., type: bool}
+    tuning: {description: The tuning that the role C(patroni) last applied., type: dict}
     legacy_authentication: {description: Whether PostgreSQL still accepts the certificates of release 0.1., type: bool}
 """
 
@@ -576,6 +578,8 @@ def managed(etc, tls_dir, watchdog_device):
         "rules_drifted": bool(rules) and os.path.exists(COMPARE_RULES) and finished([COMPARE_RULES]).returncode != 0,
         "foreign_policy": bool(policy) and not OWN_POLICY.match(policy),
         "watchdog": watchdog.inspect(watchdog_device),
+        "has_patroni": os.path.exists(os.path.join(etc, "patroni/config.yml")),
+        "tuning": json.loads(read_text(os.path.join(etc, "holdfast/tuning.json")) or "{}"),
         "legacy_authentication": LEGACY_RULE in read_text(os.path.join(etc, "patroni/config.yml")),
     }
 

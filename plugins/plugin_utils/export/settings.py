@@ -13,7 +13,7 @@ from typing import Any
 from ...module_utils.inventory.model import Host, Note, Part, common, is_template, listing, unlike_default
 from ...module_utils.postgresql.settings import PATRONIS_OWN
 from ...module_utils.postgresql.standalone import NOT_LOWER
-from ..model.patroni import core_settings, memory_settings
+from ..model import tuning
 from ..preflight.timings import timing_faults
 
 AREA = "postgresql"
@@ -247,7 +247,8 @@ def parameters(leader: Host, members: Mapping[str, Host], defaults: Mapping[str,
         name: host_parameters(host, shared, int(connections or defaults["patroni_max_connections"]))
         for name, host in members.items()
     }
-    notes += _undeclared(role, {**declared, **found}, live)
+    local = ((leader.patroni.get("config") or {}).get("postgresql") or {}).get("parameters") or {}
+    notes += _undeclared(role, {**declared, **found, **local}, live)
     notes += _undeclared_memory(leader, shared, live)
     own, rest = common(hosts)
     return Part({**variables, **own}, rest, tuple(notes))
@@ -260,10 +261,15 @@ def host_parameters(host: Host, shared: Mapping[str, Any], connections: int) -> 
     found = {name: value for name, value in found.items() if name not in _FIXED and name.lower() not in PATRONIS_OWN}
     found = {name: value for name, value in found.items() if name not in _ARCHIVING and name != "max_connections"}
     memory = _memory(found, host.memory, connections)
-    computed: Mapping[str, Any] = {**core_settings(host.cpus), **memory_settings(memory or host.memory, connections)}
+    computed = _computed(memory or host.memory, host.cpus, connections)
     more = {name: value for name, value in found.items() if name not in computed or not same(value, computed[name])}
     variables: dict[str, Any] = {"patroni_memory": memory} if memory else {}
     return {**variables, **({"patroni_host_parameters": more} if more else {})}
+
+
+def _computed(memory: int, cpus: int, connections: int) -> dict[str, Any]:
+    tuned = tuning.parameters(tuning.Machine(memory, cpus, connections), tuning.LEGACY)
+    return {name: one.value for name, one in tuned.items()}
 
 
 def _memory(found: Mapping[str, Any], total: int, connections: int) -> int:
@@ -275,7 +281,7 @@ def _memory(found: Mapping[str, Any], total: int, connections: int) -> int:
     if not cache.isdigit():
         return 0
     for memory in (total, int(cache) * 2, int(cache) * 2 + 1):
-        computed = memory_settings(memory, connections)
+        computed = _computed(memory, 1, connections)
         if all(same(found.get(name), computed[name]) for name in ("effective_cache_size", "shared_buffers")):
             return 0 if memory == total else memory
     return 0

@@ -56,8 +56,11 @@ class Facts:
     legacy_authentication: bool = False
     dpkg_interrupted: bool = False
     watchdog: Values = field(default_factory=dict)
-    # The mount point of each probed path.
+    has_patroni: bool = False
+    tuning: Values = field(default_factory=dict)
+    # The mount point of each probed path, and the size of each mount point's file system in MiB.
     mounts: Mapping[str, str] = field(default_factory=dict)
+    sizes: Mapping[str, int] = field(default_factory=dict)
 
     @classmethod
     def from_probe(cls, probe: Values) -> Facts:
@@ -65,7 +68,8 @@ class Facts:
         hardware = (probe["memory_total_mib"], probe["cpus_total"], probe["architecture"])
         versions = (probe["python"], probe["postgresql_version"])
         mounts = {one["path"]: one["mount"] for one in probe["filesystems"]}
-        return cls(probe["os"]["codename"], *hardware, *versions, **probe["managed"], mounts=mounts)
+        sizes = {one["mount"]: one["size_mib"] for one in probe["filesystems"]}
+        return cls(probe["os"]["codename"], *hardware, *versions, **probe["managed"], mounts=mounts, sizes=sizes)
 
     def as_ansible_facts(self) -> Plan:
         """Return the facts that inventory variables can use, under Ansible's names."""

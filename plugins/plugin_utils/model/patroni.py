@@ -4,14 +4,14 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 
 from ...module_utils.patroni.cluster import REPORTING_TAGS
 from ...module_utils.postgresql import defaults
 from ...module_utils.refusal import Refusal
 from ..applications.pool_names import READ_ONLY_SUFFIX, SESSION_SUFFIX
 from ..urls import uri_host, url
-from . import etcd, extensions, secrets
+from . import boot, etcd, extensions, secrets, tuning
 from .cluster import (
     POSTGRESQL_SOCKET_DIR,
     Cluster,
@@ -124,7 +124,15 @@ def plan(cluster: Cluster, host: Host) -> Plan:
 
 def _configuration(cluster: Cluster, host: Host, facts: Facts) -> Plan:
     postgresql, port = host["cluster_platform"]["postgresql"], host.ports["postgresql"]
-    dynamic, local = _dynamic(host), _local_parameters(host, facts)
+    workload = _workload(cluster, host)
+    tuned, workers = tuning.parameters(_machine(host, facts), workload), _workers(cluster, workload)
+    dynamic = _dynamic(host, _cluster_parameters(host, int(workers.value), without=tuned))
+    local = _local_parameters(host, tuned)
+    given = {**_declared_parameters(host), **_member_parameters(host)}
+    reasons = {
+        name: one.reason if given.get(name) is None else "set in the inventory"
+        for name, one in {**tuned, "max_worker_processes": workers}.items()
+    }
     standby = {"port": port, "create_replica_methods": ["copy_site"], **host["patroni_standby_cluster"]}
     # Members of release 0.1 present neither user certificates nor a password to each other. An existing cluster starts to present
     # both first, and requires them once all hosts do (demand.yml), so that an interrupted run locks no member out.
@@ -139,6 +147,7 @@ def _configuration(cluster: Cluster, host: Host, facts: Facts) -> Plan:
         # standby_cluster is set at bootstrap. After that only promote_cluster.yml and demote_cluster.yml add or remove it.
         "standby_dynamic": {**dynamic, "standby_cluster": standby} if host["patroni_standby_cluster"] else dynamic,
         "local_parameters": local,
+        "tuning": {"workload": workload, "workers": workers.value, "reasons": reasons},
         "enables_watchdog": host["patroni_watchdog"] == "required" and facts.watchdog.get("owner") != "postgres",
         "all_parameters": {**dynamic["postgresql"]["parameters"], **local},
         "hba_rules": _hba(cluster, host, strict),
@@ -190,7 +199,12 @@ def shared_parameters(host: Host) -> Plan:
     return {"max_connections": host["patroni_max_connections"], **host["__patroni_parameters"], **commit}
 
 
-def _cluster_parameters(host: Host) -> Plan:
+def _declared_parameters(host: Host) -> Plan:
+    return {**host["patroni_parameters"], **host["patroni_dynamic_config"].get("postgresql", {}).get("parameters", {})}
+
+
+def _cluster_parameters(host: Host, workers: int = 0, without: Collection[str] = ()) -> Plan:
+    """Return the parameters of all members. Those in `without` are left out unless the inventory declares them."""
     stanza = host["cluster_name"]
     parameters = {
         **shared_parameters(host),
@@ -203,11 +217,9 @@ def _cluster_parameters(host: Host) -> Plan:
     if host.archiving:
         parameters["archive_command"] = f"{LIBRARY}/archive-wal pgbackrest --stanza={stanza} archive-push %p"
         parameters["archive_timeout"] = f"{host['pgbackrest_archive_timeout']}s"
-    parameters["max_worker_processes"] += sum(one.workers for one in extensions.declared(host))
-    parameters |= extensions.parameters(host)
-    parameters |= host["patroni_parameters"]
-    parameters |= host["patroni_dynamic_config"].get("postgresql", {}).get("parameters", {})
-    return _with_libraries(host, parameters)
+    parameters["max_worker_processes"] = workers + sum(one.workers for one in extensions.declared(host))
+    kept = {name: value for name, value in parameters.items() if name not in without}
+    return _with_libraries(host, {**kept, **extensions.parameters(host), **_declared_parameters(host)})
 
 
 def _with_libraries(host: Host, parameters: Plan) -> Plan:
@@ -223,7 +235,8 @@ def _member_parameters(host: Host) -> Plan:
 def audit(host: Host) -> Plan:
     """Return the options of the query `member`. Parameters that are computed from facts are compared with the member's own files."""
     try:
-        parameters = {**_cluster_parameters(host), **_member_parameters(host)}
+        computed = ("max_worker_processes", "max_wal_size", "max_slot_wal_keep_size")
+        parameters = {**_cluster_parameters(host, without=computed), **_member_parameters(host)}
     except VariableError:
         # The inventory computes them from facts, which check.yml does not gather.
         parameters = {}
@@ -231,7 +244,7 @@ def audit(host: Host) -> Plan:
     return {"name": host.name, "login_port": host.ports["postgresql"], "parameters": parameters, "users": users}
 
 
-def _dynamic(host: Host) -> Plan:
+def _dynamic(host: Host, parameters: Plan) -> Plan:
     """Return Patroni's dynamic configuration. It is in config.yml for the bootstrap, and sent to the REST API afterwards."""
     platform, stanza, mode = host["cluster_platform"], host["cluster_name"], host["patroni_synchronous_mode"]
     config = {
@@ -250,38 +263,43 @@ def _dynamic(host: Host) -> Plan:
     if platform["patroni"]["quorum"]:
         config["member_slots_ttl"] = host["patroni_member_slots_ttl"]
     config = _merge(config, host["patroni_dynamic_config"])
-    return _merge(config, {"postgresql": {"parameters": _cluster_parameters(host)}})
+    return _merge(config, {"postgresql": {"parameters": parameters}})
 
 
-def memory_settings(memory: int, connections: int) -> dict[str, str]:
-    """Return the memory parameters for a size in MiB. Only half counts as cache, because other services may share the host."""
-    return {
-        "shared_buffers": f"{max(128, memory // 4)}MB",
-        "effective_cache_size": f"{max(128, memory // 2)}MB",
-        "maintenance_work_mem": f"{min(max(64, memory // 16), 2048)}MB",
-        "work_mem": f"{min(max(4, memory // 4 // connections), 256)}MB",
-    }
+def _workload(cluster: Cluster, host: Host) -> str:
+    """With `auto`, a cluster keeps the tuning that it has, and a new one gets `oltp`."""
+    if host["patroni_workload"] != "auto":
+        return str(host["patroni_workload"])
+    members = [name for name in cluster.group("postgresql") if name not in host["cluster_hosts_down"]]
+    observed = [host.facts, *(cluster.hosts[name].facts for name in members)]
+    if recorded := [facts.tuning["workload"] for facts in observed if facts and facts.tuning]:
+        return str(recorded[0])
+    # A member that was not probed, as with --limit, may belong to an existing cluster.
+    return "oltp" if all(facts and not facts.has_patroni for facts in observed) else tuning.LEGACY
 
 
-def core_settings(cpus: int) -> dict[str, int]:
-    """Return the parallelism parameters for a number of processors."""
-    gather = min(max(1, cpus // 2), 4)
-    return {
-        "max_parallel_workers": min(max(2, cpus), 8),
-        "max_parallel_workers_per_gather": gather,
-        "max_parallel_maintenance_workers": gather,
-    }
+def _workers(cluster: Cluster, workload: str) -> tuning.Tuned:
+    """A replica needs as many worker processes as its primary. The number never falls, so that --limit does not change it."""
+    if workload == tuning.LEGACY:
+        return tuning.Tuned(8, "PostgreSQL's default, and those of extensions")
+    observed = filter(None, (cluster.hosts[name].facts for name in cluster.group("postgresql")))
+    needed = (max(tuning.worker_processes(facts.cpus), facts.tuning.get("workers", 0)) for facts in observed)
+    return tuning.Tuned(
+        max(needed, default=8), "the cores of the largest member so far, 6 more, and those of extensions"
+    )
 
 
-def _local_parameters(host: Host, facts: Facts) -> Plan:
-    memory = memory_settings(int(host["patroni_memory"] or facts.memory_mib), int(host["patroni_max_connections"]))
-    shared = _cluster_parameters(host)
+def _machine(host: Host, facts: Facts) -> tuning.Machine:
+    disk = facts.sizes.get(boot.mount_point(host.wal_dir or host["patroni_data_dir"], facts.mounts), 0)
+    memory = int(host["patroni_memory"] or facts.memory_mib)
+    return tuning.Machine(memory, facts.cpus, int(host["patroni_max_connections"]), disk, host["patroni_storage"])
+
+
+def _local_parameters(host: Host, tuned: Mapping[str, tuning.Tuned]) -> Plan:
+    declared = _declared_parameters(host)
     return {
         # Patroni prefers local parameters, so a computed one would hide the declared value.
-        **{
-            name: shared.get(name) if shared.get(name) is not None else value
-            for name, value in {**memory, **core_settings(facts.cpus)}.items()
-        },
+        **{name: one.value if declared.get(name) is None else declared[name] for name, one in tuned.items()},
         "unix_socket_directories": POSTGRESQL_SOCKET_DIR,
         "password_encryption": "scram-sha-256",
         "ssl": "on",

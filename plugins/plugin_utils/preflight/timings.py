@@ -23,6 +23,7 @@ CLUSTER_WIDE = (
     "patroni_parameters",
     "patroni_synchronous_mode",
     "patroni_timing",
+    "patroni_workload",
     "pgbouncer_client_certificates",
     "valkey_client_certificates",
     "valkey_replicas",

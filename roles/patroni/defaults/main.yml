@@ -43,6 +43,8 @@ patroni_initdb:
 
 # Size. Memory in MiB that PostgreSQL may plan with on this host, 0 for all of it; memory settings are computed from it.
 patroni_memory: 0
+patroni_workload: auto
+patroni_storage: ssd
 patroni_max_connections: 200
 patroni_temp_file_limit: 20GB
 patroni_idle_in_transaction_timeout: 10min

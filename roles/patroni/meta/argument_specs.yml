@@ -172,6 +172,18 @@ argument_specs:
         description: Memory that PostgreSQL may plan with on this host, in MiB; 0 for all of it. Set it where other services share the host.
         type: int
         default: 0
+      patroni_workload:
+        description:
+          - The profile with which parameters are derived from the cores, memory and disk. See C(docs/settings.md).
+          - V(auto) keeps the profile that the cluster has, and selects V(oltp) for a new cluster. V(legacy) has the values of release 0.2.
+        type: str
+        choices: [auto, oltp, mixed, olap, legacy]
+        default: auto
+      patroni_storage:
+        description: The kind of disk that holds the data. It is not detected, because virtual disks often report the wrong kind.
+        type: str
+        choices: [ssd, hdd]
+        default: ssd
       patroni_max_connections:
         description: Connections that PostgreSQL takes (C(max_connections)); pools in front need far fewer than there are clients.
         type: int

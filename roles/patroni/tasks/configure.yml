@@ -55,6 +55,8 @@
       - {path: /usr/local/lib/holdfast/watchdog, src: watchdog, mode: "0755"}
       - {path: /usr/local/lib/holdfast/role-changed, src: role-changed, mode: "0755"}
       - {path: /etc/systemd/system/patroni.service.d/holdfast.conf, template: holdfast.conf.j2}
+      # This comes first, because a member that has only config.yml counts as one from before the tuning.
+      - {path: /etc/holdfast/tuning.json, content: "{{ cluster_plan.patroni.tuning | to_nice_json }}\n"}
       - path: /etc/patroni/config.yml
         template: config.yml.j2
         vars: {certificates: "{{ __patroni_data.certificates }}"}

@@ -13,6 +13,7 @@
       - "{{ cluster_plan.patroni.data_dir }}.incomplete"
       - "{{ cluster_plan.patroni.wal_path or cluster_plan.patroni.data_dir }}"
       - /etc/patroni/config.yml
+      - /etc/holdfast/tuning.json
       - /etc/systemd/system/patroni.service.d/holdfast.conf
       - /usr/local/lib/holdfast/watchdog
       - /usr/local/lib/holdfast/role-changed

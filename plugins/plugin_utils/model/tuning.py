@@ -1,0 +1,110 @@
+# SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
+"""PostgreSQL parameters that fit a machine and a workload, each with its reason. No I/O.
+
+The fractions are starting points, guided by "Resource Consumption" and "Query Planning" in the PostgreSQL manual.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import NamedTuple
+
+LEGACY = "legacy"
+
+
+@dataclass(frozen=True)
+class Machine:
+    """What PostgreSQL can use. memory and disk, the size of the WAL's file system, are in MiB. A disk of 0 is unknown."""
+
+    memory: int
+    cpus: int
+    connections: int
+    disk: int = 0
+    storage: str = "ssd"
+
+
+class Tuned(NamedTuple):
+    """A parameter's value, and how it was derived."""
+
+    value: str | float
+    reason: str
+
+
+class _Profile(NamedTuple):
+    # The expected number of connections for each one that runs a large sort or hash.
+    sharing: int
+    # Upper limits: MiB, workers of one query, and MiB.
+    work_mem: int
+    workers: int
+    wal: int
+
+
+_PROFILES = {
+    "oltp": _Profile(1, 256, 4, 16384),
+    "mixed": _Profile(2, 512, 8, 32768),
+    "olap": _Profile(4, 2048, 16, 65536),
+}
+
+
+def worker_processes(cpus: int) -> int:
+    """Return max_worker_processes: one for each core, and six for logical replication, but at least PostgreSQL's default."""
+    return max(8, cpus + 6)
+
+
+def parameters(machine: Machine, workload: str) -> dict[str, Tuned]:
+    """Return the parameters of one member. workload is oltp, mixed, olap, or LEGACY for the values of release 0.2."""
+    legacy = workload == LEGACY
+    profile, memory, cpus = _PROFILES["oltp" if legacy else workload], machine.memory, machine.cpus
+    sorts = max(1, machine.connections // profile.sharing)
+    query = Tuned(_within(1, cpus // 2, profile.workers), f"half of {cpus} cores, 1 to {profile.workers}")
+    found = {
+        "shared_buffers": Tuned(f"{max(128, memory // 4)}MB", f"1/4 of {memory} MiB of memory"),
+        "effective_cache_size": Tuned(
+            f"{max(128, memory // 2)}MB", "half of the memory; other services may need the rest"
+        ),
+        "maintenance_work_mem": _size(64, memory // 16, 2048, "1/16 of the memory"),
+        "work_mem": _size(4, memory // 4 // sorts, profile.work_mem, f"1/4 of the memory for {sorts} concurrent sorts"),
+        "max_parallel_workers": Tuned(_within(2, cpus, 8), "one for each core, 2 to 8"),
+        "max_parallel_workers_per_gather": query,
+        "max_parallel_maintenance_workers": query,
+    }
+    if legacy:
+        return found
+    vacuums = _within(3, cpus // 4, 12)
+    return {
+        **found,
+        "max_parallel_workers": Tuned(_within(2, cpus, 1024), "one for each core, at least 2"),
+        "autovacuum_max_workers": Tuned(vacuums, f"1/4 of {cpus} cores, 3 to 12"),
+        "autovacuum_work_mem": _size(32, memory // 16 // vacuums, 1024, f"1/16 of the memory for {vacuums} workers"),
+        **({"jit": Tuned("off", "compiling a short query takes longer than running it")} if workload == "oltp" else {}),
+        **(
+            {"default_statistics_target": Tuned(500, "large joins need better estimates")} if workload == "olap" else {}
+        ),
+        **(_ssd(vacuums) if machine.storage == "ssd" else {}),
+        **(_wal(machine.disk, profile) if machine.disk else {}),
+    }
+
+
+def _ssd(vacuums: int) -> dict[str, Tuned]:
+    return {
+        "random_page_cost": Tuned(1.1, "on an SSD, random reads cost little more than sequential ones"),
+        "effective_io_concurrency": Tuned(64, "an SSD serves many requests at once"),
+        "autovacuum_vacuum_cost_limit": Tuned(200 * vacuums, "on an SSD, each worker gets PostgreSQL's whole default"),
+    }
+
+
+def _wal(disk: int, profile: _Profile) -> dict[str, Tuned]:
+    # Rounded down to a power of two, because file systems that share a pool report a size that varies.
+    size = 1 << (disk.bit_length() - 1)
+    return {
+        "max_wal_size": _size(256, size // 16, profile.wal, f"1/16 of a WAL disk of at least {size} MiB"),
+        "max_slot_wal_keep_size": _size(256, size // 4, 1 << 18, "1/4 of the WAL disk"),
+    }
+
+
+def _size(least: int, value: int, most: int, reason: str) -> Tuned:
+    return Tuned(f"{_within(least, value, most)}MB", f"{reason}, {least} to {most} MB")
+
+
+def _within(least: int, value: int, most: int) -> int:
+    return min(max(least, value), most)
