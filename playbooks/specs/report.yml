@@ -11,5 +11,9 @@ argument_specs:
         description: File on the controller, in a folder that exists. An older one is replaced.
         type: str
         default: report.html
+      report_queries:
+        description: Show top statements, blocking sessions, long transactions, bloat and wraparound risk.
+        type: bool
+        default: true
 # Groups without whose hosts it would do nothing: one of each list.
 needs: [[etcd, postgresql, balancer, backup, valkey]]

@@ -11,5 +11,13 @@ argument_specs:
         type: str
         choices: [text, json]
         default: text
+      status_queries:
+        description: Show top statements, blocking sessions, long transactions, bloat and wraparound risk.
+        type: bool
+        default: false
+      status_tuning:
+        description: Show each tuned PostgreSQL parameter with its reason.
+        type: bool
+        default: false
 # Groups without whose hosts it would do nothing: one of each list.
 needs: [[etcd, postgresql, balancer, backup, valkey]]

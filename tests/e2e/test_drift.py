@@ -75,7 +75,8 @@ DRIFTS = {
         "ALTER DATABASE orderdb OWNER TO postgres", "datdba::regrole FROM pg_database WHERE datname = 'orderdb'"
     ),
     "role setting": sql(
-        "ALTER ROLE postgres RESET temp_file_limit", "rolconfig FROM pg_roles WHERE rolname = 'postgres'"
+        "ALTER ROLE postgres RESET temp_file_limit",
+        "unnest(rolconfig) FROM pg_roles WHERE rolname = 'postgres' ORDER BY 1",
     ),
     "function privilege": sql(
         "GRANT EXECUTE ON FUNCTION holdfast.renew_pools() TO PUBLIC",

@@ -99,7 +99,8 @@ def test_every_panel_has_data(lab: Lab, prometheus: Prometheus) -> None:
     assert eventually(lambda: prometheus.series("holdfast_backup_last_good_timestamp_seconds > 0"), bool)
     # The cluster is healthy and idle, and no scheduled backup job has run yet.
     idle = {"overview: What is wrong", "overview: Planned work", "overview: Long work", "hosts: Units that do not run"}
-    idle |= {"backups: Jobs", "backups: Age of the last proof"}
+    idle |= {"backups: Jobs", "backups: Age of the last proof", "queries: Table bloat"}
+    lab.sql("SELECT pg_sleep(0.5)", "orderdb")
 
     def empty_panels() -> set[str]:
         return {

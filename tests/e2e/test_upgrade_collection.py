@@ -103,4 +103,10 @@ def test_upgrade_to_the_cluster_model_restarts_no_database_server(lab: Lab) -> N
     assert servers() == before
     assert not lab.hosts["node1"].file(cache).exists
     workload.unchanged(lab)
+    # pg_stat_statements is loaded at the next planned restart.
+    assert "pg_stat_statements is not active" in lab.play("status", status_queries=True).stdout
+    lab.play("update", "--tags=patroni", update_packages=False)
+    assert (
+        lab.sql("SELECT count(*) > 0 FROM pg_stat_statements; SHOW max_wal_size; SHOW random_page_cost") == "t\n2GB\n4"
+    )
     workload.check(lab)

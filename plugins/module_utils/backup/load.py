@@ -49,7 +49,9 @@ class Server:
         reach = [f"--host={self.host}", f"--port={port}", f"--username={user}", "--no-password"]
         # What it makes belongs to the superuser, so that nothing hangs on a user that goes.
         # A large index needs more room than a session may usually take.
-        role = {"PGOPTIONS": "-c temp_file_limit=-1 -c role=postgres"} if self.password else {}
+        # Statements that restore roles contain verifiers.
+        settings = "-c temp_file_limit=-1 -c log_min_duration_statement=-1 -c role=postgres"
+        role = {"PGOPTIONS": settings} if self.password else {}
         return run_program(
             [logical.program(self.context, program), *reach, *options],
             environment={**logical.environment(self.context, self.password), **role},

@@ -54,6 +54,16 @@ HOST = {
     "holdfast_postgresql_lag_seconds": Family(
         "Time by which a member's replay is behind, as the leader's host sees it.", ("member",)
     ),
+    "holdfast_postgresql_statement_seconds_total": Family(
+        "Execution time of each of the ten statements with the highest total.",
+        ("database", "user", "queryid"),
+        counts=True,
+    ),
+    "holdfast_postgresql_blocked_sessions": Family("Sessions that are waiting for a lock."),
+    "holdfast_postgresql_oldest_transaction_seconds": Family("Age of the oldest open transaction."),
+    "holdfast_postgresql_bloat_bytes": Family(
+        "Estimated bloat of the ten tables that have the most.", ("database", "table")
+    ),
     "holdfast_guard_out": Family(
         "Whether the guard has stopped Patroni on this host because PostgreSQL or a disk is sick."
     ),

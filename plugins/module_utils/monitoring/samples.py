@@ -49,6 +49,19 @@ def work(pieces: Sequence[Work]) -> Iterator[Sample]:
             yield Sample("holdfast_work_left_seconds", piece.seconds_left, labels)
 
 
+def activity(current: Mapping[str, Any] | None, tables: Mapping[str, Any] | None) -> Iterator[Sample]:
+    """Yield the results of status.activity's current() and bloat(). No statement text becomes a label."""
+    if current:
+        yield Sample("holdfast_postgresql_blocked_sessions", current["blocked"])
+        yield Sample("holdfast_postgresql_oldest_transaction_seconds", current["oldest_seconds"])
+        for row in current["statements"] or ():
+            labels = {"database": row["database"], "user": row["user"], "queryid": row["id"]}
+            yield Sample("holdfast_postgresql_statement_seconds_total", row["seconds"], labels)
+    for row in tables["bloat"] if tables else ():
+        labels = {"database": row["database"], "table": row["table"]}
+        yield Sample("holdfast_postgresql_bloat_bytes", row["bloat_bytes"], labels)
+
+
 def postgresql(server: Server) -> Iterator[Sample]:
     """Yield the state of this host's server."""
     yield Sample("holdfast_postgresql_up", server.error is None)

@@ -69,6 +69,7 @@ _ISOLATED = {
     "logging_collector": "off",
     "log_destination": "stderr",
     "log_min_messages": "warning",
+    "log_min_duration_statement": "-1",
     "lc_messages": "C",
 }
 

@@ -71,8 +71,10 @@ def connect(
     params: Mapping[str, Any], database: str, changes: list[str], check_mode: bool = False
 ) -> Iterator[Session]:
     """Yield a session that the timeouts and defaults of an application's database do not affect. params are those of reader.login."""
-    connection = login(
-        params, database, options="-c statement_timeout=0 -c default_transaction_read_only=off -c role=none"
+    # A slow ALTER ROLE would otherwise be logged with its verifier.
+    options = (
+        "-c statement_timeout=0 -c default_transaction_read_only=off -c role=none -c log_min_duration_statement=-1"
     )
+    connection = login(params, database, options=options)
     with contextlib.closing(connection):
         yield Session(connection, check_mode, changes)

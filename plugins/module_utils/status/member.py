@@ -3,7 +3,9 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Iterator, Mapping, Sequence
+from pathlib import Path
 from typing import Any
 
 from .. import own_users
@@ -13,6 +15,7 @@ from ..postgresql.reader import find_driver, one_line
 from ..postgresql.session import DATABASES, LOGIN, Session, connect
 from ..postgresql.settings import Setting, normalized
 from ..postgresql.upgrade.queries import SORTED
+from ..refusal import Refusal
 
 ARGUMENTS: dict[str, Any] = {
     "name": {"type": "str", "required": True},
@@ -42,6 +45,12 @@ SELECT 1 FROM pg_collation WHERE CASE WHEN oid IN (
     SELECT unnest(indcollation::oid[]) FROM pg_index UNION SELECT unnest(partcollation::oid[]) FROM pg_partitioned_table)
   THEN collversion <> pg_collation_actual_version(oid) END"""
 LISTED = 20
+TUNING = "/etc/holdfast/tuning.json"
+TUNED = """
+SELECT name, current_setting(name) AS value, CASE
+  WHEN pending_restart THEN 'a new value is waiting for a restart'
+  WHEN sourcefile ~ '/postgresql.auto.conf$' THEN 'set with ALTER SYSTEM' END AS reason
+FROM pg_settings WHERE name = ANY (%s) ORDER BY 1"""
 
 
 def inspect(options: Mapping[str, Any]) -> list[Finding]:
@@ -72,6 +81,18 @@ def inspect(options: Mapping[str, Any]) -> list[Finding]:
                 Finding("unlogged_tables", "warning", f"database {database}", found, "an answer", "Check again.")
             )
     return findings
+
+
+def tuned(options: Mapping[str, Any]) -> list[dict[str, str]]:
+    """Return the name, running value and reason of each tuned parameter. Raises Refusal and the driver's errors."""
+    try:
+        record = json.loads(Path(TUNING).read_text(encoding="utf-8"))
+    except FileNotFoundError as error:
+        raise Refusal(f"{TUNING} is missing", "Run site.yml") from error
+    with connect(options, "postgres", []) as session:
+        rows = session.inspect(TUNED, list(record["reasons"]))
+    profile = {"name": "patroni_workload", "value": record["workload"], "reason": "the profile that site.yml applied"}
+    return [profile, *({**row, "reason": row["reason"] or record["reasons"][row["name"]]} for row in rows)]
 
 
 def drift(member: str, parameters: Mapping[str, Any], rows: Sequence[Mapping[str, Any]]) -> Iterator[Finding]:

@@ -86,6 +86,7 @@ def build(
         "pools": [_pools(*item) for item in zip(addresses, answers["pgbouncer"], strict=True) if item[1]],
         "valkey": _valkey(reported["valkey"], addresses),
         "trends": _trends(next(filter(None, answers.get("trends") or []), {})),
+        **{name: _by_member(addresses, answers.get(name) or []) for name in ("queries", "tuning")},
         "clients": {
             name: answer
             for name, answer in zip(addresses, answers.get("clients") or [], strict=False)
@@ -95,6 +96,10 @@ def build(
             _backup(*item) for item in zip(addresses, answers.get("backup") or [], strict=False) if "errors" in item[1]
         ],
     }
+
+
+def _by_member(names: Collection[str], answers: Sequence[Answer]) -> dict[str, Any]:
+    return {name: {"errors": one["errors"], **one["result"]} for name, one in zip(names, answers, strict=False) if one}
 
 
 def _trends(answer: Answer) -> dict[str, Any]:

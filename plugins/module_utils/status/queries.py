@@ -22,13 +22,14 @@ from ..pgbouncer import clients, local
 from ..postgresql import checking as replication
 from ..postgresql import observe
 from ..postgresql.reader import find_driver
+from ..postgresql.session import LOGIN
 from ..programs import disk, folder
 from ..refusal import Refusal
 from ..running import Run
 from ..tls import tls_probe
 from ..valkey import checking, members
 from ..valkey.connection import ValkeyError, argument_spec, need_library, server_argument_spec
-from . import host_state, member, trends
+from . import activity, host_state, member, trends
 
 Options = dict[str, Any]
 Answer = dict[str, Any]
@@ -131,6 +132,8 @@ QUESTIONS = {
         lambda run, options: _reported(clients.inspect(run, options)), clients.ARGUMENTS, is_alone=True
     ),
     "member": Question(lambda _run, options: _reported(member.inspect(options)), member.ARGUMENTS),
+    "queries": Question(lambda _run, options: {**activity.current(options), **activity.bloat(options)}, LOGIN),
+    "tuning": Question(lambda _run, options: {"parameters": member.tuned(options)}, LOGIN),
     "etcd": Question(_etcd, etcd.ARGUMENTS),
     "patroni": Question(_patroni, connection.argument_spec(**observe.MONITOR)),
     "valkey": Question(_valkey, {**server_argument_spec(), **argument_spec()}),

@@ -7,7 +7,7 @@ import json
 from collections.abc import Collection, Mapping, Sequence
 
 # What every host tells of itself, and what one host of a group tells of the whole.
-OWN = ("host", "served", "haproxy", "pgbouncer", "backup")
+OWN = ("host", "served", "haproxy", "pgbouncer", "backup", "queries", "tuning")
 WHOLE = {"patroni": "postgresql", "routes": "postgresql", "etcd": "etcd", "valkey": "valkey"}
 # The same for those who ask whether every rule holds.
 OWN_RULES = ("programs", "clients", "member")

@@ -120,6 +120,44 @@ POSTGRESQL = Dashboard(
     ),
 )
 
+QUERIES = Dashboard(
+    "queries",
+    "Queries",
+    (
+        panel(
+            "Top statements",
+            "Seconds of execution per second. status.yml with status_queries=true shows the text of each query ID.",
+            (
+                'rate(holdfast_postgresql_statement_seconds_total{cluster="$cluster"}[$window])',
+                "{host} {database} {user} {queryid}",
+            ),
+        ),
+        panel(
+            "Blocked sessions",
+            "Sessions that are waiting for a lock.",
+            ('holdfast_postgresql_blocked_sessions{cluster="$cluster"}', "{host}"),
+        ),
+        panel(
+            "Oldest transaction",
+            "A long transaction holds its locks, and can prevent vacuum from removing dead rows.",
+            ('holdfast_postgresql_oldest_transaction_seconds{cluster="$cluster"}', "{host}"),
+            unit="seconds",
+        ),
+        panel(
+            "Table bloat",
+            "Space that live rows do not need, estimated from the planner's statistics.",
+            ('max by (database, table) (holdfast_postgresql_bloat_bytes{cluster="$cluster"})', "{database} {table}"),
+            unit="bytes",
+        ),
+        panel(
+            "Wraparound risk",
+            "Transaction ID age as a fraction of the limit at which writes stop. Autovacuum normally keeps it below 10%.",
+            ('max by (database) (holdfast_postgresql_xid_age{cluster="$cluster"}) / 2147483648', "{database}"),
+            unit="share",
+        ),
+    ),
+)
+
 ROUTING = Dashboard(
     "routing",
     "Routes and pools",
@@ -346,4 +384,4 @@ HOSTS = Dashboard(
     ),
 )
 
-DASHBOARDS = (OVERVIEW, POSTGRESQL, ROUTING, VALKEY, ETCD, BACKUPS, HOSTS)
+DASHBOARDS = (OVERVIEW, POSTGRESQL, QUERIES, ROUTING, VALKEY, ETCD, BACKUPS, HOSTS)

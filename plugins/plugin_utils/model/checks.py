@@ -72,6 +72,10 @@ def _postgresql(cluster: Cluster, host: Host) -> Plan:
         "member": patroni.audit(host),
         "replication": {**patroni.replication_check(cluster, host), "without_quorum": without_quorum},
     }
+    options = host.variables.get("__options", {})
+    for name in ("queries", "tuning"):
+        if options.get(f"status_{name}") or options.get(f"report_{name}"):
+            queries[name] = {"login_port": host.ports["postgresql"]}
     if cluster.group("balancer"):
         queries["routes"] = {**balancer.routes(cluster, host), "settings": PARAMETERS, **host.client_tls("postgresql")}
     return queries

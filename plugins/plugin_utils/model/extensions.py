@@ -7,7 +7,7 @@ from dataclasses import replace
 
 from ...module_utils.postgresql.extensions import CATALOG, Extension
 from ...module_utils.postgresql.settings import library_names
-from .cluster import Cluster, Host, Plan, unique
+from .cluster import Cluster, Host, Plan, only, unique
 
 
 def declared(host: Host) -> list[Extension]:
@@ -19,6 +19,7 @@ def declared(host: Host) -> list[Extension]:
     # An entry for a known extension changes only where it comes from.
     known = {**CATALOG, **{name: _override(name, one) for name, one in own.items()}}
     listed = {name for one in host.declared.lists["patroni_databases"] for name in one.get("extensions") or ()}
+    listed.update(only(host["patroni_query_statistics"], "pg_stat_statements"))
     return [known[name] for name in sorted(listed & known.keys())]
 
 

@@ -28,7 +28,10 @@ def plan(cluster: Cluster, host: Host) -> Plan:
         "missing_packages": missing_packages(host, cluster),
         "dpkg_interrupted": host.facts.dpkg_interrupted,
         "removable_packages": unique(
-            name for one in _package_sets(host) if one not in ("common", "time", "firewall") for name in sets[one]
+            name
+            for one in _package_sets(host)
+            if one not in ("common", "time", "firewall", "log_rotation")
+            for name in sets[one]
         ),
         "valkey_source": valkey_source(host),
         "missing_users": [name for name in users if name not in host.facts.users],
@@ -90,6 +93,7 @@ def _package_sets(host: Host) -> list[str]:
         *(name for name in ("etcd", "postgresql", "balancer", "valkey", "backup") if host.runs(name)),
         *only(host.runs("balancer") and host["cluster_vip"], "virtual_address"),
         *only(host.runs_pgbackrest or (host.runs("postgresql") and "clone_source" in host.variables), "pgbackrest"),
+        *only(host.runs_pgbackrest, "log_rotation"),
         *only(backup and groups.get("postgresql"), "backup_postgresql"),
         *only(backup and groups.get("valkey"), "backup_valkey"),
         *only(backup and host["backup_offsite"], "offsite"),

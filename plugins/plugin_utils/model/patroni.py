@@ -461,6 +461,8 @@ def _role_settings(host: Host) -> list[Plan]:
     timeouts = ["idle_in_transaction_session_timeout"]
     timeouts += only(host["cluster_platform"]["postgresql"]["version"] >= 17, "transaction_timeout")
     unlimited: Plan = {"idle_in_transaction_session_timeout": 0, "temp_file_limit": -1}
+    # The superuser sets passwords, which must not be logged when the commit is slow. Dumps are always slow.
+    unlimited["log_min_duration_statement"] = -1
     found: list[Plan] = [
         {"name": name, "settings": unlimited} for name in _system_users(host) if name in ("postgres", "dumper")
     ]

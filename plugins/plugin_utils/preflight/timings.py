@@ -21,6 +21,7 @@ CLUSTER_WIDE = (
     "patroni_client_certificates",
     "patroni_dynamic_config",
     "patroni_parameters",
+    "patroni_query_statistics",
     "patroni_synchronous_mode",
     "patroni_timing",
     "patroni_workload",

@@ -13,7 +13,7 @@ import jinja2
 
 from ...module_utils.figures import size
 from ...module_utils.findings import Finding
-from . import backups, certificates, leadership, slots, summary, topology, trends
+from . import backups, certificates, leadership, performance, slots, summary, topology, trends
 from .drawing import Drawing, Shape
 from .runbooks import page as runbook
 from .terminal import job
@@ -47,6 +47,7 @@ def render(model: Mapping[str, Any], findings: Sequence[Finding]) -> str:
         facts=summary.facts(model),
         changes=leadership.changes(leadership.reigns(model["patroni"])),
         routes=summary.routes(model["asked"]),
+        performance=performance.tables(model),
         shards=summary.shards(model["valkey"]),
         pictures={name: _both(draw, model) for name, draw in PICTURES.items()},
         jobs={(answer["host"], item["name"]): job(item) for answer in model["backup"] for item in answer["jobs"]},

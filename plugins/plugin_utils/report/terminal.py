@@ -10,6 +10,7 @@ from typing import Any
 
 from ...module_utils.figures import size
 from ...module_utils.status.model import one_line
+from . import performance
 
 Model = Mapping[str, Any]
 # 12, 0.2 s, 1.5 KiB
@@ -32,6 +33,7 @@ def render(model: Model) -> list[str]:
         _pools(model["pools"]),
         _valkey(model["valkey"]),
         _backup(model.get("backup") or []),
+        *map(_performance, performance.tables(model)),
     ]
     lines: list[str] = []
     for section in sections:
@@ -51,6 +53,11 @@ def table(header: Sequence[str], rows: Iterable[Sequence[object]]) -> list[str]:
 
 def _pad(text: str, width: int, right: bool) -> str:
     return text.rjust(width) if right else text.ljust(width)
+
+
+def _performance(one: performance.Table) -> list[str]:
+    rows = table(one.header, one.rows) if one.rows else ["  none"]
+    return [one.title.upper(), *rows, *(f"  {note}" for note in one.notes)]
 
 
 def _head(model: Model) -> list[str]:

@@ -45,6 +45,7 @@ cluster_packages:
   # A backup host runs these servers only for restores, drills and dumps.
   backup_postgresql: [postgresql-VERSION]
   backup_valkey: [valkey-server, valkey-tools]
+  log_rotation: [logrotate]
   offsite: [rclone]
   encrypted_archives: [age]
   time: [chrony]

@@ -18,6 +18,9 @@ host_sysctl_valkey:
 host_sysctl_extra: {}
 host_transparent_hugepages: madvise
 
+# The journal's maximum size in MiB. 0 leaves journald's configuration alone.
+host_journal_size: 0
+
 # Time.
 host_time_sync: true
 host_time_servers: []

@@ -11,6 +11,7 @@
       - /usr/local/lib/holdfast
       - "{{ __host_firewall_unit }}"
       - "{{ __host_firewall_watch }}"
+      - /etc/systemd/journald.conf.d/holdfast.conf
       - /etc/sysctl.d/60-holdfast.conf
       - /etc/tmpfiles.d/holdfast-hugepages.conf
       - /etc/postgresql-common/createcluster.d/holdfast.conf

@@ -42,7 +42,13 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.re
 from ansible_collections.holdfast.persistence.plugins.module_utils.progress import note
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 from ansible_collections.holdfast.persistence.plugins.module_utils.running import run
-from ansible_collections.holdfast.persistence.plugins.module_utils.status import member, model, reading, verdict
+from ansible_collections.holdfast.persistence.plugins.module_utils.status import (
+    activity,
+    member,
+    model,
+    reading,
+    verdict,
+)
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey import checking as shards
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.connection import Options
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.host.local import LocalServer
@@ -104,9 +110,17 @@ def pools(path: str) -> Answers:
         return {"error": str(error), "version": "", "pools": [], "databases": []}
 
 
-def audit(settings: Mapping[str, Any]) -> list[Answers]:
-    """Return the findings about this host's PostgreSQL server."""
-    return [to_dict(finding) for finding in member.inspect(settings["audit"])]
+def inspections(settings: Mapping[str, Any], answers: Answers) -> Iterator[tuple[str, int, Callable[[], Any]]]:
+    """Yield the parts that look inside this host's PostgreSQL server."""
+
+    def if_running(read: Callable[[Mapping[str, Any]], Answers]) -> Answers | None:
+        # A server that is down has its own alert, and waiting for it again would delay the other parts.
+        server = answers.get("postgresql")
+        return read(settings["audit"]) if server and server.error is None else None
+
+    yield "member", RARELY, lambda: [to_dict(finding) for finding in member.inspect(settings["audit"])]
+    yield "activity", SELDOM, partial(if_running, partial(activity.current, texts=False))
+    yield "bloat", RARELY, partial(if_running, activity.bloat)
 
 
 def valkey_servers(answers: Answers) -> list[tuple[int, Any]]:
@@ -141,7 +155,7 @@ class Readers:
         if has("postgresql"):
             yield "postgresql", OFTEN, self.postgresql
             yield "replication", SELDOM, self.replication
-            yield "member", RARELY, partial(audit, self._settings["postgresql"])
+            yield from inspections(self._settings["postgresql"], self._answers)
             yield "guard", OFTEN, partial(read_json, GUARD, {})
         if has("fencing"):
             yield "fencing", OFTEN, self.fencing
@@ -388,6 +402,7 @@ class Collector:
             yield Sample("holdfast_address_held", vip in known("addresses"), {"address": vip})
         if "postgresql" in answers:
             yield from samples.postgresql(known("postgresql"))
+        yield from samples.activity(known("activity"), known("bloat"))
         if known("replication"):
             yield from samples.lags(known("replication")["members"])
         if "guard" in answers:

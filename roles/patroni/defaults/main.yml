@@ -71,5 +71,6 @@ patroni_event_stores: []
 patroni_akka: []
 
 # How it runs.
+patroni_query_statistics: true
 patroni_log_level: INFO
 patroni_start_timeout: 300

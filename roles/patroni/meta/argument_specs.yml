@@ -477,6 +477,10 @@ argument_specs:
             description: Whether there is a user C(NAME_cdc) and a publication C(NAME_events) for logical replication of the schema.
             type: bool
             default: false
+      patroni_query_statistics:
+        description: Whether to load C(pg_stat_statements). On a running cluster, a change takes effect at the next restart.
+        type: bool
+        default: true
       patroni_log_level:
         description: How much Patroni writes to the journal.
         type: str

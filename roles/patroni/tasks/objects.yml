@@ -29,6 +29,10 @@
         databases: "{{ cluster_plan.patroni.database_names if cluster_plan.groups.balancer else [] }}"
         sql: "{{ lookup('ansible.builtin.file', 'renew-pools.sql') }}"
         state: "{{ lookup('ansible.builtin.file', 'renew-pools-state.sql') }}"
+      - name: the extension pg_stat_statements
+        databases: "{{ ['postgres'] if cluster_plan.patroni.query_statistics else [] }}"
+        sql: CREATE EXTENSION IF NOT EXISTS pg_stat_statements; ALTER EXTENSION pg_stat_statements UPDATE
+        state: SELECT extversion FROM pg_catalog.pg_extension WHERE extname = 'pg_stat_statements'
     preload_libraries: "{{ cluster_plan.patroni.dynamic.postgresql.parameters.shared_preload_libraries | default('', true) }}"
     reserved_names: "{{ cluster_plan.patroni.pool_aliases }}"
     login_port: "{{ cluster_plan.ports.postgresql }}"

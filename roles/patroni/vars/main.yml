@@ -31,6 +31,9 @@ __patroni_parameters:
   tcp_user_timeout: 25000
   track_io_timing: "on"
   log_checkpoints: "on"
+  log_min_duration_statement: 1s
+  # Bind parameters can hold personal data.
+  log_parameter_max_length: 0
   log_lock_waits: "on"
   log_temp_files: 10MB
   log_autovacuum_min_duration: 10s

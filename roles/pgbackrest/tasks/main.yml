@@ -6,11 +6,13 @@
       - {path: /etc/pgbackrest.conf, template: pgbackrest.conf.j2, group: postgres, mode: "0640", sensitive: true}
       - {path: /etc/systemd/system/pgbackrest-server.service, template: pgbackrest-server.service.j2}
       - {path: /etc/systemd/system/pgbackrest-server.service.d/sandbox.conf, template: pgbackrest-server.sandbox.conf.j2}
+      - {path: /etc/logrotate.d/pgbackrest, src: logrotate.conf}
       - {path: /var/log/pgbackrest, owner: postgres, mode: "0750"}
       - {path: "{{ cluster_plan.pgbackrest.spool_dir }}", owner: postgres, mode: "0750"}
       - "{{ cluster_plan.pgbackrest.directories }}"
     programs: "{{ cluster_plan.pgbackrest.programs }}"
     units:
+      - {name: logrotate.timer, enabled: true}
       - name: pgbackrest-server.service
         enabled: true
         restart_on: [/etc/systemd/system/pgbackrest-server.service]

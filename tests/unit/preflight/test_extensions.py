@@ -22,7 +22,8 @@ def test_removed_contrib_module_is_rejected(sample):
 
 def test_described_extension_is_accepted(sample):
     extra = [{"name": "hypopg", "packages": ["postgresql-VERSION-hypopg"]}]
-    assert not sample.variables(patroni_databases=databases("hypopg"), patroni_extensions_extra=extra).rules()
+    inventory = sample.variables(patroni_databases=databases("hypopg"), patroni_extensions_extra=extra)
+    assert "extension_unknown" not in inventory.rules()
 
 
 @pytest.mark.parametrize(("count", "parameters"), [(2, {}), (1, {"cron.database_name": "db1"})])
