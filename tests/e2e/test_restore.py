@@ -341,7 +341,7 @@ class LabCluster:
         return done.returncode == 0
 
     def kill(self, target: str, random: Random) -> bool:
-        return kill(self.lab, random, 50, self._target(target))
+        return kill(self.lab, random, 35, self._target(target))
 
     def back(self) -> Literal["rolled back", "not started", "too late"]:
         done = restore(self.lab, expect="any", restore_action="back")
