@@ -1,5 +1,6 @@
 ---
 bugfixes:
+  - monitoring role - ``PostgreSQLFailedOver`` and ``PostgreSQLRestarted`` no longer fire when a planned switchover is scraped before its playbook.
   - update playbook - inventories without PostgreSQL hosts are accepted.
   - restore_logical playbook - the temporary user expires after 24 hours in every time zone of the controller.
   - haproxy role - a new balancer no longer takes the virtual IP for a moment, which reset client connections.

@@ -155,7 +155,8 @@ def _postgresql(timing: Timing) -> list[Alert]:
         Alert(
             "PostgreSQLFailedOver",
             "max by (cluster) (patroni_postgres_timeline) > max by (cluster) (patroni_postgres_timeline offset 4m)",
-            0,
+            # Patroni can be scraped before the metric that reports the playbook.
+            timing.skew,
             "info",
             "Another member leads, and no playbook asked for that",
             "host-lost",
@@ -163,7 +164,7 @@ def _postgresql(timing: Timing) -> list[Alert]:
         Alert(
             "PostgreSQLRestarted",
             "changes(patroni_postmaster_start_time[4m]) > 0 and patroni_postgres_running == 1",
-            0,
+            timing.skew,
             "info",
             "PostgreSQL of {{ $labels.host }} started anew, and no playbook asked for that",
             "service-down",

@@ -220,7 +220,8 @@ def steps(*values: tuple[Any, int]) -> str:
     return " ".join(f"{value}x{count - 1}" if value is not None else f"_x{count}" for value, count in values)
 
 
-def test_none_speaks_in_a_planned_switchover(promtool: str, tmp_path: Path) -> None:
+@pytest.mark.parametrize("delay", [-2, 2], ids=["playbook scraped first", "switchover scraped first"])
+def test_none_speaks_in_a_planned_switchover(promtool: str, tmp_path: Path, delay: int) -> None:
     # Scrapes each 15 s. The switch comes after 20 minutes; two hosts' metrics are up to two scrapes apart.
     before, after = 80, 80
     down = {"old": ((1, before), (0, after)), "new": ((0, before + 2), (1, after - 2))}
@@ -233,8 +234,8 @@ def test_none_speaks_in_a_planned_switchover(promtool: str, tmp_path: Path) -> N
         'holdfast_postgresql_writable{host="old"}': steps((1, before + 2), (0, after - 2)),
         'holdfast_postgresql_writable{host="new"}': steps((0, before), (1, after)),
         'patroni_postgres_timeline{host="new"}': steps((1, before), (2, after)),
-        'patroni_postmaster_start_time{host="old"}': steps((1, before), (0, 2), (1200, after - 2)),
-        'patroni_postgres_running{host="old"}': steps((1, before), (0, 2), (1, after - 2)),
+        'patroni_postmaster_start_time{host="old"}': steps((1, before), (0, 1), (1200, after - 1)),
+        'patroni_postgres_running{host="old"}': steps((1, before), (0, 1), (1, after - 1)),
         'holdfast_postgresql_standbys_needed{host="new"}': steps((None, before), (1, after)),
         'holdfast_postgresql_standbys_streaming{host="new"}': steps((None, before), (0, 2), (1, after - 2)),
         'holdfast_route_up{host="new",port="read_write"}': steps((1, before), (0, 2), (1, after - 2)),
@@ -248,7 +249,7 @@ def test_none_speaks_in_a_planned_switchover(promtool: str, tmp_path: Path) -> N
             (None, before), (1, 2), (None, after - 2)
         ),
         'holdfast_operation_running{host="old",playbook="switchover.yml"}': steps(
-            (None, before - 2), (1, 6), (None, after - 4)
+            (None, before + delay), (1, 6), (None, after - 6 - delay)
         ),
     }
     test = {
