@@ -34,7 +34,9 @@
   holdfast.persistence._postgresql_settings:
     parameters: "{{ cluster_plan.patroni.all_parameters }}"
     extension_prefixes: "{{ cluster_plan.patroni.extension_prefixes }}"
-    library_dir: "{{ cluster_plan.platform.postgresql.bin_dir | dirname }}/lib"
+    # Check mode has not installed the packages that provide the libraries.
+    library_dir: >-
+      {{ omit if ansible_check_mode and cluster_plan.host.missing_packages else cluster_plan.platform.postgresql.bin_dir | dirname ~ '/lib' }}
     login_port: "{{ cluster_plan.ports.postgresql }}"
   register: __patroni_validated
   # The parameters apply to all members, so none gets what one of them cannot start with.
