@@ -11,6 +11,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from ...module_utils.inventory.model import Host, Note, Part, common, is_template, listing, unlike_default
+from ...module_utils.postgresql.extensions import CATALOG
 from ...module_utils.postgresql.settings import PATRONIS_OWN
 from ...module_utils.postgresql.standalone import NOT_LOWER
 from ..model import tuning
@@ -210,6 +211,10 @@ def parameters(leader: Host, members: Mapping[str, Host], defaults: Mapping[str,
     Parameters: leader, the host whose settings count for all; members, hosts by their names in the inventory.
     """
     role = {name: value for name, value in defaults["__patroni_parameters"].items() if not is_template(value)}
+    statistics = CATALOG["pg_stat_statements"]
+    role |= {"shared_preload_libraries": statistics.preload, **statistics.parameters}
+    if _workload(leader) != tuning.LEGACY:
+        role["max_worker_processes"] = tuning.worker_processes(max(host.cpus for host in members.values()))
     declared = dict(((leader.patroni.get("dynamic") or {}).get("postgresql") or {}).get("parameters") or {})
     live: Mapping[str, Mapping[str, Any]] = leader.postgresql.get("settings") or {}
     notes: list[Note] = []
@@ -261,14 +266,21 @@ def host_parameters(host: Host, shared: Mapping[str, Any], connections: int) -> 
     found = {name: value for name, value in found.items() if name not in _FIXED and name.lower() not in PATRONIS_OWN}
     found = {name: value for name, value in found.items() if name not in _ARCHIVING and name != "max_connections"}
     memory = _memory(found, host.memory, connections)
-    computed = _computed(memory or host.memory, host.cpus, connections)
+    computed = _computed(memory or host.memory, host.cpus, connections, _workload(host))
     more = {name: value for name, value in found.items() if name not in computed or not same(value, computed[name])}
     variables: dict[str, Any] = {"patroni_memory": memory} if memory else {}
     return {**variables, **({"patroni_host_parameters": more} if more else {})}
 
 
-def _computed(memory: int, cpus: int, connections: int) -> dict[str, Any]:
-    tuned = tuning.parameters(tuning.Machine(memory, cpus, connections), tuning.LEGACY)
+def _workload(host: Host) -> str:
+    """Recognize the profile of a new cluster. The values of other profiles are exported as parameters."""
+    local = ((host.patroni.get("config") or {}).get("postgresql") or {}).get("parameters") or {}
+    tuned = _computed(host.memory, host.cpus, 1, "oltp")
+    return "oltp" if host.patroni.get("own") and tuned.keys() <= local.keys() else tuning.LEGACY
+
+
+def _computed(memory: int, cpus: int, connections: int, workload: str = tuning.LEGACY) -> dict[str, Any]:
+    tuned = tuning.parameters(tuning.Machine(memory, cpus, connections), workload)
     return {name: one.value for name, one in tuned.items()}
 
 
