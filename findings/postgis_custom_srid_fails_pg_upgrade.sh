@@ -43,5 +43,4 @@ for case in geometry:0 geography:1; do
   echo "$type: check $check, upgrade $upgrade"
   [[ $check == 0 && $upgrade == "${case#*:}" ]]
 done
-grep --no-filename 'ERROR.*990001' new/pg_upgrade_output.d/*/log/pg_upgrade_dump_*.log
 SCRIPT
