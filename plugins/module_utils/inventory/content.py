@@ -119,8 +119,9 @@ def _database(database: Mapping[str, Any], system_users: frozenset[str], notes: 
     found: dict[str, Any] = {"name": name}
     if owner != "postgres":
         found["owner"] = owner
-    if database["extensions"]:
-        found["extensions"] = list(database["extensions"])
+    # The role creates that one in every cluster.
+    if extensions := [one for one in database["extensions"] if (name, one) != ("postgres", "pg_stat_statements")]:
+        found["extensions"] = extensions
     schemas = [
         schema["name"]
         for schema in database["schemas"]

@@ -31,8 +31,8 @@ WISH: dict[str, dict[str, Any]] = {
         "patroni_dynamic_config": {"maximum_lag_on_syncnode": 4194304, "ignore_slots": [{"type": "logical"}]},
         "patroni_max_connections": 300,
         "patroni_parameters": {
-            "log_min_duration_statement": "1s",
-            "shared_preload_libraries": "pg_stat_statements",
+            "log_min_duration_statement": "2s",
+            "shared_preload_libraries": "auto_explain,pg_stat_statements",
             "wal_compression": "off",
         },
         "patroni_memory": 2048,
@@ -149,6 +149,7 @@ def rendered(cluster, tmp_path_factory):
 def found(cluster, filled, rendered, tmp_path_factory):
     """What the module finds, with a Patroni that the role's configuration was given to. Returns (result, path of the configuration)."""
     answers: dict[str, Any] = {}
+    cluster.primary.query("CREATE EXTENSION pg_stat_statements")
     with patroni(cluster.authority, answers) as url:
         config = rendered(int(url.rpartition(":")[2]))
         answers["/config"] = config["bootstrap"]["dcs"]
