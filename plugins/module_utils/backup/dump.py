@@ -43,6 +43,8 @@ class Dump:
     folder: str
     properties: Mapping[str, Any]
     toc: Toc
+    # The output of `pg_restore --list`.
+    listing: str
 
 
 def parse_toc(text: str) -> Toc:

@@ -81,7 +81,8 @@ def load(
     exists = bool(server.query(f"SELECT 1 FROM pg_database WHERE datname = {literal(into)}"))
     # Dumps of earlier releases lack some properties, which are then taken from the database that is replaced.
     current = logical.read_properties(server.query, into) if exists else {}
-    dump = Dump(folder, {**current, **properties}, parse_toc(_list(server.context, folder)))
+    listing = _list(server.context, folder)
+    dump = Dump(folder, {**current, **properties}, parse_toc(listing), listing)
     _require_roles(server, dump)
     if desired.kind == "data":
         return _load_data(server, dump, into, exists, check)
@@ -155,7 +156,7 @@ def _restore_entries(server: Server, dump: Dump, database: str, entries: Sequenc
 
 def _restore(server: Server, dump: Dump, database: str, jobs: int) -> None:
     """Restore everything but pg_cron into an empty database."""
-    entries, restore = passes(_list(server.context, dump.folder)), partial(_restore_entries, server, dump, database)
+    entries, restore = passes(dump.listing), partial(_restore_entries, server, dump, database)
     restore(entries.extensions)
     if schema := server.query(_TIMESCALEDB, database):
         server.do(f"SELECT {schema}.timescaledb_pre_restore()", database)
@@ -171,7 +172,7 @@ def _start_jobs(server: Server, dump: Dump, database: str) -> list[str]:
     """Start the job schedulers of a database that has just been renamed. Returns warnings."""
     if server.query(_TIMESCALEDB, database):
         server.do("SELECT _timescaledb_functions.start_background_workers()", database)
-    entries = passes(_list(server.context, dump.folder)).cron
+    entries = passes(dump.listing).cron
     if entries and server.query("SELECT current_setting('cron.database_name', true)") != database:
         return [f"pg_cron and its jobs were not restored, because {database} is not the database in cron.database_name"]
     try:
@@ -211,7 +212,7 @@ def _swap(server: Server, name: str, into: str, exists: bool) -> str:
 def _load_data(server: Server, dump: Dump, into: str, exists: bool, check: bool) -> dict[str, Any]:
     if not exists:
         raise Refusal(f"there is no database {into} whose tables the data could fill; restore a schema first")
-    listed = data_tables(_list(server.context, dump.folder))
+    listed = data_tables(dump.listing)
     present = set(server.query(_TABLE_NAMES, into).splitlines())
     missing = [table for table in listed if table not in present]
     if missing:

@@ -252,7 +252,7 @@ def parameters(leader: Host, members: Mapping[str, Host], defaults: Mapping[str,
         name: host_parameters(host, shared, int(connections or defaults["patroni_max_connections"]))
         for name, host in members.items()
     }
-    local = ((leader.patroni.get("config") or {}).get("postgresql") or {}).get("parameters") or {}
+    local = _local_parameters(leader)
     notes += _undeclared(role, {**declared, **found, **local}, live)
     notes += _undeclared_memory(leader, shared, live)
     own, rest = common(hosts)
@@ -261,8 +261,7 @@ def parameters(leader: Host, members: Mapping[str, Host], defaults: Mapping[str,
 
 def host_parameters(host: Host, shared: Mapping[str, Any], connections: int) -> dict[str, Any]:
     """Return patroni_memory and patroni_host_parameters of one host; shared: values of the cluster for what the role computes."""
-    local = (host.patroni.get("config") or {}).get("postgresql") or {}
-    found = {**shared, **(local.get("parameters") or {})}
+    found = {**shared, **_local_parameters(host)}
     found = {name: value for name, value in found.items() if name not in _FIXED and name.lower() not in PATRONIS_OWN}
     found = {name: value for name, value in found.items() if name not in _ARCHIVING and name != "max_connections"}
     memory = _memory(found, host.memory, connections)
@@ -272,9 +271,13 @@ def host_parameters(host: Host, shared: Mapping[str, Any], connections: int) -> 
     return {**variables, **({"patroni_host_parameters": more} if more else {})}
 
 
+def _local_parameters(host: Host) -> Mapping[str, Any]:
+    return ((host.patroni.get("config") or {}).get("postgresql") or {}).get("parameters") or {}
+
+
 def _workload(host: Host) -> str:
     """Recognize the profile of a new cluster. The values of other profiles are exported as parameters."""
-    local = ((host.patroni.get("config") or {}).get("postgresql") or {}).get("parameters") or {}
+    local = _local_parameters(host)
     tuned = _computed(host.memory, host.cpus, 1, "oltp")
     return "oltp" if host.patroni.get("own") and tuned.keys() <= local.keys() else tuning.LEGACY
 
@@ -331,7 +334,7 @@ def _undeclared(
 
 
 def _undeclared_memory(leader: Host, shared: Mapping[str, Any], live: Mapping[str, Mapping[str, Any]]) -> list[Note]:
-    local = ((leader.patroni.get("config") or {}).get("postgresql") or {}).get("parameters") or {}
+    local = _local_parameters(leader)
     missing = [
         f"{name} {live[name]['value']}"
         for name in COMPUTED

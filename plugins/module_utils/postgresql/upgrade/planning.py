@@ -43,7 +43,8 @@ def make(old: Server, new: Server, accepted: Collection[str], jobs: int) -> Plan
     """Ask both versions, on the primary while it serves. Nothing of the trial stays. Raises Refusal, OSError."""
     with tried(old, new) as trial:
         problems = list(prerequisites.problems(trial.reported, trial.offered, new.version, trial.libraries))
-        for database in old.read(queries.DATABASES):
+        databases = old.read(queries.DATABASES)
+        for database in databases:
             versions = old.read(queries.EXTENSION_VERSIONS, database)
             problems += prerequisites.of_extensions(database, versions, trial.offered["libraries"], new.version)
         if not any(word == "" for word, _text in problems):
@@ -53,7 +54,7 @@ def make(old: Server, new: Server, accepted: Collection[str], jobs: int) -> Plan
             begun = time.monotonic()
             problems += prerequisites.rehearsed(_rehearse(trial), new.version)
             seconds = time.monotonic() - begun
-            for database in old.read(queries.DATABASES):
+            for database in databases:
                 moved += prerequisites.moved(database, old.read(queries.SORTED, database), _sorted(trial, database))
         problems += prerequisites.partitioned(moved)
         indexes = tuple(item for item in moved if item.kind == "index")
