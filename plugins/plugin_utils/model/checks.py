@@ -72,10 +72,11 @@ def _postgresql(cluster: Cluster, host: Host) -> Plan:
         "member": patroni.audit(host),
         "replication": {**patroni.replication_check(cluster, host), "without_quorum": without_quorum},
     }
-    options = host.variables.get("__options", {})
-    for name in ("queries", "tuning"):
-        if options.get(f"status_{name}") or options.get(f"report_{name}"):
-            queries[name] = {"login_port": host.ports["postgresql"]}
+    options, login = host.variables.get("__options", {}), {"login_port": host.ports["postgresql"]}
+    if options.get("status_queries") or options.get("report_queries"):
+        queries["queries"] = login
+    if options.get("status_tuning"):
+        queries["tuning"] = login
     if cluster.group("balancer"):
         queries["routes"] = {**balancer.routes(cluster, host), "settings": PARAMETERS, **host.client_tls("postgresql")}
     return queries

@@ -21,12 +21,6 @@ argument_specs:
           - Code name of the Debian suite that Valkey's packages come from, where it is not the host's own release, for example
             V(forky) for Valkey 9.1 on a V(trixie) host. No other package follows.
           - Hosts that have Valkey already get the new one by C(update.yml). There is no way back to an older version.
-      host_journal_size:
-        type: int
-        default: 0
-        description:
-          - The maximum size of the journal, which holds PostgreSQL's log, in MiB. Older entries are deleted.
-          - V(0) leaves journald's configuration alone. Its default is 10% of the file system, and at most 4 GiB.
       host_hold_restarts:
         type: bool
         default: true
@@ -58,6 +52,12 @@ argument_specs:
         choices: [always, madvise, never, unchanged]
         default: madvise
         description: When the kernel hands out huge pages that nobody asked for. V(unchanged) leaves it to the host.
+      host_journal_size:
+        type: int
+        default: 0
+        description:
+          - The maximum size of the journal, which holds PostgreSQL's log, in MiB. Older entries are deleted.
+          - V(0) leaves journald's configuration alone. Its default is 10% of the file system, and at most 4 GiB.
       host_time_sync:
         type: bool
         default: true

@@ -21,9 +21,6 @@
       - {path: "{{ __host_firewall_watch }}", template: holdfast-firewall-watch.service.j2, only_if: *rules}
       - {path: "{{ __host_firewall_stands }}", src: firewall-stands, mode: "0755", only_if: *rules}
       - {path: "{{ __host_firewall_back }}", src: firewall-back, mode: "0755", only_if: *rules}
-      - path: &journal_config /etc/systemd/journald.conf.d/holdfast.conf
-        lines: ["[Journal]", "SystemMaxUse={{ cluster_plan.host.journal_size }}M"]
-        only_if: &journal "{{ cluster_plan.host.journal_size | int > 0 }}"
       - {path: /etc/sysctl.d/60-holdfast.conf, template: sysctl.conf.j2}
       - {path: /etc/tmpfiles.d/holdfast-hugepages.conf, template: hugepages.conf.j2}
       - path: /etc/postgresql-common/createcluster.d/holdfast.conf
@@ -44,7 +41,6 @@
     kernel_settings: "{{ cluster_plan.host.sysctl | combine(cluster_plan.host.hugepages) }}"
     units:
       - {name: chrony.service, enabled: true, restart_on: [/etc/chrony/chrony.conf], only_if: "{{ cluster_plan.host.time_sync }}"}
-      - {name: systemd-journald.service, restart_on: [*journal_config], only_if: *journal}
       # A backup host has Valkey's package only for restores and drills.
       - {name: valkey-server.service, enabled: false, state: stopped, only_if: "{{ 'backup' in group_names }}"}
       - {name: holdfast-firewall-watch.service, enabled: true, restart_on: ["{{ __host_firewall_watch }}"], only_if: *rules}
@@ -69,3 +65,13 @@
   when: >-
     (__host_configured.deferred | length > 0 or cluster_plan.host.rules_drifted) and not ansible_check_mode
     or cluster_plan.host.had_rules and not cluster_plan.host.has_rules
+
+- name: Limit the size of the journal
+  holdfast.persistence._service:
+    files:
+      - path: &journal /etc/systemd/journald.conf.d/holdfast.conf
+        lines: ["[Journal]", "SystemMaxUse={{ cluster_plan.host.journal_size }}M"]
+    units:
+      - {name: systemd-journald.service, restart_on: [*journal]}
+  throttle: 1
+  when: cluster_plan.host.journal_size | int > 0

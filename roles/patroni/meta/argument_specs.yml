@@ -218,23 +218,6 @@ argument_specs:
         description: Settings of PostgreSQL for this host, on top of those computed from O(patroni_memory) and the number of cores.
         type: dict
         default: {}
-      patroni_extensions_extra:
-        description: More extensions that O(patroni_databases[].extensions) can name, or other packages for a known one.
-        type: list
-        elements: dict
-        default: []
-        options:
-          name:
-            description: The name in C(CREATE EXTENSION).
-            type: str
-            required: true
-          packages:
-            description: Its packages. C(VERSION) is replaced with the PostgreSQL major version.
-            type: list
-            elements: str
-          preload:
-            description: A library to add to C(shared_preload_libraries).
-            type: str
       patroni_extension_prefixes:
         description:
           - Prefixes of settings of extensions that PostgreSQL does not know yet, such as V(auto_explain) of C(auto_explain.log_min_duration).
@@ -390,6 +373,23 @@ argument_specs:
               publication:
                 description: Name of a publication of all its tables.
                 type: str
+      patroni_extensions_extra:
+        description: More extensions that O(patroni_databases[].extensions) can name, or other packages for a known one.
+        type: list
+        elements: dict
+        default: []
+        options:
+          name:
+            description: The name in C(CREATE EXTENSION).
+            type: str
+            required: true
+          packages:
+            description: Its packages. C(VERSION) is replaced with the PostgreSQL major version.
+            type: list
+            elements: str
+          preload:
+            description: A library to add to C(shared_preload_libraries).
+            type: str
       patroni_event_stores:
         description:
           - Event stores of Marten. Each gets its schema, and users who may do what they are for and no more.
