@@ -21,7 +21,7 @@ def declare(lab: Lab, names: Collection[str], inventory: Path) -> Lab:
     return lab.including(inventory)
 
 
-def intact(lab: Lab, names: Collection[str] = CASES) -> dict[str, str]:
+def intact(lab: Lab, names: Collection[str] = tuple(CASES)) -> dict[str, str]:
     return verify(lambda sql: lab.sql(sql, "orderdb"), names)
 
 
