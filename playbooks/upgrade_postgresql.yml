@@ -130,7 +130,7 @@
       block:
         - name: Resolve the inventory for that version
           holdfast.persistence._resolve:
-            variables: {cluster_postgresql_version: "{{ __upgrade.final_version | string }}"}
+            variables: {__postgresql_version: "{{ __upgrade.final_version | string }}"}
           register: __upgrade_resolved
 
         - name: Note which version the cluster has

@@ -17,14 +17,14 @@
         that:
           - __options.confirm_upgrade == cluster_plan.name or ansible_check_mode or __options.upgrade_action == 'rehearse'
           - ansible_play_hosts_all | sort == groups['postgresql'] | sort
-          - cluster_plan.postgresql_version | default('', true) | string | length == 0
+          - not __options.upgrade_version or cluster_plan.postgresql_version | int in [0, __options.upgrade_version]
           - cluster_plan.patroni.standby_cluster | length == 0
           - __options.upgrade_action != 'rehearse' or __options.upgrade_way != 'logical'
           - __options.upgrade_action != 'copy' or __options.upgrade_way != 'in_place'
         fail_msg: >-
           Nothing was changed. This playbook stops PostgreSQL of the cluster '{{ cluster_plan.name }}' for a moment and changes its data. It needs
           -e confirm_upgrade={{ cluster_plan.name }} (it is '{{ __options.confirm_upgrade }}'), every host of the group postgresql (no --limit),
-          an inventory without cluster_postgresql_version (it is '{{ cluster_plan.postgresql_version }}'; the hosts note the version themselves),
+          an inventory whose cluster_postgresql_version is empty or the new version (it is '{{ cluster_plan.postgresql_version }}'),
           and without patroni_standby_cluster (upgrade the site that leads, then create the other one anew).
           upgrade_action=rehearse tries the way in_place, upgrade_action=copy begins the way logical (upgrade_way is '{{ __options.upgrade_way }}').
         quiet: true
@@ -43,10 +43,10 @@
 
     - name: Resolve the inventory for the old and the new version
       holdfast.persistence._resolve:
-        variables: {cluster_postgresql_version: "{{ item | string }}"}
+        variables: {__postgresql_version: "{{ item | string }}"}
       loop:
         - "{{ __upgrade.recorded.old | default(cluster_plan.platform.postgresql.version) }}"
-        - "{{ __upgrade.recorded.new | default(__options.upgrade_version or cluster_platforms[cluster_plan.release].postgresql.version) }}"
+        - "{{ __upgrade.recorded.new | default(__options.upgrade_version or cluster_plan.platform.upgrade_target) }}"
       register: __upgrade_resolved
 
     - name: Locate the data of both versions
@@ -65,7 +65,9 @@
 
     - name: Show that there is nothing to upgrade
       ansible.builtin.debug:
-        msg: "The cluster {{ cluster_plan.name }} has PostgreSQL {{ __upgrade_old.version }} already. Nothing to upgrade."
+        msg: >-
+          The cluster {{ cluster_plan.name }} has PostgreSQL {{ __upgrade_old.version }} already. Nothing to upgrade.
+          To choose a newer version, set cluster_postgresql_version.
       run_once: true
       when: "'nothing' in __upgrade.steps"
 
@@ -85,8 +87,12 @@
 
     - name: Resolve the inventory for the new version
       holdfast.persistence._resolve:
-        variables: {cluster_postgresql_version: "{{ __upgrade.new.version | string }}"}
+        variables: {__postgresql_version: "{{ __upgrade.new.version | string }}"}
       register: __upgrade_resolved
+
+    - name: Check that the new version can be installed and backed up
+      ansible.builtin.include_tasks: tasks/validate_packages.yml
+      when: "'install' in __upgrade.steps"
 
     - name: Install the packages
       ansible.builtin.include_role:

@@ -26,7 +26,7 @@ argument_specs:
         choices: [auto, in_place, logical]
         default: auto
       upgrade_version:
-        description: The major version to go to; 0 is the one that the hosts' Debian release has.
+        description: The new major version. 0 means cluster_postgresql_version, or else the default of the hosts' release.
         type: int
         default: 0
       upgrade_accept:

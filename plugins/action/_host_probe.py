@@ -10,6 +10,7 @@ import contextlib
 import time
 
 from ..module_utils.refusal import Refusal
+from ..plugin_utils import package_source
 from ..plugin_utils.model import boot, machine, monitoring, variables
 from ..plugin_utils.preflight import clock
 from ..plugin_utils.remote import RemoteAction
@@ -34,11 +35,10 @@ class ActionModule(RemoteAction):
         ]
         low, high = clock.narrowest(known) if known else (None, None)
         result["clock"] = {"low": low, "high": high} if known else None
-        if arguments.get("check_packages"):
-            # The required packages depend on the release, which only the first execution reveals.
-            own = variables.of_host(self._loader, {**task_vars, variables.PROBE: result})
-            if wanted := wanted_packages(task_vars["inventory_hostname"], own):
-                result.update(self._probe({"wanted": wanted}, task_vars))
+        # The required packages depend on the release, which only the first execution reveals.
+        own = variables.of_host(self._loader, {**task_vars, variables.PROBE: result})
+        if wanted := wanted_packages(task_vars["inventory_hostname"], own, arguments.get("check_packages")):
+            result.update(self._probe({"wanted": wanted}, task_vars))
         return result
 
     def _probe(self, arguments, task_vars):
@@ -82,20 +82,25 @@ class ActionModule(RemoteAction):
         return _bounds(before, after, first)
 
 
-def wanted_packages(name, own):
-    """Return the option `wanted` for a host. It is empty if it has every package or the preflight is about to reject it."""
+def wanted_packages(name, own, validate=True):
+    """Return the option `wanted` for a host. It is empty if apt is not needed, or the preflight is about to reject the host."""
     # apt cannot plan an installation until the role `host` has finished an interrupted one.
     if "cluster_platform" not in own or own.facts.dpkg_interrupted:
         return {}
     try:
         host = variables.host(name, own)
+        content = package_source.content(host["host_package_source"], own.facts.release)
+        needs_candidates = (content or host["cluster_platform"]["untested"]) and machine.lacks_versions(host)
+        if not validate and not needs_candidates:
+            return {}
         missing, source = machine.missing_packages(host), machine.valkey_source(host)
     except (Refusal, AttributeError, TypeError, ValueError):
         return {}
-    if not missing:
+    if not missing and not needs_candidates and content == own.facts.package_source:
         return {}
     return {
         "packages": missing,
+        "source": content,
         "release": own.facts.release,
         "suite": source.get("suite", ""),
         "suite_packages": source.get("packages", []),

@@ -34,6 +34,10 @@ READ_MOUNTS = rf"""sed -n 's/%%/%/g; s/^{mounts.ASSERTION}//p' {mounts.DROP_IN.f
 PROBE = "(said=$(LC_ALL=C timeout 5 bash -c {} 2>&1) || case $said in *refused*) ;; *) echo silent={};; esac) &"
 # A port of each group that the firewall opens to the cluster's hosts.
 PORTS = {"postgresql": "postgresql", "balancer": "pgbouncer", "etcd": "etcd_client"}
+# Seen with ansible-core 2.19.14 and sudo-rs 0.2.5 and 0.2.15.
+SUDO_RS = (
+    "If the host has sudo-rs, as Ubuntu 26.04 does, use ansible-core 2.22 or later, or allow sudo without a password"
+)
 
 
 class ActionModule(ActionBase):
@@ -62,10 +66,11 @@ class ActionModule(ActionBase):
                 )
         except AnsibleConnectionFailure as error:
             reason = " ".join(str(error).split()).rstrip(".")
+            advice = SUDO_RS if "privilege escalation prompt" in reason else remedy(own, [host])
             return {
                 **result,
                 "failed": True,
-                "msg": f"Nothing was changed. Cannot connect to {host}: {reason}. {remedy(own, [host])}.",
+                "msg": f"Nothing was changed. Cannot connect to {host}: {reason}. {advice}.",
             }
         except Refusal as error:
             raise AnsibleActionFail(f"Nothing was changed. {error}.") from None

@@ -66,9 +66,10 @@ def known_version(note: str) -> str:
     return match[1] if match else ""
 
 
-def installed_packages(status: str) -> list[str]:
-    """Return the names of the installed packages in dpkg's status file (dpkg-query(1), "db:Status-Status")."""
-    return re.findall(r"^Package: (\S+)\n(?:.+\n)*?Status: \S+ \S+ installed$", status, re.MULTILINE)
+def installed_packages(status: str) -> dict[str, str]:
+    """Return the version of each installed package in dpkg's status file (dpkg-query(1), "db:Status-Status")."""
+    pattern = r"^Package: (\S+)\n(?:.+\n)*?Status: \S+ \S+ installed\n(?:.+\n)*?Version: (\S+)$"
+    return dict(re.findall(pattern, status, re.MULTILINE))
 
 
 def dpkg_interrupted(status: str, journal: list[str]) -> bool:

@@ -83,8 +83,8 @@ options:
     default: false
   wanted:
     description:
-      - Set by the action plugin for that check, with C(packages), C(release), C(suite) and C(suite_packages).
-      - The module then returns only RV(unavailable).
+      - Set by the action plugin for that check, with C(packages), C(release), C(suite), C(suite_packages) and C(source).
+      - The module then returns only RV(unavailable) and RV(candidates), or RV(source_error).
     type: dict
 seealso:
   - module: holdfast.persistence._preflight
@@ -109,6 +109,16 @@ unavailable:
   elements: dict
   returned: if O(check_packages=true) and packages are missing
   sample: [{package: rclone, reason: ""}]
+candidates:
+  description: The versions of the stack's packages that apt would install.
+  type: dict
+  returned: with RV(unavailable)
+  sample: {patroni: 4.0.7-3}
+source_error:
+  description: Why apt cannot use C(host_package_source).
+  type: str
+  returned: if the source cannot be reached or verified
+  sample: The repository is not signed.
 os:
   description: Release of the operating system, with V(id), V(codename) and V(name).
   type: dict
@@ -271,6 +281,8 @@ managed:
   sample: {packages: [patroni], users: [pgbouncer], files: [], pgbouncer_user: pgbouncer, closed_ports: true}
   contains:
     packages: {description: The installed packages., type: list, elements: str}
+    versions: {description: The version of each installed component., type: dict}
+    package_source: {description: The apt source that the role C(host) has added., type: str}
     dpkg_interrupted: {description: Whether an installation of packages is unfinished., type: bool}
     users: {description: Those of the collection's system users that exist., type: list, elements: str}
     files: {description: Those files of the roles C(host) and C(monitoring) that mark an earlier run., type: list, elements: str}
@@ -296,12 +308,13 @@ import socket
 import struct
 import time
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import asdict
 
 from ansible.module_utils.basic import AnsibleModule
 
 from ..module_utils import host_facts
-from ..module_utils.apt.probe import unavailable
+from ..module_utils.apt import probe as apt
+from ..module_utils.apt import versions
+from ..module_utils.apt.host import PACKAGE_SOURCE
 from ..module_utils.files import mounts
 from ..module_utils.kernel import watchdog
 from ..module_utils.running import finished
@@ -567,8 +580,11 @@ def managed(etc, tls_dir, watchdog_device):
     owner = os.stat(key).st_uid if os.path.exists(key) else -1
     status = read_text("/var/lib/dpkg/status")
     rules = read_text(os.path.join(etc, "holdfast/firewall.nft"))
+    packages = host_facts.installed_packages(status)
     return {
-        "packages": host_facts.installed_packages(status),
+        "packages": list(packages),
+        "versions": versions.of_components(packages),
+        "package_source": read_text(PACKAGE_SOURCE),
         "dpkg_interrupted": host_facts.dpkg_interrupted(status, names("/var/lib/dpkg/updates")),
         "users": [name for name in ("pgbouncer", "holdfast-backup") if user_id(name) is not None],
         "files": sorted(path for pattern in MARKERS for path in glob.glob(os.path.join(etc, pattern))),
@@ -628,7 +644,7 @@ def probe(parameters):
 def check_packages(module):
     """End the module with the packages that apt cannot install."""
     try:
-        module.exit_json(changed=False, unavailable=[asdict(one) for one in unavailable(**module.params["wanted"])])
+        module.exit_json(changed=False, **apt.inspect(**module.params["wanted"]))
     except LookupError as error:
         module.fail_json(msg=f"{error.args[0]}: add a source with the suite by hand and run again")
     except OSError as error:

@@ -40,7 +40,7 @@ EXAMPLES = r"""
 - name: Resolve the inventory for another major version of PostgreSQL
   holdfast.persistence._resolve:
     variables:
-      cluster_postgresql_version: "18"
+      __postgresql_version: "18"
   register: upgraded
   run_once: true
 """

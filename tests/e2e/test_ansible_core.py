@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Run the tests that need no server under each supported ansible-core release that `make test` does not use.
 
-The newest release also deploys and verifies a cluster over SSH, and restores a database.
+The newest release also deploys and verifies a cluster over SSH, and restores a database. Its hosts resemble Ubuntu 26.04.
 Each release has a virtual environment in .cache/ansible-core, which is reused until its requirements change.
 The output of each part is saved alongside it. Select with -k, for example -k "2.22 and unit".
 """
@@ -24,6 +24,7 @@ from ansible_releases import RELEASES, Release
 from harness import backups, playbook
 from harness.lab import Lab
 from harness.snapshots import BARE
+from harness.workload import refused
 from interpreters import find_python
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -43,6 +44,14 @@ EXCLUDED = {"ansible", "ansible-core", "ansible-lint", "molecule", "molecule-plu
 # Tests parse the output of the ansible.posix.json callback.
 TEST_COLLECTIONS = ("ansible.posix",)
 SSH_HOSTS = replace(BARE, name="ssh-hosts", environment={"HOLDFAST_LAB_CONNECTION": "ssh"})
+# The two differences that Debian can show. sudo-rs 0.2.5 does not know the lab's umask setting.
+IMITATE_UBUNTU = """set -e
+apt-get -qq update
+apt-get -qq install sudo-rs
+ln --symbolic /usr/bin/sudo-rs /usr/local/bin/sudo
+sed --in-place /^Defaults/d /etc/sudoers.d/lab
+printf 'PRETTY_NAME="Ubuntu 26.04 LTS"\\nID=ubuntu\\nID_LIKE=debian\\nVERSION_ID=26.04\\nVERSION_CODENAME=resolute\\n' > /etc/os-release
+"""
 
 
 def requirements(release: Release) -> list[str]:
@@ -117,10 +126,17 @@ def test_release(venv: Path, part: str) -> None:
 @pytest.mark.snapshot(SSH_HOSTS)
 @pytest.mark.parametrize("venv", RELEASES[-1:], indirect=True, ids=lambda release: release.core)
 def test_molecule_scenario_and_restore_over_ssh_leak_no_secret(
-    venv: Path, lab: Lab, monkeypatch: pytest.MonkeyPatch
+    venv: Path, lab: Lab, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
     """The scenario's steps run without Molecule itself, because its Docker driver sets the connection of each host."""
+    for host in lab.all_hosts.values():
+        host.check_output(IMITATE_UBUNTU)
+    refused(lab, "use ansible-core 2.22", "preflight")
     monkeypatch.setattr(playbook, "BIN", venv / "bin")
+    refused(lab, "set host_allow_untested_os to true", "preflight")
+    inventory = tmp_path / "ubuntu.yml"
+    inventory.write_text("all: {vars: {host_allow_untested_os: true, cluster_postgresql_version: 17}}")
+    lab = lab.including(inventory)
     runs = [lab.play("molecule/default/converge.yml", "--diff") for _run in range(2)]
     assert runs[-1].changes == {}
     # The verifier also searches files, process lists and journals for secrets.

@@ -114,6 +114,11 @@ class Lab:
         (host,) = (host for name, host in self.all_hosts.items() if name not in self.addresses)
         return host
 
+    def has(self, package: str, version: str) -> bool:
+        """Return whether the first host has at least this version of a package."""
+        host = next(iter(self.hosts.values()))
+        return bool(host.run("dpkg --compare-versions %s ge %s", host.package(package).version, version).rc == 0)
+
     def haproxy_page(self, host: str, path: str) -> str:
         """Return a page from the statistics port of a host's HAProxy."""
         context = ssl.create_default_context(cafile=str(self.certificate_authority))

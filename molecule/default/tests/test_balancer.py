@@ -97,7 +97,7 @@ def test_one_user_cannot_take_all_clients_of_pgbouncer(lab: Lab, node: str) -> N
     reported = lab.hosts[node].check_output("runuser -u pgbouncer -- psql -XAtp 6432 -c 'SHOW CONFIG'")
     settings = {name: value for name, value, *_more in (line.split("|") for line in reported.splitlines())}
     # PgBouncer 1.18 (bookworm) has no limit for a user.
-    own = None if lab.suite == "bookworm" else "950"
+    own = "950" if lab.has("pgbouncer", "1.24") else None
     assert (settings["max_client_conn"], settings.get("max_user_client_connections")) == ("1000", own)
 
 
@@ -113,7 +113,7 @@ def servers_up(lab: Lab, node: str) -> dict[str, set[str]]:
 def test_statistics_show_who_gets_connections(lab: Lab, node: str) -> None:
     leader = lab.leader()
     replicas = set(lab.addresses) - {leader}
-    synchronous = 1 if lab.suite == "bookworm" else 2
+    synchronous = 2 if lab.has("patroni", "4.0") else 1
 
     def right(up: dict[str, set[str]]) -> bool:
         return (

@@ -11,13 +11,6 @@ import pytest
 from harness import TLS
 from harness.lab import Lab, eventually
 
-# Patroni 3.0 (bookworm) has no quorum commit.
-STANDBYS = {
-    "bookworm": ["Replica", "Sync Standby"],
-    "trixie": ["Quorum Standby", "Quorum Standby"],
-    "forky": ["Quorum Standby", "Quorum Standby"],
-}
-STREAMING = {"bookworm": "running"}
 # A change without content, by a member's certificate and from its address.
 # Prints the status without a password, with a wrong one, with the right one.
 EMPTY_CHANGE = """
@@ -40,13 +33,14 @@ def test_patroni_has_one_leader_and_two_standbys(lab: Lab) -> None:
     def roles(members: list[dict[str, Any]]) -> list[str]:
         return sorted(member["Role"] for member in members)
 
-    expected = sorted(["Leader", *STANDBYS[lab.suite]])
+    standbys = ["Quorum Standby"] * 2 if lab.has("patroni", "4.0") else ["Replica", "Sync Standby"]
+    expected = sorted(["Leader", *standbys])
     members = eventually(lab.members, lambda found: roles(found) == expected)
     assert roles(members) == expected, members
     assert {member["Member"]: member["Host"] for member in members} == lab.addresses
     assert len({member["TL"] for member in members}) == 1
     for member in members:
-        wanted = "running" if member["Role"] == "Leader" else STREAMING.get(lab.suite, "streaming")
+        wanted = "running" if member["Role"] == "Leader" or not lab.has("patroni", "3.0.4") else "streaming"
         assert member["State"] == wanted, member
         assert not member.get("Pending restart"), member
 
@@ -63,7 +57,7 @@ def test_primary_streams_to_both_replicas_over_tls(lab: Lab) -> None:
         assert (state, ssl) == ("streaming", "t")
         assert version in {"TLSv1.2", "TLSv1.3"}
     synchronous = sorted(sync for _state, sync, _ssl, _version in found.values())
-    assert synchronous == (["async", "sync"] if lab.suite == "bookworm" else ["quorum", "quorum"])
+    assert synchronous == (["quorum", "quorum"] if lab.has("patroni", "4.0") else ["async", "sync"])
 
 
 def test_commit_waits_for_a_standby(lab: Lab) -> None:
@@ -71,7 +65,7 @@ def test_commit_waits_for_a_standby(lab: Lab) -> None:
     assert lab.sql("SHOW synchronous_commit") in {"on", "remote_apply"}
     standbys = set(lab.addresses) - {lab.leader()}
     mentioned = {name for name in standbys if name in names}
-    if lab.suite == "bookworm":
+    if not lab.has("patroni", "4.0"):
         assert len(mentioned) == 1, names
     else:
         assert names.startswith("ANY 1 "), names

@@ -35,4 +35,4 @@ def test_a_unit_is_as_exposed_as_documented(lab: Lab, unit: str) -> None:
     assert hosts or unit == "patroni-fencing.service"
     for host in hosts:
         reported = host.check_output("systemd-analyze security --no-pager %s", unit)
-        assert float(SCORE.findall(reported)[0]) <= TABLE[unit][lab.suite], reported
+        assert float(SCORE.findall(reported)[0]) <= TABLE[unit].get(lab.suite, max(TABLE[unit].values())), reported

@@ -159,7 +159,7 @@ def test_replication_user_may_only_replicate(lab: Lab) -> None:
         with pytest.raises(valkey.exceptions.NoPermissionError):
             connection.get("anything")
         # From Valkey 9 on, atomic slot migration needs write access.
-        if lab.suite != "forky":
+        if not lab.has("valkey-server", "9"):
             with pytest.raises(valkey.exceptions.NoPermissionError):
                 connection.set("anything", "value")
 

@@ -3,7 +3,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
 
 _NONE = "(none)"
@@ -20,17 +20,17 @@ class Unavailable:
     reason: str = ""
 
 
-def without_candidate(wanted: Iterable[str], policy: str) -> list[str]:
-    """Return the packages for which `apt-cache policy` names no version to install; of a package nobody knows it says nothing."""
-    candidates: dict[str, str] = {}
+def candidates(policy: str) -> dict[str, str]:
+    """Return the version that apt would install of each package that has one, given the output of `apt-cache policy`."""
+    found: dict[str, str] = {}
     name = ""
     for line in policy.splitlines():
         words = line.split()
         if not line.startswith(" ") and line.endswith(":"):
             name = line[:-1].partition(":")[0]
         elif words[:1] == ["Candidate:"] and len(words) > 1:
-            candidates.setdefault(name, words[1])
-    return [name for name in wanted if candidates.get(name, _NONE) == _NONE]
+            found.setdefault(name, words[1])
+    return {name: version for name, version in found.items() if version != _NONE}
 
 
 def conflicts(output: str) -> str:

@@ -10,6 +10,7 @@ from .sources import Source, has_suite, parse_deb822, parse_list, pins, render, 
 
 APT = "/etc/apt"
 SOURCE = f"{APT}/sources.list.d/holdfast-backports.sources"
+PACKAGE_SOURCE = f"{APT}/sources.list.d/holdfast.sources"
 PREFERENCES = f"{APT}/preferences.d/holdfast-backports"
 
 
@@ -20,10 +21,10 @@ def source_files() -> list[str]:
 
 
 def read_sources(without: str) -> list[Source]:
-    """Return all sources of the host except those of the file `without`. Raises OSError."""
+    """Return all sources of the host except host_package_source and the file `without`. Raises OSError."""
     sources = []
     for name in source_files():
-        if name != without:
+        if name not in (without, PACKAGE_SOURCE):
             with open(name, encoding="utf-8") as stream:
                 text = stream.read()
             sources += parse_list(text) if name.endswith(".list") else parse_deb822(text)

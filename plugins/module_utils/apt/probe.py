@@ -7,31 +7,52 @@ import os
 import shutil
 import tempfile
 from collections.abc import Mapping
+from dataclasses import asdict
 from pathlib import Path
 from subprocess import CompletedProcess
+from typing import Any
 
 from ..running import finished, run
-from . import availability, host
+from . import availability, host, versions
 
 LISTS = "/var/lib/apt/lists"
 
 
-def unavailable(
-    packages: list[str], release: str, suite: str, suite_packages: list[str]
-) -> list[availability.Unavailable]:
-    """Return the packages that cannot be installed.
+def inspect(packages: list[str], release: str, suite: str, suite_packages: list[str], source: str) -> dict[str, Any]:
+    """Return the results `unavailable`, `candidates` and `source_error` of the module host_probe.
 
-    suite, unless empty, is added to the sources of the Debian release, and suite_packages are pinned to it.
-    Raises OSError, and LookupError if no source serves the release.
+    suite, unless empty, is added to the sources of the release, and suite_packages are pinned to it. source is the content of
+    host.PACKAGE_SOURCE. Raises OSError, and LookupError if no source serves the release.
     """
+    additional = host.desired_items(release, suite, suite_packages) if suite else {}
+    stack = [*versions.PACKAGES.values(), *(f"postgresql-{major}" for major in versions.POSTGRESQL_MAJORS)]
     with tempfile.TemporaryDirectory(prefix="holdfast-apt-") as directory:
-        _prepare(directory, host.desired_items(release, suite, suite_packages) if suite else {})
+        _prepare(directory, {**additional, host.PACKAGE_SOURCE: source})
+        # If a signature is wrong, apt keeps the lists that it has, which another key may have verified.
+        for path in _source_lists(directory) if source else ():
+            os.unlink(path)
         updated = _apt(directory, "apt-get", "update", "-qq")
-        unknown = availability.without_candidate(packages, _apt(directory, "apt-cache", "policy", *packages).stdout)
+        complaint = availability.complaint(f"{updated.stderr}\n{updated.stdout}")
+        if source and not _source_lists(directory):
+            return {"source_error": " ".join(updated.stderr.split()) or "no package list for this architecture"}
+        offered = availability.candidates(_apt(directory, "apt-cache", "policy", *packages, *stack).stdout)
         # --print-uris downloads and installs nothing. --simulate gives the same answer, but takes three times as long.
         plan = _apt(directory, "apt-get", "install", "--print-uris", "--yes", "--no-install-recommends", *packages)
     conflicts = availability.conflicts(f"{plan.stdout}\n{plan.stderr}") if plan.returncode else ""
-    return availability.evaluate(unknown, availability.complaint(f"{updated.stderr}\n{updated.stdout}"), conflicts)
+    unavailable = availability.evaluate([name for name in packages if name not in offered], complaint, conflicts)
+    return {
+        "unavailable": [asdict(one) for one in unavailable],
+        "candidates": {name: offered[name] for name in stack if name in offered},
+    }
+
+
+def _source_lists(directory: str) -> list[str]:
+    """Return the package lists of host.PACKAGE_SOURCE that apt has downloaded."""
+    listed = _apt(
+        directory, "apt-get", "indextargets", "--format", "$(SOURCESENTRY) $(FILENAME)", "Created-By: Packages"
+    )
+    entry = f"/{os.path.basename(host.PACKAGE_SOURCE)}:"
+    return [line.split()[-1] for line in listed.stdout.splitlines() if entry in line]
 
 
 def unpack(package: str, root: str) -> None:

@@ -3,7 +3,6 @@
 
 from __future__ import annotations
 
-import platform
 from collections.abc import Callable, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
@@ -11,11 +10,14 @@ from typing import Any
 
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 
+from ..apt import versions
 from ..backup import context, overview
 from ..etcd import observe as etcd
+from ..files.content import read_text
 from ..findings import Finding, to_dict
 from ..haproxy import route_probe, runtime
 from ..haproxy.stats import parse_stats
+from ..host_facts import installed_packages
 from ..patroni import cluster, connection
 from ..patroni.rest import PatroniError
 from ..pgbouncer import clients, local
@@ -93,8 +95,10 @@ def _shards(_run: Run, options: Options) -> Answer:
 
 
 def _replication(_run: Run, options: Options) -> Answer:
-    release = platform.freedesktop_os_release().get("VERSION_CODENAME", "")
-    lesser = options["synchronous_mode"] == "quorum" and release in options["without_quorum"]
+    installed = versions.of_components(installed_packages(read_text("/var/lib/dpkg/status"))).get("patroni")
+    lesser = (
+        options["synchronous_mode"] == "quorum" and installed and not versions.features("patroni", installed)["quorum"]
+    )
     desired = {**options, "synchronous_mode": "on"} if lesser else options
     return replication.run(desired, find_driver())[1]
 
@@ -138,11 +142,7 @@ QUESTIONS = {
     "patroni": Question(_patroni, connection.argument_spec(**observe.MONITOR)),
     "valkey": Question(_valkey, {**server_argument_spec(), **argument_spec()}),
     "routes": Question(lambda _run, options: route_probe.go_through(options), route_probe.ARGUMENTS),
-    "replication": Question(
-        _replication,
-        # Releases of Debian whose Patroni knows no quorum.
-        {**replication.argument_spec(), "without_quorum": {"type": "list", "elements": "str", "default": []}},
-    ),
+    "replication": Question(_replication, replication.argument_spec()),
     "shards": Question(_shards, checking.ARGUMENTS),
     "trends": Question(lambda _run, options: trends.read(options), trends.ARGUMENTS),
 }

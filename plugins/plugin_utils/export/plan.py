@@ -113,15 +113,9 @@ def _cluster(named: Mapping[str, Host], patroni: Mapping[str, Host], fixed: Mapp
         if platform is None:
             text = f"{name} runs {host.codename or 'an unknown release'}; the collection knows {listing(fixed['cluster_platforms'])}"
             notes.append(Note("cluster", "decide", "hosts", text))
-        elif (
-            name in patroni
-            and host.postgresql
-            and int(host.postgresql["version"]) != int(platform["postgresql"]["version"])
-        ):
-            usual = platform["postgresql"]["version"]
-            text = (
-                f"{name} has PostgreSQL {host.postgresql['version']}, {host.codename} brings {usual}: upgrade it first"
-            )
+        elif name in patroni and host.postgresql and int(host.postgresql["version"]) != int(platform["postgresql"]):
+            usual = platform["postgresql"]
+            text = f"{name} has PostgreSQL {host.postgresql['version']}, {host.codename} has {usual}: set it and host_package_source"
             notes.append(Note("cluster", "decide", "cluster_postgresql_version", text))
         if name != host.name:
             notes.append(
@@ -227,8 +221,8 @@ def _members(patroni: Mapping[str, Host], defaults: Mapping[str, Any], fixed: Ma
         watchdog = config.get("watchdog") or {}
         bootstrap = config.get("bootstrap") or {}
         version = host.postgresql.get("version") or (fixed["cluster_platforms"].get(host.codename) or {}).get(
-            "postgresql", {}
-        ).get("version")
+            "postgresql"
+        )
         usual = f"/var/lib/postgresql/{version}/{config.get('scope')}"
         found = {
             **_ports(config),

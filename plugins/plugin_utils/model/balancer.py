@@ -5,10 +5,11 @@ from __future__ import annotations
 
 import re
 
+from ...module_utils.apt.versions import is_at_least
 from ...module_utils.refusal import Refusal
 from ..applications import pool_names
 from . import secrets
-from .cluster import Cluster, Host, Plan, is_at_least, names, unique
+from .cluster import Cluster, Host, Plan, names, unique
 
 LIBRARY = "/usr/local/lib/holdfast/pgbouncer"
 TARGETS = ("read_write", "read_only", "synchronous")
@@ -94,7 +95,7 @@ def _isolation(host: Host) -> Plan:
     transaction if PgBouncer has a lifetime per database (1.24) to clean the session pools with, and otherwise before each one.
     """
     mode = host["pgbouncer_isolation"]
-    after = mode == "checked" and is_at_least(host["cluster_platform"]["pgbouncer"]["version"], (1, 24))
+    after = mode == "checked" and is_at_least(host["cluster_platform"]["pgbouncer"]["version"], "1.24")
     before = mode == "checked" and not after
     return {
         "server_reset_query": "/**/" if after else "DISCARD ALL",
@@ -125,7 +126,9 @@ def haproxy_plan(cluster: Cluster, host: Host) -> Plan:
     delay = int(host["haproxy_read_only_max_delay"])
     # The balancers need not have the variables of the group postgresql.
     member = next((cluster.hosts[name] for name in cluster.group("postgresql")), host)
-    quorum = member["patroni_synchronous_mode"] == "quorum" and host["cluster_platform"]["patroni"]["quorum"]
+    quorum = (
+        member["patroni_synchronous_mode"] == "quorum" and cluster.component(host, "patroni", "postgresql")["quorum"]
+    )
     synchronous = host["haproxy_synchronous_check"] or ("/quorum" if quorum else "/sync")
     replica = {
         "body": "role" if delay else "",

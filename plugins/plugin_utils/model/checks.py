@@ -62,7 +62,6 @@ def plan(cluster: Cluster, host: Host) -> Plan:
 
 
 def _postgresql(cluster: Cluster, host: Host) -> Plan:
-    without_quorum = [name for name, release in host["cluster_platforms"].items() if not release["patroni"]["quorum"]]
     queries = {
         "patroni": {
             **patroni.connection(host),
@@ -70,7 +69,7 @@ def _postgresql(cluster: Cluster, host: Host) -> Plan:
             "candidates": {"url": cluster.urls(host, "postgresql", "patroni")},
         },
         "member": patroni.audit(host),
-        "replication": {**patroni.replication_check(cluster, host), "without_quorum": without_quorum},
+        "replication": patroni.replication_check(cluster, host),
     }
     options, login = host.variables.get("__options", {}), {"login_port": host.ports["postgresql"]}
     if options.get("status_queries") or options.get("report_queries"):

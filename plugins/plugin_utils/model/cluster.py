@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 from functools import cached_property
 from typing import Any, TypeVar
 
+from ...module_utils.apt import versions
 from ...module_utils.refusal import Refusal, Refusals
 from ..applications.declare import Declared, declare
 from ..applications.model import LISTS, SOURCES
@@ -47,6 +48,9 @@ class Facts:
     python: str = ""
     postgresql_version: str = ""
     packages: Sequence[str] = ()
+    versions: Mapping[str, str] = field(default_factory=dict)
+    candidates: Mapping[str, str] = field(default_factory=dict)
+    package_source: str = ""
     users: Sequence[str] = ()
     files: Sequence[str] = ()
     pgbouncer_user: str = ""
@@ -66,10 +70,11 @@ class Facts:
     def from_probe(cls, probe: Values) -> Facts:
         """Return the facts in a result of host_probe."""
         hardware = (probe["memory_total_mib"], probe["cpus_total"], probe["architecture"])
-        versions = (probe["python"], probe["postgresql_version"])
+        software = (probe["python"], probe["postgresql_version"])
         mounts = {one["path"]: one["mount"] for one in probe["filesystems"]}
         sizes = {one["mount"]: one["size_mib"] for one in probe["filesystems"]}
-        return cls(probe["os"]["codename"], *hardware, *versions, **probe["managed"], mounts=mounts, sizes=sizes)
+        state = {**probe["managed"], "candidates": probe.get("candidates", {})}
+        return cls(probe["os"]["codename"], *hardware, *software, **state, mounts=mounts, sizes=sizes)
 
     def as_ansible_facts(self) -> Plan:
         """Return the facts that inventory variables can use, under Ansible's names."""
@@ -104,14 +109,18 @@ def members(variables: Values, group: str) -> list[str]:
 
 
 def platform(variables: Values, facts: Facts) -> Plan:
-    """Return the versions and packages of a host's Debian release, with the PostgreSQL major version of the cluster.
+    """Return a host's packages, and the version and features of each component.
 
-    A cluster keeps its major version when its hosts move to the next release, until upgrade_postgresql.yml changes it.
+    The version is the installed one, or else the one that apt would install. The release's is assumed only if neither was observed.
+    upgrade_postgresql.yml sets __postgresql_version to plan for another major version than the cluster has.
     """
-    release = variables["cluster_platforms"][facts.release]
-    version = str(
-        variables["cluster_postgresql_version"] or facts.postgresql_version or release["postgresql"]["version"]
+    release, recorded = variables["cluster_platforms"][facts.release], facts.postgresql_version
+    declared, default = str(variables["cluster_postgresql_version"] or ""), str(release["postgresql"])
+    current = versions.postgresql_major(
+        declared, recorded, default, installed=f"postgresql-{recorded}" in facts.packages
     )
+    version = str(variables.get("__postgresql_version") or current)
+    found = {**release.get("versions", versions.OLDEST), **versions.of_components(facts.candidates), **facts.versions}
     packages = {
         name: [package.replace("VERSION", version) for package in listed]
         for name, listed in {**variables["cluster_packages"], **release.get("packages", {})}.items()
@@ -120,12 +129,13 @@ def platform(variables: Values, facts: Facts) -> Plan:
         "version": int(version) if version.isdigit() else version,
         "bin_dir": f"/usr/lib/postgresql/{version}/bin",
     }
-    return {**release, "postgresql": server, "packages": packages}
-
-
-def is_at_least(version: str, minimum: tuple[int, ...]) -> bool:
-    """Compare a dotted version number with a minimum."""
-    return tuple(map(int, version.split("."))) >= minimum
+    return {
+        **{name: versions.features(name, one) for name, one in found.items()},
+        **{name: release.get(name, False) for name in ("backports", "untested")},
+        "postgresql": server,
+        "upgrade_target": declared or max(current, default, key=int),
+        "packages": packages,
+    }
 
 
 @dataclass(frozen=True)
@@ -264,6 +274,11 @@ class Cluster:
     def group(self, name: str) -> list[str]:
         """Return the members of a group, which need not exist."""
         return list(self.groups.get(name, ()))
+
+    def component(self, host: Host, name: str, group: str) -> Plan:
+        """Return the version and features of a component for a probed host, which may not be in the group that runs it."""
+        peers = (self.hosts[one] for one in self.group(group) if not host.runs(group))
+        return dict(next((one for one in peers if "cluster_platform" in one.variables), host)["cluster_platform"][name])
 
     def down(self, host: Host, group: str) -> list[str]:
         """Return the members of a group that are in cluster_hosts_down."""

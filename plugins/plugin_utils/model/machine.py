@@ -7,6 +7,8 @@ import ipaddress
 import shlex
 from collections.abc import Iterable, Iterator
 
+from ...module_utils.apt import versions
+from .. import package_source
 from ..preflight.model import VALKEY_BUS_OFFSET, VALKEY_EXPORTER_OFFSET
 from . import boot, extensions
 from .cluster import Cluster, Host, Plan, only, unique
@@ -24,7 +26,15 @@ def plan(cluster: Cluster, host: Host) -> Plan:
     hugepages, closes = host["host_transparent_hugepages"], _closes_internal_ports(cluster, host)
     users = [*only(host.runs("balancer"), "pgbouncer"), *only(host.runs("backup"), "holdfast-backup")]
     sets = host["cluster_platform"]["packages"]
+    major = str(host["cluster_platform"]["postgresql"]["version"])
+    source = package_source.content(host["host_package_source"], host.facts.release)
     return {
+        "package_source": source,
+        "package_source_changed": source != host.facts.package_source,
+        "unmet_requirements": [
+            *only(source != host.facts.package_source, "the declared package source"),
+            *(f"{name} {first} or later" for name, first in versions.too_old(host.facts.versions, major).items()),
+        ],
         "missing_packages": missing_packages(host, cluster),
         "dpkg_interrupted": host.facts.dpkg_interrupted,
         "removable_packages": unique(
@@ -72,6 +82,16 @@ def missing_packages(host: Host, cluster: Cluster | None = None) -> list[str]:
     return [name for name in packages(host, cluster) if host.facts and name not in host.facts.packages]
 
 
+def lacks_versions(host: Host) -> bool:
+    """Return whether a host's plan depends on the version of a component that is not installed there."""
+    # PgBouncer and Patroni are configured for each other, and --limit may exclude the other one's hosts.
+    needed = {
+        *packages(host),
+        *only(host.runs("postgresql", "balancer") and "ansible_limit" in host.variables, "patroni", "pgbouncer"),
+    }
+    return bool(host.facts and needed.intersection(versions.PACKAGES.values()).difference(host.facts.packages))
+
+
 def valkey_source(host: Host) -> Plan:
     """Return the additional suite that a probed host installs Valkey from, and the packages that are pinned to it, if any."""
     platform, suite = host["cluster_platform"], host["host_valkey_suite"]
@@ -83,7 +103,7 @@ def valkey_source(host: Host) -> Plan:
             "packages": [one for one in platform["packages"]["valkey"] if one.startswith("valkey-")],
         }
     # Debian 12 has Valkey only in its backports.
-    return {"suite": f"{host.facts.release}-backports", "packages": []} if platform["valkey"]["backports"] else {}
+    return {"suite": f"{host.facts.release}-backports", "packages": []} if platform["backports"] else {}
 
 
 def _package_sets(host: Host) -> list[str]:

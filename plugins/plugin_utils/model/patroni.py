@@ -6,6 +6,7 @@ from __future__ import annotations
 import re
 from collections.abc import Collection, Mapping
 
+from ...module_utils.apt.versions import is_at_least
 from ...module_utils.patroni.cluster import REPORTING_TAGS
 from ...module_utils.postgresql import defaults
 from ...module_utils.refusal import Refusal
@@ -20,7 +21,6 @@ from .cluster import (
     Plan,
     Values,
     VariableError,
-    is_at_least,
     names,
     only,
     unique,
@@ -434,7 +434,11 @@ def _objects(cluster: Cluster, host: Host) -> Plan:
         # Before 1.19, PgBouncer looks up passwords in the database that the client connects to.
         "auth_databases": [
             "postgres",
-            *only(not is_at_least(platform["pgbouncer"]["version"], (1, 19)), "template1", *names(databases)),
+            *only(
+                not is_at_least(cluster.component(host, "pgbouncer", "balancer")["version"], "1.19"),
+                "template1",
+                *names(databases),
+            ),
         ],
         "database_settings": [_pick(one, "name", "settings") for one in databases if "settings" in one],
         "role_settings": role_settings,

@@ -44,12 +44,12 @@ def plan(cluster: Cluster, host: Host, options: Options, applications: Sequence[
     """
     if host.facts and "cluster_platform" not in host.variables:
         releases = ", ".join(host["cluster_platforms"])
-        raise Refusal(f"The release {host.facts.release!r} is not supported", f"Use one of Debian {releases}")
+        raise Refusal(f"The release {host.facts.release!r} is not supported", f"Use one of {releases}")
     settings = {role: _settings(host, role, options[role]) for role in ("cluster", *SECTIONS)}
     return {
         **settings["cluster"],
         **({"platform": host["cluster_platform"], "release": host.facts.release} if host.facts else {}),
-        "releases": list(host["cluster_platforms"]),
+        "releases": [name for name, one in host["cluster_platforms"].items() if one["os"] == "debian"],
         "groups": {name: cluster.group(name) for name in ("all", *GROUPS)},
         "down": {name: cluster.down(host, name) for name in ("all", *GROUPS)},
         "managed_hosts": cluster.managed,

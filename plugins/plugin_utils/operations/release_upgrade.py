@@ -65,6 +65,10 @@ def problems(hosts: Sequence[Host], target: str, releases: Sequence[str]) -> lis
     if target not in releases[1:]:
         found = f"upgrade_to is '{target}'" if target else "upgrade_to is missing"
         return [f"{found}; allowed are {', '.join(releases[1:])}: run the playbook again with -e upgrade_to=RELEASE"]
+    if others := [host.name for host in hosts if host.release not in releases]:
+        return [
+            f"only Debian can be upgraded in place: reinstall {', '.join(others)} one at a time and run replace_node.yml"
+        ]
     former = releases[releases.index(target) - 1]
     waits = waiting(hosts, target)
     return [*_steps(hosts, former, target), *(_tiers(hosts) if waits else ()), *_hosts(waits)]

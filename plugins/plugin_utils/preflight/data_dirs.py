@@ -51,7 +51,7 @@ def _other_version(host: Host, probe: Probe, item: PostgresqlDir, wanted: str, v
     """Data of another version is an upgrade's, where the cluster runs in its own directory: kept, or in the making."""
     found, remedy = (
         f"while PostgreSQL {version} is asked for",
-        f"leave cluster_postgresql_version out, and bring the cluster to {version} by upgrade_postgresql.yml",
+        f"set cluster_postgresql_version to {item.version}; upgrade_postgresql.yml changes the version of a running cluster",
     )
     runs = probe.patroni_data_dir == wanted and probe.postgresql_version == version
     if runs and int(item.version) > int(version):

@@ -7,6 +7,7 @@ import re
 from collections.abc import Iterator, Mapping
 from typing import Any
 
+from ...module_utils.apt.versions import POSTGRESQL_MAJORS
 from .model import Host, Inventory, Probe, Problem, as_float, as_int, rule
 
 _MIB = 1024 * 1024
@@ -59,12 +60,24 @@ def valkey_mib(text: Any) -> float | None:
     return int(match[1]) * _VALKEY_UNITS[match[2]] / _MIB
 
 
-@rule("os_release", "python_version", "systemd")
+@rule("os_release", "python_version", "systemd", reads=("host_allow_untested_os",))
 def releases(inventory: Inventory) -> Iterator[Problem]:
     """Refuse releases that the collection has no platform for, hosts without systemd, and too old Pythons."""
-    known = ", ".join(f"Debian {name}" for name in inventory.collection.platforms)
+    known = ", ".join(f"{one['os'].title()} {name}" for name, one in inventory.collection.platforms.items())
     for host, probe in inventory.probed():
-        if inventory.platform(host) is None:
+        platform = inventory.platform(host)
+        if platform and platform.get("untested"):
+            accepted = host.value("host_allow_untested_os") is True
+            yield Problem(
+                rule="os_release",
+                hosts=(host.name,),
+                subject="operating system",
+                found=f"{probe.os_name}, on which the collection has not been tested",
+                allowed="Debian, or Ubuntu with host_allow_untested_os",
+                remedy="test failover and restore yourself" if accepted else "set host_allow_untested_os to true",
+                warning=accepted,
+            )
+        if platform is None:
             yield _problem(
                 "os_release",
                 host,
@@ -96,27 +109,22 @@ def releases(inventory: Inventory) -> Iterator[Problem]:
 
 @rule("postgresql_version", "postgresql_version_mixed", "postgresql_release_mixed")
 def postgresql_versions(inventory: Inventory) -> Iterator[Problem]:
-    """Refuse a version of PostgreSQL that a host doesn't have, and different versions or releases in one cluster."""
+    """Reject an unsupported or changed version of PostgreSQL, and different versions or releases in one cluster."""
     versions: dict[str, list[str]] = {}
     releases: dict[str, list[str]] = {}
     for host, probe in inventory.probed():
         platform = inventory.platform(host)
         if "postgresql" not in host.groups or platform is None:
             continue
-        has, wanted = str(platform["postgresql"]["version"]), inventory.postgresql_version(host)
+        declared, wanted = str(host.value("cluster_postgresql_version") or ""), inventory.postgresql_version(host)
         versions.setdefault(wanted, []).append(host.name)
         releases.setdefault(probe.os_codename, []).append(host.name)
-        # After an upgrade of the release the server of the one before is still installed.
-        if wanted != has and wanted not in probe.postgresql_programs:
-            yield _problem(
-                "postgresql_version",
-                host,
-                "cluster_postgresql_version",
-                wanted,
-                f"{has}, the version that Debian {probe.os_codename} has",
-                f"leave it out on a new cluster; for a cluster that has {wanted}, install the host with the release that has it, "
-                "or bring the other hosts to the next version first (upgrade_postgresql.yml)",
-            )
+        rejected = ("postgresql_version", host, "cluster_postgresql_version", declared)
+        if declared and declared not in POSTGRESQL_MAJORS:
+            yield _problem(*rejected, ", ".join(POSTGRESQL_MAJORS), "choose one of these major versions")
+        elif declared and declared != wanted:
+            upgrade = ", or run upgrade_postgresql.yml" if int(declared) > int(wanted) else ""
+            yield _problem(*rejected, f"{wanted}, the version of the existing cluster", f"set it to {wanted}{upgrade}")
     if len(versions) > 1:
         yield Problem(
             rule="postgresql_version_mixed",
@@ -124,7 +132,7 @@ def postgresql_versions(inventory: Inventory) -> Iterator[Problem]:
             subject="group postgresql",
             found=_listed({f"PostgreSQL {version}": names for version, names in versions.items()}),
             allowed="one major version: a replica can't follow a primary of another",
-            remedy="use the same Debian release on all hosts of the group postgresql",
+            remedy="set cluster_postgresql_version, and use the same release on all hosts of the group postgresql",
         )
     elif len(releases) > 1:
         yield Problem(

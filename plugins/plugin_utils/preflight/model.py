@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from ...module_utils.apt.availability import Unavailable
+from ...module_utils.apt.versions import postgresql_major
 
 KNOWN_GROUPS = ("etcd", "postgresql", "balancer", "valkey", "backup", "monitoring")
 
@@ -160,6 +161,9 @@ class Probe:
     address: str = ""
     postgresql_version: str = ""
     postgresql_programs: frozenset[str] = frozenset()
+    versions: Mapping[str, str] = field(default_factory=dict)
+    candidates: Mapping[str, str] = field(default_factory=dict)
+    source_error: str = ""
     unreached: tuple[Unreached, ...] = ()
     recovering: bool = False
     watchdog: Mapping[str, Any] = field(default_factory=dict)
@@ -195,6 +199,9 @@ class Probe:
             recovering=bool(result.get("recovery")),
             postgresql_version=result["postgresql_version"],
             postgresql_programs=frozenset(result["postgresql_programs"]),
+            versions=result["managed"].get("versions", {}),
+            candidates=result.get("candidates", {}),
+            source_error=result.get("source_error", ""),
             unreached=tuple(Unreached(**item) for item in result["unreached"]),
         )
 
@@ -285,20 +292,17 @@ class Inventory:
 
     def platform(self, host: Host) -> Mapping[str, Any] | None:
         """Return what the host's release has, or None if the host was not probed or its release isn't known."""
-        if host.probe is None or host.probe.os_id != "debian":
-            return None
-        return self.collection.platforms.get(host.probe.os_codename)
+        release = self.collection.platforms.get(host.probe.os_codename) if host.probe else None
+        return release if host.probe and release and release["os"] == host.probe.os_id else None
 
     def postgresql_version(self, host: Host) -> str:
-        """Return the major version of PostgreSQL that the cluster has there; empty where the host's release isn't known.
-
-        As the variable `cluster_platform` finds it: what the inventory says, else what the host has noted, else the release's own.
-        """
+        """Return the major version of PostgreSQL on a host, or nothing if its release is not known."""
         platform = self.platform(host)
         if host.probe is None or platform is None:
             return ""
-        declared = host.value("cluster_postgresql_version") or host.probe.postgresql_version
-        return str(declared or platform["postgresql"]["version"])
+        declared, recorded = str(host.value("cluster_postgresql_version") or ""), host.probe.postgresql_version
+        installed = recorded in host.probe.postgresql_programs
+        return postgresql_major(declared, recorded, str(platform["postgresql"]), installed=installed)
 
 
 # What the properties of a host read, for any rule.

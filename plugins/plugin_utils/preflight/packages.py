@@ -6,8 +6,12 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from .model import Host, Inventory, Problem, rule
+from ...module_utils.apt import versions
+from ...module_utils.refusal import Refusal
+from .. import package_source
+from .model import Host, Inventory, Problem, archives, rule
 
+_COMPONENTS = {"postgresql": "patroni", "etcd": "etcd", "balancer": "pgbouncer", "valkey": "valkey"}
 # What an operator can leave out, by the platform's list that the package is in.
 _OPTIONAL = {
     "offsite": "take backup_offsite out until the release has it",
@@ -15,6 +19,59 @@ _OPTIONAL = {
     "time": "set host_time_sync to false where something else keeps the clock",
     "firewall": "set host_internal_ports to open and host_firewall to false",
 }
+
+
+@rule("package_source", reads=("host_package_source",))
+def sources(inventory: Inventory) -> Iterator[Problem]:
+    """Reject a package source that is malformed, unreachable, or signed with another key."""
+    for host, probe in inventory.probed():
+        found, allowed = probe.source_error, "a source that the host can reach, signed with the declared key"
+        remedy = "correct its url, suite or key"
+        try:
+            package_source.content(host.value("host_package_source", "distribution"), probe.os_codename)
+        except Refusal as error:
+            found, allowed, remedy = error.problem, package_source.ALLOWED, error.remedy
+        if found:
+            yield Problem(
+                rule="package_source",
+                hosts=(host.name,),
+                subject="host_package_source",
+                found=found,
+                allowed=allowed,
+                remedy=remedy,
+            )
+
+
+@rule("package_version", reads=("pgbackrest_repositories",))
+def component_versions(inventory: Inventory) -> Iterator[Problem]:
+    """Reject components that are too old, and a new host whose pgBackRest could not connect to the others."""
+    installed = {
+        probe.versions.get("pgbackrest", "") for host, probe in inventory.probed() if archives(inventory, host)
+    } - {""}
+    for host, probe in inventory.probed():
+        used = {_COMPONENTS.get(group) for group in host.groups} | {"pgbackrest" if archives(inventory, host) else None}
+        known = {**versions.of_components(probe.candidates), **probe.versions}
+        found, major = {name: one for name, one in known.items() if name in used}, inventory.postgresql_version(host)
+        problems = {
+            name: (
+                f"{first} or later" + ("" if first == versions.OLDEST[name] else f", for PostgreSQL {major}"),
+                "set host_package_source to a source with a newer version; update.yml updates installed packages",
+            )
+            for name, first in versions.too_old(found, major).items()
+        }
+        if installed and "pgbackrest" in found and found["pgbackrest"] not in installed:
+            remedy = "use the same package source on all hosts, and run update.yml before you add this one"
+            problems["pgbackrest"] = (f"{' or '.join(sorted(installed))}, as on the other hosts", remedy)
+        for name, (allowed, remedy) in problems.items():
+            subject = f"package {versions.PACKAGES[name]}"
+            yield Problem(
+                rule="package_version",
+                hosts=(host.name,),
+                subject=subject,
+                found=found[name],
+                allowed=allowed,
+                remedy=remedy,
+            )
 
 
 @rule("package_unavailable", reads=("host_packages_extra",))
@@ -41,6 +98,9 @@ def packages(inventory: Inventory) -> Iterator[Problem]:
 def _remedy(inventory: Inventory, host: Host, package: str, reason: str) -> str:
     if reason:
         return "look at the host with apt-get update and apt-get --simulate install, and repair its package sources"
+    if host.probe and re.fullmatch(r"postgresql-[^-]+", package):
+        offered = [one for one in versions.POSTGRESQL_MAJORS if f"postgresql-{one}" in host.probe.candidates]
+        return f"set host_package_source to a source that has it; the current sources have PostgreSQL {', '.join(offered) or 'in no version'}"
     lists = (inventory.platform(host) or {}).get("packages", {})
     names = [name for name, listed in lists.items() if package in listed]
     if not names and package in (host.value("host_packages_extra") or []):

@@ -68,9 +68,9 @@ argument_specs:
             choices: [dotnet, go, java, node, perl, php, python, ruby]
       cluster_postgresql_version:
         description:
-          - Major version of PostgreSQL that this cluster has, such as V(17).
-          - Empty means the version that the cluster was set up with, for a new cluster that of the hosts' release.
-          - The preflight refuses hosts that have another version, so that a data directory never meets a foreign one.
+          - The major version of PostgreSQL, from V(15) to V(19). The distribution or C(host_package_source) must have it.
+          - If it is empty, a new cluster gets the default of the hosts' release, and an existing one keeps its version.
+          - To change the version of an existing cluster, set it and run C(upgrade_postgresql.yml). C(site.yml) rejects the change.
         type: str
         default: ""
       cluster_hosts_down:

@@ -5,31 +5,26 @@ cluster_unresolved: "{{ cluster_plan.platform is not defined or __options is not
 # For inventories, as in patroni_data_dir.
 cluster_platform: "{{ cluster_plan.platform }}"
 
-# The versions in each Debian release, and its packages where they differ from cluster_packages.
+# The supported releases, each with its default PostgreSQL version, and its packages where they differ from cluster_packages.
+# Features follow from the versions that a host has or can install. `versions` is assumed where no host is asked, as in kubernetes.yml.
 cluster_platforms:
   bookworm:
-    postgresql: {version: 15}
-    patroni: {version: "3.0", quorum: false}
-    etcd: {version: "3.4"}
-    pgbouncer: {version: "1.18"}
-    pgbackrest: {version: "2.45", block: false, prefer_standby: false}
-    valkey: {version: "8.0", backports: true}
+    os: debian
+    postgresql: 15
+    versions: {patroni: "3.0", etcd: "3.4", pgbouncer: "1.18", pgbackrest: "2.45", valkey: "8.0"}
+    backports: true
     packages:
       monitoring: [prometheus, prometheus-alertmanager]
   trixie:
-    postgresql: {version: 17}
-    patroni: {version: "4.0", quorum: true}
-    etcd: {version: "3.5"}
-    pgbouncer: {version: "1.24"}
-    pgbackrest: {version: "2.55", block: true, prefer_standby: true}
-    valkey: {version: "8.1", backports: false}
+    os: debian
+    postgresql: 17
+    versions: {patroni: "4.0", etcd: "3.5", pgbouncer: "1.24", pgbackrest: "2.55", valkey: "8.1"}
   forky:
-    postgresql: {version: 18}
-    patroni: {version: "4.1", quorum: true}
-    etcd: {version: "3.5"}
-    pgbouncer: {version: "1.26"}
-    pgbackrest: {version: "2.60", block: true, prefer_standby: true}
-    valkey: {version: "9.1", backports: false}
+    os: debian
+    postgresql: 18
+    versions: {patroni: "4.1", etcd: "3.5", pgbouncer: "1.26", pgbackrest: "2.60", valkey: "9.1"}
+  noble: {os: ubuntu, postgresql: 16, untested: true}
+  resolute: {os: ubuntu, postgresql: 18, untested: true}
 
 # The packages of each inventory group and optional feature. VERSION is the cluster's PostgreSQL major version.
 cluster_packages:

@@ -1,6 +1,8 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
 # Packages. Those of the host's groups stand in the platform table of the role cluster.
+host_package_source: distribution
+host_allow_untested_os: false
 host_packages_extra: []
 host_valkey_suite: ""
 host_hold_restarts: true

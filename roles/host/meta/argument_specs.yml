@@ -9,6 +9,19 @@ argument_specs:
     author: The holdfast.persistence authors (@holdfast)
     version_added: 0.1.0
     options:
+      host_package_source:
+        type: raw
+        default: distribution
+        version_added: 0.3.0
+        description:
+          - Where packages come from. V(distribution) uses the host's own sources, and V(pgdg) adds the PostgreSQL project's, which is untested.
+          - A mapping adds your own apt source. It has C(url), C(key) (the ASCII-armored public key that signs it), and optionally C(suite)
+            (by default the host's codename) and C(components) (by default C([main])).
+      host_allow_untested_os:
+        type: bool
+        default: false
+        version_added: 0.3.0
+        description: Whether the preflight accepts Ubuntu 24.04 and 26.04, on which the collection has not been tested.
       host_packages_extra:
         type: list
         elements: str

@@ -5,6 +5,15 @@
   ansible.builtin.include_tasks: connection.yml
   when: cluster_plan.host.firewall
 
+- name: Add or remove host_package_source
+  holdfast.persistence._service:
+    files:
+      - path: /etc/apt/sources.list.d/holdfast.sources
+        content: "{{ cluster_plan.host.package_source }}"
+        only_if: "{{ cluster_plan.host.package_source | length > 0 }}"
+    absent_paths: "{{ [] if cluster_plan.host.package_source else ['/etc/apt/sources.list.d/holdfast.sources'] }}"
+  when: cluster_plan.host.package_source_changed
+
 - name: Add the source of Valkey's packages
   ansible.builtin.import_tasks: sources.yml
 

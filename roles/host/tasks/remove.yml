@@ -16,6 +16,7 @@
       - /etc/tmpfiles.d/holdfast-hugepages.conf
       - /etc/postgresql-common/createcluster.d/holdfast.conf
       - /etc/apt/sources.list.d/holdfast-backports.sources
+      - /etc/apt/sources.list.d/holdfast.sources
       - /etc/apt/preferences.d/holdfast-backports
       - /run/holdfast
       - /run/holdfast-bytecode

@@ -3,7 +3,7 @@
 # __patroni_version: the major version. Nothing reads the file until the running version has stopped.
 - name: coming | Resolve the inventory for another version of PostgreSQL
   holdfast.persistence._resolve:
-    variables: {cluster_postgresql_version: "{{ __patroni_version | string }}"}
+    variables: {__postgresql_version: "{{ __patroni_version | string }}"}
   register: __patroni_resolved
 
 - name: coming | Write Patroni's configuration for another version of PostgreSQL

@@ -3,7 +3,7 @@
 - name: validate | Warn where quorum commit is missing
   ansible.builtin.debug:
     msg: >-
-      WARNING: Patroni {{ cluster_plan.platform.patroni.version }} of Debian {{ cluster_plan.release }} has no quorum commit;
+      WARNING: Patroni {{ cluster_plan.platform.patroni.version }} has no quorum commit;
       so `synchronous` is used for patroni_synchronous_mode. That is as safe, but a commit waits for one fixed replica, not for the fastest.
   run_once: true
   when: cluster_plan.patroni.synchronous_mode == 'quorum' and not cluster_plan.platform.patroni.quorum

@@ -5,10 +5,10 @@ from __future__ import annotations
 
 from ansible_collections.holdfast.persistence.plugins.module_utils.apt.availability import (
     Unavailable,
+    candidates,
     complaint,
     conflicts,
     evaluate,
-    without_candidate,
 )
 from hypothesis import given
 from hypothesis import strategies as st
@@ -37,13 +37,13 @@ E: Unable to correct problems, you have held broken packages.
 
 
 def test_a_package_without_a_version_and_one_that_nobody_knows_have_no_candidate() -> None:
-    assert without_candidate(["zstd", "keepalived", "rclone"], POLICY) == ["keepalived", "rclone"]
+    assert candidates(POLICY) == {"zstd": "1.5.7+dfsg-3"}
 
 
-@given(NAMES, NAMES)
-def test_what_has_a_version_is_never_refused_and_everything_else_always(known: list[str], unknown: list[str]) -> None:
+@given(NAMES)
+def test_every_candidate_is_found(known: list[str]) -> None:
     policy = "".join(f"{name}:\n  Installed: (none)\n  Candidate: 1.0-1\n" for name in known)
-    assert without_candidate([*known, *unknown], policy) == [name for name in unknown if name not in known]
+    assert candidates(policy) == dict.fromkeys(known, "1.0-1")
 
 
 def test_why_apt_refuses_an_installation() -> None:

@@ -69,7 +69,7 @@ def test_a_backup_host_needs_the_servers_of_the_engines_that_there_are(wanted) -
 def test_a_cluster_keeps_its_postgresql_when_its_hosts_go_to_the_next_release(wanted, host) -> None:
     assert "postgresql-15" in wanted(host, "trixie", noted="15")["packages"]
     assert "postgresql-17" not in wanted(host, "trixie", noted="15")["packages"]
-    # What the inventory says counts more.
+    # The record does not bind a host that has no PostgreSQL yet.
     assert "postgresql-17" in wanted(host, "trixie", noted="15", cluster_postgresql_version=17)["packages"]
 
 
@@ -88,3 +88,40 @@ def test_what_cannot_be_evaluated_is_left_to_preflight(wanted) -> None:
 
 def test_a_release_without_a_platform_is_not_asked(wanted) -> None:
     assert wanted("node1", "sid") == {}
+
+
+def test_a_changed_source_is_checked_even_if_nothing_is_missing(wanted) -> None:
+    complete = probe(packages=wanted("node1")["packages"])
+    assert wanted("node1", cluster_probe=complete) == {}
+    assert "Suites: trixie-pgdg" in wanted("node1", cluster_probe=complete, host_package_source="pgdg")["source"]
+
+
+@pytest.mark.parametrize(
+    ("source", "expected"),
+    [
+        ("pgdb", "not a known source"),
+        ({"uri": "https://apt.example.net"}, "unknown keys uri"),
+        ({"url": "https://user:secret@apt.example.net"}, "no valid url"),
+        ({"url": "https://apt.example.net", "key": "key.asc"}, "no valid key"),
+    ],
+)
+def test_malformed_source(sample, source, expected) -> None:
+    problem = sample.variables(host_package_source=source).only("package_source")
+    assert expected in problem.found
+    assert "secret" not in str(problem)
+
+
+def test_postgresql_19_needs_a_newer_pgbackrest(sample) -> None:
+    sample = sample.variables(cluster_postgresql_version=19, pgbackrest_repositories=[{"name": "local"}])
+    problem = sample.probe(candidates={"pgbackrest": "2.55.1-1"}).only("package_version")
+    assert (problem.found, problem.allowed) == ("2.55", "2.59 or later, for PostgreSQL 19")
+    newer = sample.probe(candidates={"pgbackrest": "2.60.0-1.pgdg13+1"})
+    assert "package_version" not in newer.rules()
+    assert newer.probe("node1", "node2", versions={"pgbackrest": "2.59"}).only("package_version").hosts == ("node3",)
+
+
+def test_ubuntu_needs_the_opt_in_and_a_supported_valkey(sample) -> None:
+    ubuntu = sample.probe(os_id="ubuntu", os_codename="noble")
+    assert ubuntu.rules() == ["os_release"]
+    assert ubuntu.variables(host_allow_untested_os=True).only("os_release").warning
+    assert ubuntu.probe(candidates={"valkey-server": "7.2.5"}).only("package_version").allowed == "8.0 or later"

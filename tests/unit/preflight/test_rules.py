@@ -391,7 +391,7 @@ class TestMachines:
         "release",
         [
             {"os_codename": "bullseye", "os_name": "Debian GNU/Linux 11 (bullseye)"},
-            {"os_id": "ubuntu", "os_codename": "noble", "os_name": "Ubuntu 24.04"},
+            {"os_id": "ubuntu", "os_codename": "jammy", "os_name": "Ubuntu 22.04"},
         ],
     )
     def test_an_unsupported_release(self, sample, release):
@@ -399,9 +399,9 @@ class TestMachines:
         assert problem.found == release["os_name"]
         assert "Debian trixie" in problem.allowed
 
-    def test_a_postgresql_that_the_release_does_not_have(self, sample):
-        problem = sample.variables(cluster_postgresql_version=18).only("postgresql_version")
-        assert (problem.found, problem.allowed[:2]) == ("18", "17")
+    def test_an_unsupported_postgresql(self, sample):
+        problem = sample.variables(cluster_postgresql_version=14).only("postgresql_version")
+        assert (problem.found, problem.allowed[:2]) == ("14", "15")
         assert sample.variables(cluster_postgresql_version="17").rules() == []
 
     def test_two_postgresql_versions_in_one_cluster(self, sample):
@@ -411,12 +411,9 @@ class TestMachines:
     def test_a_cluster_keeps_its_postgresql_on_the_next_release(self, sample):
         noted = sample.probe(postgresql_version="15", postgresql_programs=frozenset({"15"}))
         assert noted.rules() == []
-        # A fresh machine of that release can't get the version before.
-        fresh = noted.probe("node3", postgresql_programs=frozenset()).variables(
-            "node3", cluster_postgresql_version="15"
-        )
-        assert fresh.only("postgresql_version").hosts == ("node3",)
-        assert "upgrade_postgresql.yml" in fresh.only("postgresql_version").remedy
+        changed = noted.variables(cluster_postgresql_version=17)
+        assert changed.rules() == ["postgresql_version"]
+        assert "upgrade_postgresql.yml" in changed.only("postgresql_version").remedy
 
     def test_a_release_upgrade_that_was_interrupted(self, sample):
         noted = sample.probe(postgresql_version="15", postgresql_programs=frozenset({"15"}))
