@@ -10,6 +10,7 @@ action_groups:
     - etcd_space
   patroni:
     - _patroni_data_directory
+    - _patroni_slots
     - _patroni_standby
     - patroni_cluster_info
     - patroni_config
@@ -66,6 +67,7 @@ plugin_routing:
     patroni_config: *short
     _patroni_data_directory: *short
     patroni_member: *short
+    _patroni_slots: *short
     _patroni_standby: *short
     patroni_switchover: *short
     pgbackrest_stanza: *short

@@ -105,6 +105,7 @@
             other_zone: "{{ __options.switchover_other_zone }}"
             zones: "{{ cluster_plan.patroni.zones }}"
             candidate: "{{ __switchover.leader }}"
+            port: "{{ cluster_plan.ports.postgresql }}"
             pools:
               hosts: "{{ dict(__switchover.balancers | zip(__switchover.balancers | map('extract', cluster_plan.addresses))) }}"
               port: "{{ cluster_plan.ports.pgbouncer }}"

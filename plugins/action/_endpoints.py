@@ -15,9 +15,9 @@ from ansible.errors import AnsibleActionFail, AnsibleError
 from ..module_utils.refusal import Refusal
 from ..modules._endpoints import ARGUMENTS
 from ..plugin_utils.applications import settings
-from ..plugin_utils.applications.access import Actors, Application, Postgresql, Valkey, pools
+from ..plugin_utils.applications.access import Actors, Application, Postgresql, Stream, Valkey, pools
 from ..plugin_utils.applications.model import EVENT_STORES, GROUP, JOURNALS, entries
-from ..plugin_utils.applications.stores import daemon_pool
+from ..plugin_utils.applications.stores import captured, daemon_pool, slot_name
 from ..plugin_utils.model import reveal, variables
 from ..plugin_utils.remote import RemoteAction
 from ..plugin_utils.tls.store import read_if_there, write_whole
@@ -91,6 +91,11 @@ class Tier:
     def applications(self, arguments):
         """Return the wished applications. Raises Refusal for a name that is none."""
         found = {str(entry["name"]): entry for entry in entries(self._host["cluster_applications"])}
+        # A consumer has its own directory, because its user can read the changes of the whole database.
+        for store in captured(self._host.variables):
+            name, port = f"{store['name']}_cdc", self._host.ports["haproxy_read_write"]
+            stream = Stream(slot_name(store), f"{store['name']}_events", store["schema"], port)
+            found[name] = {"name": name, "databases": [store["database"]], "stream": stream}
         if not found:
             raise Refusal("applications is empty: there is nothing to write", "Declare them as docs/endpoints.md says")
         for name in arguments["names"]:
@@ -112,6 +117,7 @@ class Tier:
             postgresql=self._postgresql(entry) if entry.get("databases") else None,
             valkey=self._valkey(name) if entry.get("valkey") else None,
             actors=self._actors(name),
+            stream=entry.get("stream"),
         )
 
     def _postgresql(self, entry):

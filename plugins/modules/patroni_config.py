@@ -29,6 +29,7 @@ options:
     description:
       - Whether O(config) is complete, so that every key it does not have is removed.
       - C(pause) and C(standby_cluster) are only removed by an explicit null, as that would start failovers or promote the cluster.
+      - A logical slot is also only removed by an explicit null. Until then, C(wal_level) stays V(logical).
       - While a copy follows that C(upgrade_postgresql.yml) makes, its entry in C(ignore_slots) and its C(wal_level) stay.
     type: bool
     default: false
@@ -111,7 +112,7 @@ from typing import Any
 from ansible.module_utils.basic import AnsibleModule
 
 from ..module_utils.patroni.cluster import parse_cluster
-from ..module_utils.patroni.config import apply_patch, check, patch_for, with_copy
+from ..module_utils.patroni.config import apply_patch, check, patch_for, with_copy, with_logical_slots
 from ..module_utils.patroni.connection import argument_spec, client_of
 from ..module_utils.patroni.rest import PatroniError
 from ..module_utils.postgresql.reader import read_settings
@@ -136,7 +137,7 @@ def run(module: AnsibleModule) -> dict[str, object]:
     purge = module.params["purge"]
     client = client_of(module.params)
     before = client.get("/config")
-    desired = with_copy(before, module.params["config"])
+    desired = with_logical_slots(before, with_copy(before, module.params["config"]))
     patch = patch_for(before, desired, purge=purge)
     after = apply_patch(before, patch)
     check(desired, after)

@@ -165,13 +165,15 @@ from ansible.module_utils.basic import AnsibleModule
 
 from ..module_utils.patroni import waking
 from ..module_utils.patroni.cluster import Cluster, parse_cluster
+from ..module_utils.patroni.config import logical_slots
 from ..module_utils.patroni.connection import argument_spec, client_of
 from ..module_utils.patroni.rest import Client, PatroniError
 from ..module_utils.patroni.switchover import DesiredState, Plan, may_pass, plan
 from ..module_utils.pgbouncer.hold import DEMOTION_SECONDS, leads
 from ..module_utils.pgbouncer.remote import OPTION, Pools, open_pools
-from ..module_utils.postgresql import lock_delay, reader
+from ..module_utils.postgresql import lock_delay, reader, slots
 from ..module_utils.postgresql.reader import find_driver
+from ..module_utils.postgresql.session import Session
 from ..module_utils.refusal import Refusal, Refusals
 
 POLL_SECONDS = 0.1
@@ -272,6 +274,34 @@ def prepare(socket_dir: str, port: int, leader: str) -> dict[str, Any]:
     return {"checkpoints": taken, "locks": locks}
 
 
+def require_slots(params: dict[str, Any], names: list[str], candidate: str) -> None:
+    """Wait until the candidate has logical slots, which Patroni copies again after a rewind. Raises Refusal."""
+    deadline = time.monotonic() + params["patience"]
+    try:
+        with contextlib.closing(reader.connect(params["socket_dir"], params["port"])) as connection:
+            primary = Session(connection, False, [])
+            while {"application_name": candidate} in primary.inspect(slots.REPLICAS_WITHOUT, names):
+                if time.monotonic() > deadline:
+                    raise Refusals((f"{candidate} lacks the logical slots {', '.join(names)}; see check.yml",))
+                # The replica reports its slots with its next status update.
+                time.sleep(AWAIT_SECONDS)
+    except find_driver().Error as error:
+        raise Refusal(f"Cannot read the primary's slots: {reader.one_line(error)}") from error
+
+
+def disconnect_consumers(params: dict[str, Any], names: list[str]) -> None:
+    """Disconnect consumers until the primary shuts down, which would wait for them to confirm all WAL. Their slots keep the rest."""
+    # The shutdown ends this connection. After any other error, the switchover only takes longer.
+    with (
+        contextlib.suppress(find_driver().Error),
+        reader.connect(params["socket_dir"], params["port"]).cursor() as cursor,
+    ):
+        while True:
+            cursor.execute(slots.DISCONNECT, (names,))
+            # A consumer may reconnect at any time.
+            time.sleep(POLL_SECONDS / 5)
+
+
 def takes_writes(client: Client) -> bool:
     """Return whether that member leads and its PostgreSQL is out of recovery."""
     try:
@@ -312,7 +342,10 @@ def switch_paused(module: AnsibleModule, client: Client, cluster: Cluster, chose
     # These load certificates and query Patroni, which clients should not have to wait for.
     candidate = cluster.member(chosen.candidate)
     new = client_of(module.params, candidate.api_url.removesuffix("/patroni") if candidate else "")
-    waker = Waker(module, cluster, chosen, waking.call_of(client.get("/config")))
+    config = client.get("/config")
+    waker = Waker(module, cluster, chosen, waking.call_of(config))
+    if names := list(logical_slots(config)):
+        threading.Thread(target=disconnect_consumers, args=(module.params, names), daemon=True).start()
     pools = pools_of(module.params)
     if pools is None:
         return switch(client, new, chosen, waker, module.params["wait"])
@@ -381,6 +414,8 @@ def run(module: AnsibleModule) -> dict[str, Any]:
     if not chosen.changes:
         return result
     if module.params["prepare"]:
+        if names := list(logical_slots(client.get("/config"))):
+            require_slots(module.params, names, chosen.candidate)
         if not module.check_mode:
             result |= prepare(module.params["socket_dir"], module.params["port"], chosen.leader)
         return result

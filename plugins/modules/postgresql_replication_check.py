@@ -67,6 +67,11 @@ options:
     type: bool
     default: false
     version_added: 0.2.0
+  logical_slots:
+    description: The logical slots that every promotable member must have. If this is set, other logical slots are reported too.
+    type: list
+    elements: str
+    version_added: 0.3.0
   login_db:
     description: Database to connect to.
     type: str

@@ -3,7 +3,6 @@
 
 from __future__ import annotations
 
-import json
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -14,7 +13,7 @@ import pytest
 from harness import INVENTORIES
 from harness.lab import Lab, eventually
 from harness.playbook import Run
-from harness.workload import refused
+from harness.workload import findings, refused
 
 OWNER = {"name": "orderuser"}
 PASSWORD = "a-long-password-of-a-guest"
@@ -27,13 +26,6 @@ def declare(lab: Lab, **variables: Any) -> Run:
 
 def replicas(lab: Lab) -> list[str]:
     return sorted(set(lab.hosts) - {lab.leader()})
-
-
-def findings(lab: Lab, rule: str) -> dict[str, str]:
-    """Return what check.yml has found for a rule, by place."""
-    text = lab.play("check", check_format="json", check_fail_on="none").stdout
-    report, _end = json.JSONDecoder().raw_decode(text[text.index("{") :])
-    return {one["where"]: one["found"] for one in report["findings"] if one["rule"] == rule}
 
 
 def routed(lab: Lab, port: int) -> set[str]:

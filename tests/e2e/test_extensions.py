@@ -25,14 +25,6 @@ def intact(lab: Lab, names: Collection[str] = tuple(CASES)) -> dict[str, str]:
     return verify(lambda sql: lab.sql(sql, "orderdb"), names)
 
 
-def fail_over(lab: Lab) -> None:
-    former = lab.leader()
-    lab.hosts[former].check_output("kill -KILL $(head -1 /var/lib/postgresql/*/lab/postmaster.pid)")
-    others = [name for name in lab.hosts if name != former]
-    assert eventually(lambda: [one for one in others if lab.sql("SELECT pg_is_in_recovery()", host=one) == "f"], bool)
-    lab.wait_for_replicas()
-
-
 def drill(lab: Lab, names: Collection[str]) -> None:
     probes = [{"database": "orderdb", "query": f"SET enable_seqscan = off; {CASES[name].probe}"} for name in names]
     backups.pgbackrest(lab, "check")
@@ -48,7 +40,7 @@ def assert_job_runs(lab: Lab) -> None:
 def test_pgvector_survives_a_failover_and_a_drill(lab: Lab, tmp_path: Path) -> None:
     declare(lab, ["vector"], tmp_path / "lab.json").play("site", "--tags=host,patroni")
     lab.sql(CASES["vector"].fill, "orderdb")
-    fail_over(lab)
+    workload.fail_over(lab)
     intact(lab, ["vector"])
     drill(lab, ["vector"])
 
@@ -65,7 +57,7 @@ def test_every_extension_survives_every_operation(lab: Lab, tmp_path: Path) -> N
     workload.refused(undeclared, "timescaledb would no longer be preloaded", "site", "--tags=patroni")
     record("install", intact(lab))
 
-    fail_over(lab)
+    workload.fail_over(lab)
     assert_job_runs(lab)
     record("failover", intact(lab))
 

@@ -22,9 +22,10 @@ def assert_bad_input_is_rejected(lab: Lab, wrong_source: dict[str, str]) -> None
         expect="failure",
         cluster_postgresql_version="19",
         patroni_databases=[{"name": "orderdb", "extensions": ["vectr"]}],
+        patroni_logical_slots=[{"name": "orders", "database": "other"}],
     )
     assert done.changes == {}
-    for text in ("have PostgreSQL 15, 17", "2.59 or later", "write vector"):
+    for text in ("have PostgreSQL 15, 17", "2.59 or later", "write vector", "undeclared database other"):
         assert text in done.failures, done.failures
     workload.refused(lab, "signed with the declared key", "site", host_package_source=wrong_source)
 

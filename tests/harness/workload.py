@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import json
 import re
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -12,7 +13,7 @@ import psycopg
 import valkey_load
 
 from harness import TLS
-from harness.lab import Lab
+from harness.lab import Lab, eventually
 from harness.ledger import Ledger
 from harness.pgbench import Pgbench
 
@@ -96,6 +97,22 @@ def unchanged(lab: Lab) -> None:
 def check(lab: Lab, severity: str = "warning") -> None:
     """Assert that check.yml has no finding of this severity or higher."""
     lab.play("check", check_fail_on=severity)
+
+
+def findings(lab: Lab, rule: str) -> dict[str, str]:
+    """Return what check.yml has found for a rule, by place."""
+    text = lab.play("check", check_format="json", check_fail_on="none").stdout
+    report, _end = json.JSONDecoder().raw_decode(text[text.index("{") :])
+    return {one["where"]: one["found"] for one in report["findings"] if one["rule"] == rule}
+
+
+def fail_over(lab: Lab) -> None:
+    """Kill the primary, and wait until it has rejoined as a replica."""
+    former = lab.leader()
+    lab.hosts[former].check_output("kill -KILL $(head -1 /var/lib/postgresql/*/lab/postmaster.pid)")
+    others = [name for name in lab.hosts if name != former]
+    assert eventually(lambda: [one for one in others if lab.sql("SELECT pg_is_in_recovery()", host=one) == "f"], bool)
+    lab.wait_for_replicas()
 
 
 def authorities(lab: Lab) -> list[str]:

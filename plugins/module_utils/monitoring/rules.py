@@ -14,7 +14,14 @@ from ..postgresql.replication import REMEDIES
 RULES: dict[str, frozenset[str]] = {
     "host": frozenset({"service_runs", "restarts_held", "certificate_lasts", "firewall_loaded"}),
     "member": frozenset(
-        {"collation_version", "replica_identity", "setting_drift", "undeclared_logins", "unlogged_tables"}
+        {
+            "collation_version",
+            "replica_identity",
+            "setting_drift",
+            "slot_recreated",
+            "undeclared_logins",
+            "unlogged_tables",
+        }
     ),
     "balancer": frozenset(
         {

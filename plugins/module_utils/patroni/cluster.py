@@ -59,6 +59,12 @@ class Member:
         return self.role in SYNCHRONOUS_ROLES
 
     @property
+    def is_promotable(self) -> bool:
+        """Whether its tags allow a failover to it."""
+        excluded = str(self.tags.get("nofailover")).lower() in ("true", "yes", "on", "1")
+        return not excluded and str(self.tags.get("failover_priority")) != "0"
+
+    @property
     def is_reporting(self) -> bool:
         """Whether it is never promoted, counted for a commit, or routed to."""
         return all(self.tags.get(tag) for tag in REPORTING_TAGS)

@@ -107,6 +107,22 @@ def with_copy(current: Mapping[str, Any], desired: Mapping[str, Any]) -> Mapping
     return {**desired, "ignore_slots": [*others, COPY_SLOTS], "postgresql": {**postgresql, "parameters": parameters}}
 
 
+def logical_slots(config: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the permanent logical slots of a configuration, by name."""
+    slots = config.get("slots") or {}
+    return {name: slot for name, slot in slots.items() if isinstance(slot, Mapping) and slot.get("plugin")}
+
+
+def with_logical_slots(current: Mapping[str, Any], desired: Mapping[str, Any]) -> Mapping[str, Any]:
+    """Return a desired state that keeps each logical slot unless it is null, and the wal_level that PostgreSQL needs to start with it."""
+    if desired.get("slots", {}) is None or not logical_slots(current):
+        return desired
+    slots = {**logical_slots(current), **desired.get("slots", {})}
+    postgresql = desired.get("postgresql") or {}
+    parameters = {**(postgresql.get("parameters") or {}), "wal_level": "logical"}
+    return {**desired, "slots": slots, "postgresql": {**postgresql, "parameters": parameters}}
+
+
 def patch_for(current: Mapping[str, Any], desired: Mapping[str, Any], *, purge: bool = False) -> dict[str, Any]:
     """Return the smallest body of PATCH /config that leads from current to wish; empty if all is as wished.
 

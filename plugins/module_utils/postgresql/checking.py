@@ -48,6 +48,7 @@ def argument_spec():
         "login_user": {"type": "str", "default": "postgres"},
         "login_password": {"type": "str", "no_log": True},
         "rewinds": {"type": "bool", "default": False},
+        "logical_slots": {"type": "list", "elements": "str"},
         "login_db": {"type": "str", "default": "postgres"},
         "ssl_mode": {"type": "str", "choices": ssl_modes, "default": "verify-full"},
         "ca_cert": {"type": "path"},
@@ -72,7 +73,7 @@ def run(params, driver):
     patroni, findings = read_patroni(params)
     servers = read_twice(targets_of(params, patroni), access_of(params), driver, params["settle"])
     members = tuple(member["name"] for member in params["members"])
-    declared = Declared(members, params["synchronous_mode"], params["rewinds"])
+    declared = Declared(members, params["synchronous_mode"], params["rewinds"], params.get("logical_slots"))
     findings += check(servers, patroni, declared, limits)
     primaries = [server.name for server in servers if server.is_primary]
     primary = find_primary(servers, patroni)

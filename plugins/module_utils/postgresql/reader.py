@@ -54,8 +54,8 @@ SELECT json_build_object(
       'replay_lag_seconds', extract(epoch FROM replay_lag)::float8) ORDER BY application_name), '[]')
     FROM pg_stat_replication),
   'slots', (SELECT coalesce(json_agg(json_build_object(
-      'name', slot_name, 'kind', slot_type, 'active', active, 'restart_lsn', restart_lsn, 'wal_status', wal_status)
-      ORDER BY slot_name), '[]')
+      'name', slot_name, 'kind', slot_type, 'active', active, 'restart_lsn', restart_lsn, 'wal_status', wal_status,
+      'confirmed_lsn', confirmed_flush_lsn) ORDER BY slot_name), '[]')
     FROM pg_replication_slots WHERE NOT temporary),
   'archiver', (SELECT json_build_object(
       'enabled', current_setting('archive_mode') <> 'off', 'failed', failed_count,

@@ -6,7 +6,7 @@ Source: PostgreSQL's manual, "Preventing Transaction ID Wraparound Failures", be
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any
 
@@ -37,11 +37,13 @@ class Declared:
     """What the inventory says: names of members (none: not declared), synchronous mode (None: whatever Patroni has).
 
     rewinds: whether the user who asked is the one of pg_rewind, so that his rights count.
+    logical_slots: the slots that must survive a failover; None if they are not declared.
     """
 
     members: tuple[str, ...] = ()
     synchronous_mode: str | None = None
     rewinds: bool = False
+    logical_slots: Collection[str] | None = None
 
 
 REMEDIES = {
@@ -67,6 +69,9 @@ REMEDIES = {
     "slot_usable": "Rebuild its consumer: patronictl reinit for a member; else drop and make the slot again.",
     "slot_active": "Bring its consumer back, or drop the slot: it keeps WAL until the disk is full.",
     "slot_retained_wal": "Bring its consumer up to date or drop the slot; max_slot_wal_keep_size bounds it.",
+    "slot_lag": "Check that its consumer keeps up and confirms its position.",
+    "slot_missing": "Run site.yml, and read Patroni's log there. A failover to this member would lose the consumer's position.",
+    "slot_undeclared": "Add it to patroni_logical_slots so that it survives a failover, or with `state: absent` to drop it.",
     "archiving_off": "Configure backups: without archived WAL no restore to a point in time is possible.",
     "archiving": "Run archive_command by hand and read PostgreSQL's log: WAL piles up until the disk is full.",
     "archive_override": "Run ALTER SYSTEM RESET for it on that member and reload: as the primary, it would not archive to the repository.",
@@ -101,6 +106,7 @@ def check(
         findings += _synchronous(primary, patroni, declared)
         findings += _rewind_rights(primary, declared)
         findings += _slots(primary, limits)
+        findings += _logical_slots(primary, servers, patroni, declared.logical_slots)
         findings += _archiver(primary, limits)
         findings += _ages(primary, limits)
     for server in servers:
@@ -336,6 +342,34 @@ def _slots(primary: Server, limits: Limits) -> Iterator[Finding]:
             yield _broken("slot_active", "warning", where, f"a {slot.kind} slot that nobody uses", "active")
         retained = None if slot.restart_lsn is None else max(0, primary.lsn - slot.restart_lsn)
         yield from _over("slot_retained_wal", where, retained, limits.retained_wal_bytes, "bytes of WAL kept for it")
+        # A consumer confirms only every few seconds, so it gets the higher of the replicas' two limits.
+        if slot.confirmed_lsn is not None and (lag := primary.lsn - slot.confirmed_lsn) >= limits.lag_bytes[1]:
+            yield _broken("slot_lag", "warning", where, f"{lag:,} bytes unconfirmed", f"under {limits.lag_bytes[1]:,}")
+
+
+def _logical_slots(
+    primary: Server, servers: list[Server], patroni: PatroniView | None, names: Collection[str] | None
+) -> Iterator[Finding]:
+    if names is None or not primary.is_primary:
+        return
+    for slot in primary.slots:
+        # A logical upgrade and the initial copy of a subscription use such slots for a while.
+        if slot.kind == "logical" and slot.name not in names and not slot.name.startswith(("holdfast_upgrade", "pg_")):
+            yield _broken(
+                "slot_undeclared",
+                "warning",
+                f"{primary.name}, slot {slot.name}",
+                "not in the inventory",
+                "declared slots",
+            )
+    excluded = {member.name for member in patroni.cluster.members if not member.is_promotable} if patroni else set()
+    for server in (one for one in servers if one.error is None and one.name not in excluded):
+        # slot_usable reports an invalidated slot on the primary.
+        present = {slot.name for slot in server.slots if server is primary or slot.wal_status != "lost"}
+        for name in sorted(set(names) - present):
+            yield _broken(
+                "slot_missing", "warning", f"{server.name}, slot {name}", "missing or invalidated", "a valid slot"
+            )
 
 
 def _archiver(primary: Server, limits: Limits) -> Iterator[Finding]:

@@ -39,6 +39,7 @@ class Slot:
     active: bool
     restart_lsn: int | None
     wal_status: str | None
+    confirmed_lsn: int | None = None
 
 
 @dataclass(frozen=True)
@@ -197,7 +198,7 @@ def _sender(row: Mapping[str, Any]) -> WalSender:
 
 
 def _slot(row: Mapping[str, Any]) -> Slot:
-    return Slot(**{**row, "restart_lsn": parse_lsn(row["restart_lsn"])})
+    return Slot(**{**row, **{name: parse_lsn(row.get(name)) for name in ("restart_lsn", "confirmed_lsn")}})
 
 
 def patroni_from_rest(cluster: Any, config: Mapping[str, Any]) -> PatroniView:

@@ -10,6 +10,7 @@ from typing import Any
 
 from .. import own_users
 from ..findings import Finding
+from ..postgresql import slots
 from ..postgresql.access import NO_REPLICA_IDENTITY
 from ..postgresql.reader import find_driver, one_line
 from ..postgresql.session import DATABASES, LOGIN, Session, connect
@@ -21,6 +22,7 @@ ARGUMENTS: dict[str, Any] = {
     "name": {"type": "str", "required": True},
     "parameters": {"type": "dict", "default": {}},
     "users": {"type": "list", "elements": "str", "default": []},
+    "slots": {"type": "list", "elements": "str", "default": []},
     **LOGIN,
 }
 # `setting` is not always the configured value: on a Unix socket, for example, the TCP settings read 0.
@@ -60,6 +62,8 @@ def inspect(options: Mapping[str, Any]) -> list[Finding]:
         findings = list(drift(options["name"], options["parameters"], session.inspect(SETTINGS)))
         if session.inspect("SELECT pg_is_in_recovery() AS replica")[0]["replica"]:
             return findings
+        if options["slots"]:
+            findings += slots.recreated(session, options["name"], options["slots"])
         logins = {row["rolname"] for row in session.inspect("SELECT rolname FROM pg_roles WHERE rolcanlogin")}
         databases = [row["datname"] for row in session.inspect(DATABASES)]
     if undeclared := sorted(logins - {*options["users"], *own_users.POSTGRESQL}):

@@ -45,6 +45,16 @@ class Actors:
 
 
 @dataclass(frozen=True)
+class Stream:
+    """What a consumer of changes reads. port is HAProxy's read-write port, which bypasses the pools."""
+
+    slot: str
+    publication: str
+    schema: str
+    port: int
+
+
+@dataclass(frozen=True)
 class Application:
     """folder: where the files lie on the application's hosts."""
 
@@ -54,6 +64,7 @@ class Application:
     postgresql: Postgresql | None = None
     valkey: Valkey | None = None
     actors: Actors | None = None
+    stream: Stream | None = None
 
     def file(self, name: str) -> str:
         """Return where a file of the folder lies on the application's hosts."""

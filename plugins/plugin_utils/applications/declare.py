@@ -20,7 +20,7 @@ from .model import APPLICATIONS, LISTS, RETIRED, SOURCES, Clash, DesiredState, E
 # A name becomes a role of PostgreSQL, a user of Valkey, a common name and a folder.
 _NAME = re.compile(r"[A-Za-z0-9_][A-Za-z0-9_.-]{0,40}\Z")
 # Where an entry of the operator's own cannot say something else: the application would reach another database, or lose its session.
-_FIXED = {"pgbouncer_databases": ("database", "pool_mode", "target")}
+_FIXED = {"pgbouncer_databases": ("database", "pool_mode", "target"), "patroni_logical_slots": ("database", "plugin")}
 # Drivers of these languages read the private key in another form (docs/drivers.md).
 _FORMS = {"java": ["der", "pkcs12"]}
 
@@ -29,7 +29,7 @@ _FORMS = {"java": ["der", "pkcs12"]}
 class Declared:
     """What an inventory comes to.
 
-    lists: the five variables with everything in them; added: of RETIRED, as `VARIABLE NAME`, what nobody listed himself; names: all that
+    lists: the variables of LISTS with all their entries; added: of RETIRED, as `VARIABLE NAME`, what nobody listed himself; names: all that
     these variables have, in the same words; clashes: why it can't be done; absent: the users to remove, which lists leaves out.
     """
 
@@ -46,7 +46,7 @@ def declare(given: Mapping[str, Any]) -> Declared:
     Parameter: given, the variables of SOURCES and LISTS as an inventory has them. What is malformed is left as it is: the argument
     specifications say what is wrong with it.
     """
-    clashes = [*_names(given), *_strangers(given), *stores.clashes(given)]
+    clashes = [*_names(given), *_strangers(given)]
     lists: dict[str, list[Any]] = {}
     added: list[str] = []
     for name in LISTS:

@@ -12,7 +12,14 @@ EVENT_STORES = "patroni_event_stores"
 JOURNALS = "patroni_akka"
 SOURCES = (APPLICATIONS, EVENT_STORES, JOURNALS)
 # What they add to.
-LISTS = ("patroni_users", "patroni_databases", "pgbouncer_databases", "valkey_users", "tls_clients")
+LISTS = (
+    "patroni_users",
+    "patroni_databases",
+    "patroni_logical_slots",
+    "pgbouncer_databases",
+    "valkey_users",
+    "tls_clients",
+)
 
 # Of these, an application that is taken out again loses what it got. Databases stay.
 RETIRED = ("patroni_users", "valkey_users", "tls_clients")

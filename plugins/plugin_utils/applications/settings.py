@@ -8,12 +8,13 @@ What each driver takes was seen by running it (docs/drivers.md, `make e2e-full S
 from __future__ import annotations
 
 import json
+import re
 import shlex
 from collections.abc import Callable, Mapping
 from typing import Any
 from urllib.parse import quote, urlencode
 
-from .access import Application, Postgresql, Valkey, pools
+from .access import Application, Postgresql, Stream, Valkey, pools
 from .akka import hocon
 from .stores import DAEMON_CONNECTIONS
 
@@ -23,6 +24,7 @@ FILES = (
     "akka.conf",
     "application.properties",
     "appsettings.json",
+    "debezium.json",
     "environment",
     "persistence.mjs",
     "persistence.py",
@@ -49,7 +51,36 @@ def files(application: Application) -> dict[str, str]:
     if application.actors and application.postgresql:
         database = str(application.actors.journal["database"])
         found["akka.conf"] = hocon(application.actors, npgsql(application, application.postgresql, database))
+    if application.stream and application.postgresql:
+        found["debezium.json"] = _debezium(application, application.postgresql, application.stream)
     return {**found, **_LANGUAGES.get(application.language, _nothing)(application)}
+
+
+def _debezium(application: Application, postgresql: Postgresql, stream: Stream) -> str:
+    """Return the body of Kafka Connect's POST /connectors. Source: Debezium's manual, "PostgreSQL connector properties"."""
+    config = {
+        "connector.class": "io.debezium.connector.postgresql.PostgresConnector",
+        "topic.prefix": application.name,
+        "database.hostname": _bracketed(postgresql.hosts[0]),
+        "database.port": str(stream.port),
+        "database.dbname": postgresql.databases[0],
+        "database.user": postgresql.user,
+        "database.password": postgresql.password,
+        "database.sslmode": "verify-full",
+        "database.sslrootcert": application.file(CA),
+        "database.sslcert": application.file(CERTIFICATE),
+        "database.sslkey": application.file(KEY_DER),
+        "plugin.name": "pgoutput",
+        "slot.name": stream.slot,
+        "publication.name": stream.publication,
+        "publication.autocreate.mode": "disabled",
+        "schema.include.list": re.escape(stream.schema),
+        # The slot then also advances while only other tables change.
+        "heartbeat.interval.ms": "10000",
+        # Well within wal_sender_timeout.
+        "status.update.interval.ms": "5000",
+    }
+    return json.dumps({"name": application.name, "config": config}, indent=2) + "\n"
 
 
 def _nothing(_application: Application) -> dict[str, str]:

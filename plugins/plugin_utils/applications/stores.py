@@ -7,10 +7,11 @@ reads last_value of the sequence, which takes SELECT on it beside USAGE.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from .model import EVENT_STORES, JOURNALS, Clash, DesiredState, Entry, entries
+from .model import EVENT_STORES, JOURNALS, DesiredState, Entry, entries
 from .pool_names import SESSION_SUFFIX
 
 # Connections that a node with an async daemon of Marten takes: its lock, the high water mark, and projections.
@@ -81,6 +82,11 @@ def _store(store: Entry, who: str, schemas: Schemas, path: list[str]) -> Iterato
         first["publication"] = f"{name}_events"
         readers.append(f"{name}_cdc")
         yield DesiredState("patroni_users", {"name": f"{name}_cdc", "flags": ["LOGIN", "REPLICATION"]}, who)
+        yield DesiredState(
+            "patroni_logical_slots", {"name": slot_name(store), "database": database, "plugin": "pgoutput"}, who
+        )
+        # Debezium's driver reads the key in DER format.
+        yield DesiredState("tls_clients", {"name": f"{name}_cdc", "forms": ["der"]}, who)
     people = {"owner": owner, "read": readers, "write": writers, "load": [f"{name}_import"]}
     access = [{"schema": schema, **people, "tables": dict(tables)} for schema, tables in schemas.items()]
     access[0].update(first)
@@ -121,12 +127,11 @@ def daemon_pool(store: Entry) -> str:
     return f"{store.get('name')}{DAEMON_SUFFIX}" if store.get("daemons") else f"{store.get('database')}{SESSION_SUFFIX}"
 
 
-def clashes(given: Entry) -> Iterator[Clash]:
-    """Yield event stores that PostgreSQL's settings do not allow."""
-    level = (given.get("patroni_parameters") or {}).get("wal_level")
-    for store, who, _schemas in _stores(given):
-        if store.get("cdc") and level != "logical":
-            yield Clash(
-                f"cdc of {who}, and WAL without what logical replication needs",
-                "set wal_level: logical in patroni_parameters, and run update.yml, which restarts PostgreSQL",
-            )
+def captured(given: Entry) -> list[Entry]:
+    """Return the event stores and journals that have change data capture, each with its published schema."""
+    return [{**store, "schema": next(iter(schemas))} for store, _who, schemas in _stores(given) if store.get("cdc")]
+
+
+def slot_name(store: Entry) -> str:
+    """Return the name of a store's logical slot, which allows fewer characters than that of a user."""
+    return re.sub(r"\W", "_", f"{store.get('name')}_cdc".lower())

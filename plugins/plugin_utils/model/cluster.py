@@ -181,7 +181,7 @@ class Host:
     @cached_property
     def declared(self) -> Declared:
         """The users, databases, pools and client certificates, including those of applications. Raises Refusals."""
-        found = declare({name: self[name] for name in (*SOURCES, *LISTS, "patroni_parameters")})
+        found = declare({name: self[name] for name in (*SOURCES, *LISTS)})
         if found.clashes:
             raise Refusals([f"{clash.found}: {clash.remedy}" for clash in found.clashes])
         return found

@@ -18,7 +18,7 @@ def _failover_seconds(variables: Values, profile: str) -> int:
 
 
 def _databases(variables: Values) -> list[str]:
-    declared = declare({name: variables[name] for name in (*SOURCES, *LISTS, "patroni_parameters")})
+    declared = declare({name: variables[name] for name in (*SOURCES, *LISTS)})
     return [database["name"] for database in entries(declared.lists["patroni_databases"]) if "name" in database]
 
 

@@ -73,8 +73,18 @@ def replication_check(cluster: Cluster, host: Host) -> Plan:
         "login_user": "rewinder",
         "login_password": secrets.password("postgresql_rewind"),
         "rewinds": True,
+        "logical_slots": _slot_names(host),
         **host.client_tls("rewinder"),
     }
+
+
+def logical_slots(host: Host) -> list[Plan]:
+    """Return the declared slots with their defaults, including the absent ones."""
+    return [{"plugin": "pgoutput", "state": "present", **one} for one in host.declared.lists["patroni_logical_slots"]]
+
+
+def _slot_names(host: Host) -> list[str]:
+    return names(one for one in logical_slots(host) if one["state"] == "present")
 
 
 def declared_timing(host: Host) -> Plan:
@@ -143,6 +153,7 @@ def _configuration(cluster: Cluster, host: Host, facts: Facts) -> Plan:
     }
     return {
         "dynamic": dynamic,
+        "logical_slots": logical_slots(host),
         "packages": [*host["cluster_platform"]["packages"]["postgresql"], *extensions.packages(host)],
         # standby_cluster is set at bootstrap. After that only promote_cluster.yml and demote_cluster.yml add or remove it.
         "standby_dynamic": {**dynamic, "standby_cluster": standby} if host["patroni_standby_cluster"] else dynamic,
@@ -214,6 +225,8 @@ def _cluster_parameters(host: Host, workers: int = 0, without: Collection[str] =
     }
     if host.facts and host["cluster_platform"]["postgresql"]["version"] >= 16:
         parameters["reserved_connections"] = host["patroni_reserved_connections"]
+    if logical_slots(host):
+        parameters["wal_level"] = "logical"
     if host.archiving:
         parameters["archive_command"] = f"{LIBRARY}/archive-wal pgbackrest --stanza={stanza} archive-push %p"
         parameters["archive_timeout"] = f"{host['pgbackrest_archive_timeout']}s"
@@ -241,7 +254,13 @@ def audit(host: Host) -> Plan:
         # The inventory computes them from facts, which check.yml does not gather.
         parameters = {}
     users = names(host.declared.lists["patroni_users"])
-    return {"name": host.name, "login_port": host.ports["postgresql"], "parameters": parameters, "users": users}
+    return {
+        "name": host.name,
+        "login_port": host.ports["postgresql"],
+        "parameters": parameters,
+        "users": users,
+        "slots": _slot_names(host),
+    }
 
 
 def _dynamic(host: Host, parameters: Plan) -> Plan:
@@ -263,6 +282,9 @@ def _dynamic(host: Host, parameters: Plan) -> Plan:
     if platform["patroni"]["quorum"]:
         config["member_slots_ttl"] = host["patroni_member_slots_ttl"]
     config = _merge(config, host["patroni_dynamic_config"])
+    if slots := _slot_names(host):
+        # Patroni then drops neither a slot that is still being copied, nor an invalidated one, which 4.1 would recreate silently.
+        config["ignore_slots"] = [*(config.get("ignore_slots") or ()), *({"name": name} for name in slots)]
     return _merge(config, {"postgresql": {"parameters": parameters}})
 
 

@@ -180,6 +180,17 @@ def _postgresql(timing: Timing) -> list[Alert]:
         ),
         Alert("PostgreSQLSlotUnused", found("slot_active", "warning"), 30 * MINUTE, "warning", FOUND, "disk-full"),
         Alert(
+            "PostgreSQLSlotAtRisk",
+            found("slot_lag|slot_missing|slot_undeclared", "warning"),
+            15 * MINUTE,
+            "warning",
+            FOUND,
+            "logical-slots",
+        ),
+        Alert(
+            "PostgreSQLSlotRecreated", found("slot_recreated", "critical"), MINUTE, "critical", FOUND, "logical-slots"
+        ),
+        Alert(
             "PostgreSQLSlotKeepsWAL",
             found("slot_retained_wal|slot_usable", "critical"),
             5 * MINUTE,

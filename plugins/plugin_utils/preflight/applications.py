@@ -14,7 +14,7 @@ _READS = (
     "patroni_akka",
     "patroni_databases",
     "patroni_event_stores",
-    "patroni_parameters",
+    "patroni_logical_slots",
     "patroni_users",
     "pgbouncer_databases",
     "tls_clients",

@@ -100,7 +100,7 @@ def _remedy(inventory: Inventory, host: Host, package: str, reason: str) -> str:
         return "look at the host with apt-get update and apt-get --simulate install, and repair its package sources"
     if host.probe and re.fullmatch(r"postgresql-[^-]+", package):
         offered = [one for one in versions.POSTGRESQL_MAJORS if f"postgresql-{one}" in host.probe.candidates]
-        return f"set host_package_source to a source that has it; the current sources have PostgreSQL {', '.join(offered) or 'in no version'}"
+        return f"set host_package_source to a source that has it; the sources have PostgreSQL {', '.join(offered) or 'in no version'}"
     lists = (inventory.platform(host) or {}).get("packages", {})
     names = [name for name, listed in lists.items() if package in listed]
     if not names and package in (host.value("host_packages_extra") or []):

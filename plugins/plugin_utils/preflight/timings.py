@@ -20,6 +20,7 @@ CLUSTER_WIDE = (
     "cluster_vip",
     "patroni_client_certificates",
     "patroni_dynamic_config",
+    "patroni_logical_slots",
     "patroni_parameters",
     "patroni_query_statistics",
     "patroni_synchronous_mode",

@@ -29,6 +29,7 @@ RULES = {
         "slot_usable",
     ),
     "disk-full": ("slot_retained_wal",),
+    "logical-slots": ("slot_lag", "slot_missing", "slot_recreated", "slot_undeclared"),
     "old-transactions": ("xid_age", "multixact_age", "prepared_transactions"),
     "etcd-full": ("etcd_alarm", "etcd_size"),
     "etcd-quorum": ("etcd_quorum", "etcd_leader"),

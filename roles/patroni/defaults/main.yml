@@ -66,6 +66,7 @@ patroni_hba: []
 # What is in it.
 patroni_users: []
 patroni_databases: []
+patroni_logical_slots: []
 patroni_extensions_extra: []
 patroni_event_stores: []
 patroni_akka: []

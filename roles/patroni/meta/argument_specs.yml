@@ -373,6 +373,31 @@ argument_specs:
               publication:
                 description: Name of a publication of all its tables.
                 type: str
+      patroni_logical_slots:
+        description:
+          - Logical replication slots that survive a failover. Any entry sets C(wal_level) to V(logical).
+          - Adding a slot restarts the replicas one at a time.
+        type: list
+        elements: dict
+        default: []
+        version_added: 0.3.0
+        options:
+          name:
+            description: The name of the slot, in lowercase letters, digits and underscores.
+            type: str
+            required: true
+          database:
+            description: A database of O(patroni_databases). Required unless the slot is absent.
+            type: str
+          plugin:
+            description: The output plugin.
+            type: str
+            default: pgoutput
+          state:
+            description: V(absent) drops the slot, and with it the changes that its consumer has not read. Deleting the entry keeps the slot.
+            type: str
+            choices: [present, absent]
+            default: present
       patroni_extensions_extra:
         description: More extensions that O(patroni_databases[].extensions) can name, or other packages for a known one.
         type: list
@@ -425,7 +450,7 @@ argument_specs:
             description: File on the controller with the tables, applied as their owner while the schema has none.
             type: path
           cdc:
-            description: Whether there is a user C(NAME_cdc) and a publication C(NAME_events) for logical replication of the schema.
+            description: Whether to create the publication C(NAME_events), and a user, client certificate and logical slot C(NAME_cdc).
             type: bool
             default: false
       patroni_akka:
@@ -474,7 +499,7 @@ argument_specs:
             description: File on the controller with the tables, applied as their owner while the schema has none.
             type: path
           cdc:
-            description: Whether there is a user C(NAME_cdc) and a publication C(NAME_events) for logical replication of the schema.
+            description: Whether to create the publication C(NAME_events), and a user, client certificate and logical slot C(NAME_cdc).
             type: bool
             default: false
       patroni_query_statistics:

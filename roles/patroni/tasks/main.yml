@@ -14,6 +14,10 @@
     - name: Manage roles and databases
       ansible.builtin.import_tasks: objects.yml
 
+    - name: Manage logical replication slots
+      ansible.builtin.include_tasks: slots.yml
+      when: cluster_plan.patroni.logical_slots | length > 0
+
 - name: Show what check mode cannot inspect
   ansible.builtin.debug:
     msg: >-

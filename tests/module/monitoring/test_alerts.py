@@ -58,6 +58,8 @@ CAUSES: dict[str, list[Series]] = {
     "ValkeyRejectsWrites": found("writes_rejected"),
     "FirewallNotLoaded": found("firewall_loaded"),
     "PostgreSQLSlotUnused": found("slot_active", "warning"),
+    "PostgreSQLSlotAtRisk": found("slot_missing", "warning"),
+    "PostgreSQLSlotRecreated": found("slot_recreated"),
     "PostgreSQLSlotKeepsWAL": found("slot_retained_wal"),
     "PostgreSQLArchivingFails": found("archiving"),
     "PostgreSQLArchivingSlow": found("archive_backlog", "warning"),

@@ -92,7 +92,8 @@ def test_daemons_get_sessions_that_nobody_shares() -> None:
         ({"cluster_applications": [{"name": "../up", "valkey": True}]}, "the name '../up'"),
         ({"cluster_applications": [{"name": "idle"}]}, "the application idle without users"),
         ({"patroni_event_stores": [STORE, {"name": "bills", "database": "orderdb"}]}, "the schema events of orderdb"),
-        ({"patroni_event_stores": [{**STORE, "cdc": True}]}, "wal_level: logical"),
+        ({"patroni_event_stores": [{**STORE, "name": "A-b", "cdc": True}],
+          "patroni_logical_slots": [{"name": "a_b_cdc", "state": "absent"}]}, "a_b_cdc is absent"),
         (
             {"cluster_applications": [ORDERS], "patroni_users": [{"name": "orders", "flags": ["NOLOGIN"]}]},
             "orders may not log in",

@@ -1,0 +1,265 @@
+#!/usr/bin/python
+# Copyright: the holdfast.persistence authors
+# Apache License 2.0 (see LICENSE) or, at your option,
+# GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
+# SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
+"""Module that adds and removes Patroni's permanent logical slots."""
+
+from __future__ import annotations
+
+DOCUMENTATION = r"""
+module: _patroni_slots
+short_description: Add and remove Patroni's permanent logical slots
+version_added: 0.3.0
+author:
+  - The holdfast.persistence authors (@holdfast)
+description:
+  - This module is private to the collection. It can change or be removed in any release.
+  - Patroni restarts all replicas at once to copy a new slot. So the slot is copied to one replica at a time before Patroni learns of it.
+  - The slots must be in Patroni's C(ignore_slots).
+extends_documentation_fragment:
+  - holdfast.persistence.patroni
+options:
+  step:
+    description:
+      - V(create) creates the new slots on the primary, and removes the absent ones.
+      - V(copy) copies the new slots to a replica and restarts it. A member that cannot be promoted drops its copies instead.
+      - V(publish) adds the slots that the primary has to Patroni's configuration.
+    type: str
+    choices: [create, copy, publish]
+    required: true
+  slots:
+    description: The slots, each with C(name), C(database), C(plugin) and C(state).
+    type: list
+    elements: dict
+    required: true
+  member:
+    description: The name of this member.
+    type: str
+    required: true
+  excluded:
+    description: The members that do not take part in this run, which prevents changes.
+    type: list
+    elements: str
+    default: []
+  port:
+    description: The port of PostgreSQL.
+    type: int
+    default: 5432
+  wait:
+    description: Seconds to wait for the creation of a slot, and for a restarted replica.
+    type: int
+    default: 120
+attributes:
+  check_mode:
+    description: Reports the changes.
+    support: full
+  diff_mode:
+    description: Lists the changes.
+    support: full
+"""
+
+EXAMPLES = r"""
+- name: Create a slot
+  holdfast.persistence._patroni_slots:
+    url: https://192.0.2.11:8008
+    ca_cert: /etc/ssl/holdfast/ca.crt
+    client_cert: /etc/ssl/holdfast/postgresql.pem
+    step: create
+    member: node1
+    slots:
+      - {name: orders, database: orderdb, plugin: pgoutput, state: present}
+"""
+
+RETURN = r"""
+new:
+  description: The slots that Patroni did not manage yet.
+  type: list
+  elements: str
+  returned: success
+  sample: [orders]
+"""
+
+import base64
+import contextlib
+import time
+from pathlib import Path
+
+from ansible.module_utils.basic import AnsibleModule
+from ansible.module_utils.common.yaml import yaml_load
+
+from ..module_utils.patroni.cluster import parse_cluster
+from ..module_utils.patroni.config import logical_slots
+from ..module_utils.patroni.connection import argument_spec, client_of
+from ..module_utils.patroni.rest import PatroniError
+from ..module_utils.postgresql import reader, session, slots
+from ..module_utils.refusal import Refusal
+from ..module_utils.running import finished
+
+# PostgreSQL reads slots only when it starts, and then deletes an incomplete NAME.tmp.
+INSTALL = 'mkdir -p "$1.tmp"; base64 -d > "$1.tmp/state"; sync "$1.tmp/state" "$1.tmp"; rm -rf "$1"; mv "$1.tmp" "$1"'
+STREAMING = "SELECT 1 FROM pg_stat_replication WHERE application_name = %s AND state = 'streaming'"
+
+
+def as_postgres(script, path, data=None):
+    """Run a script on a path in the data directory, which root must not write to. Raises OSError."""
+    done = finished(["sh", "-ec", script, "sh", str(path)], data, user="postgres", umask=0o077, cwd="/")
+    if done.returncode:
+        raise OSError(done.stderr.strip())
+
+
+class Member:
+    """The steps on one member. They raise Refusal, PatroniError, OSError and the driver's errors."""
+
+    def __init__(self, module):
+        self._module, self._params, self.changes = module, module.params, []
+        self._client = client_of(module.params)
+        self._cluster = parse_cluster(self._client.get("/cluster"))
+        self._own = self._cluster.member(self._params["member"])
+        if not (self._own and self._cluster.leader):
+            raise Refusal("Patroni does not list this member and a leader", "Run status.yml")
+        self._managed = logical_slots(self._client.get("/config"))
+        self._desired = {
+            one["name"]: {"database": one["database"], "plugin": one["plugin"]}
+            for one in self._params["slots"]
+            if one["state"] == "present"
+        }
+        self._absent = [one["name"] for one in self._params["slots"] if one["state"] == "absent"]
+        self.new = [name for name in self._desired if name not in self._managed and not self._cluster.is_standby]
+        with self._connect() as local:
+            self._found, self._data = slots.existing(local), slots.data_directory(local)
+            self._logical = local.query("SHOW wal_level")[0]["wal_level"] == "logical"
+
+    def _connect(self, database="postgres"):
+        login = {name: option["default"] for name, option in session.LOGIN.items()}
+        return session.connect({**login, "login_port": self._params["port"]}, database, [])
+
+    def _change(self, description):
+        """Record a change, and return whether to make it."""
+        self.changes.append(description)
+        return not self._module.check_mode
+
+    def _mark(self, name):
+        # The marker of a restored cluster keeps its time, so that check.yml reports the slot as recreated.
+        if not self._module.check_mode:
+            as_postgres('[ -e "$1" ] || touch "$1"', slots.marker(self._data, name))
+
+    def create(self):
+        """Create the new slots on the primary, and remove the absent ones from Patroni's configuration."""
+        if self._params["excluded"] and (self.new or self._managed.keys() & self._absent):
+            excluded = ", ".join(self._params["excluded"])
+            raise Refusal(f"Adding or removing a slot also needs {excluded}", "Run site.yml without --limit")
+        if self._own.role != "leader":
+            return
+        for name, desired in self._desired.items():
+            if (found := self._found.get(name, desired)) != desired:
+                raise Refusal(
+                    f"The slot {name} has the database {found['database']} and the plugin {found['plugin']}, which cannot change",
+                    "Declare these values, or use another name",
+                )
+        if self.new and not self._logical:
+            self._module.warn(
+                f"PostgreSQL must restart with wal_level logical to create the slots {', '.join(self.new)}."
+                " Run update.yml, and then site.yml again."
+            )
+            return
+        for name in self.new:
+            if name not in self._found and self._change(f"create the slot {name}"):
+                with self._connect(self._desired[name]["database"]) as local:
+                    # The creation waits for all transactions that have written.
+                    local.query(f"SET statement_timeout = '{self._params['wait']}s'")
+                    local.inspect(
+                        "SELECT pg_create_logical_replication_slot(%s, %s)", name, self._desired[name]["plugin"]
+                    )
+            self._mark(name)
+        for name in self._absent:
+            if name in self._managed and self._change(f"remove the slot {name} from Patroni"):
+                self._client.patch("/config", {"slots": {name: None}})
+
+    def copy(self):
+        """Drop the slots that the member must not have, and give a replica the new ones."""
+        promotable = self._own.is_promotable and not self._cluster.is_standby
+        # Patroni would not advance them here, so they would retain WAL.
+        for name in [*self._absent, *([] if promotable or self._own.role == "leader" else self._desired)]:
+            if name in self._found and self._change(f"drop the slot {name}"):
+                with self._connect() as local:
+                    for action in ("pg_terminate_backend(active_pid, 5000)", "pg_drop_replication_slot(slot_name)"):
+                        local.inspect(f"SELECT {action} FROM pg_replication_slots WHERE slot_name = %s", name)
+            if name in self._absent and not self._module.check_mode:
+                as_postgres('rm -f "$1"', slots.marker(self._data, name))
+        missing = [name for name in self.new if name not in self._found]
+        if missing and promotable and not self._own.is_leader:
+            leader = self._cluster.leader
+            config = yaml_load(Path(self._params["config_file"]).read_text(encoding="utf-8"))
+            login = config["postgresql"]["authentication"]["rewind"]
+            with contextlib.closing(
+                reader.connect(leader.host, leader.port, login.pop("username"), **login)
+            ) as connection:
+                self._copy_from(session.Session(connection, False, []), missing)
+
+    def _copy_from(self, primary, missing):
+        names = [name for name in missing if name in slots.existing(primary)]
+        if not names or not self._change(f"restart PostgreSQL with the slots {', '.join(names)}"):
+            return
+        if not self._logical:
+            raise Refusal(
+                "PostgreSQL must first restart with wal_level logical", "Run update.yml, and then site.yml again"
+            )
+        # A failure on one host does not keep Ansible from running the task on the next.
+        for replica in self._cluster.replicas:
+            self._wait_until_streaming(primary, replica)
+        for name in names:
+            (row,) = primary.inspect("SELECT pg_read_binary_file(%s) AS state", f"pg_replslot/{name}/state")
+            as_postgres(INSTALL, self._data / "pg_replslot" / name, base64.b64encode(row["state"]).decode())
+            self._mark(name)
+        self._client.post("/restart", {}, self._params["wait"])
+        self._wait_until_streaming(primary, self._own)
+
+    def _wait_until_streaming(self, primary, replica):
+        """Wait until the primary can count on a replica again, so that the next restart does not block commits."""
+        deadline = time.monotonic() + self._params["wait"]
+        quorum = replica.role == "quorum_standby"
+        sql = STREAMING + (" AND sync_state = 'quorum'" if quorum else "")
+        while not replica.tags.get("replicatefrom") and not primary.inspect(sql, replica.name):
+            if time.monotonic() > deadline:
+                raise Refusal(
+                    f"{replica.name} is not streaming, so no other replica is restarted",
+                    "Repair it, and run site.yml again",
+                )
+            # PostgreSQL has no function that waits for a replica.
+            time.sleep(0.5)
+
+    def publish(self):
+        """Add the new slots to Patroni's configuration."""
+        ready = {name: {"type": "logical", **self._desired[name]} for name in self.new if name in self._found}
+        if ready and self._own.is_leader and self._change(f"add the slots {', '.join(ready)} to Patroni"):
+            self._client.patch("/config", {"slots": ready})
+
+
+def main():
+    """Run the module."""
+    module = AnsibleModule(
+        argument_spec=argument_spec(
+            step={"type": "str", "choices": ["create", "copy", "publish"], "required": True},
+            slots={"type": "list", "elements": "dict", "required": True},
+            member={"type": "str", "required": True},
+            excluded={"type": "list", "elements": "str", "default": []},
+            port={"type": "int", "default": 5432},
+            wait={"type": "int", "default": 120},
+        ),
+        supports_check_mode=True,
+    )
+    try:
+        member = Member(module)
+        getattr(member, module.params["step"])()
+    except (Refusal, PatroniError, OSError) as error:
+        module.fail_json(msg=f"patroni_logical_slots: {error}")
+    except reader.find_driver().Error as error:
+        module.fail_json(
+            msg=f"patroni_logical_slots: {reader.one_line(error)}. A new slot needs its plugin, and waits for open transactions."
+        )
+    module.exit_json(changed=bool(member.changes), new=member.new, diff={"prepared": "\n".join(member.changes)})
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,50 @@
+# SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
+"""Rules about logical replication slots. No I/O."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping
+
+from ..applications.model import entries
+from .model import Host, Inventory, Problem, as_int, rule
+
+
+@rule("logical_slot", reads=("patroni_databases", "patroni_logical_slots", "patroni_parameters"))
+def logical_slots(inventory: Inventory) -> Iterator[Problem]:
+    """Reject slots that PostgreSQL or Patroni could not create."""
+    members = inventory.members("postgresql")
+    for host in members:
+        for found, allowed, remedy in _problems(host, [re.sub(r"[-.]", "_", one.name.lower()) for one in members]):
+            yield Problem(
+                rule="logical_slot",
+                hosts=(host.name,),
+                subject="patroni_logical_slots",
+                found=found,
+                allowed=allowed,
+                remedy=remedy,
+            )
+
+
+def _problems(host: Host, member_slots: list[str]) -> Iterator[tuple[str, str, str]]:
+    slots, taken = list(entries(host.value("patroni_logical_slots"))), set(member_slots)
+    databases = [str(one.get("name")) for one in entries(host.value("patroni_databases"))]
+    present = [one for one in slots if one.get("state") != "absent"]
+    for slot in slots:
+        name = str(slot.get("name"))
+        if not re.fullmatch(r"[a-z0-9_]{1,63}", name):
+            yield f"the name {name}", "up to 63 lowercase letters, digits and underscores", "rename the slot"
+        elif name in taken:
+            yield f"the name {name}, which a member or another slot has", "unique names", "rename the slot"
+        taken.add(name)
+        if slot in present and slot.get("database") not in databases:
+            found = f"the slot {name} in the undeclared database {slot.get('database', '(none)')}"
+            yield found, ", ".join(databases) or "a declared database", "correct it, or add it to patroni_databases"
+    parameters = host.value("patroni_parameters")
+    parameters = parameters if isinstance(parameters, Mapping) else {}
+    if slots and str(level := parameters.get("wal_level", "logical")).lower() != "logical":
+        yield f"wal_level {level}", "logical", "remove wal_level from patroni_parameters"
+    needed = len(present) + len(member_slots)
+    for name in ("max_replication_slots", "max_wal_senders"):
+        if present and needed > (limit := as_int(parameters.get(name)) or 10):
+            yield f"{needed} slots with those of the members", f"{limit} ({name})", "raise it in patroni_parameters"

@@ -1,0 +1,26 @@
+---
+# SPDX-License-Identifier: Apache-2.0
+- name: slots | Manage logical replication slots
+  any_errors_fatal: true
+  module_defaults:
+    group/holdfast.persistence.patroni: "{{ cluster_plan.patroni.connection }}"
+    holdfast.persistence._patroni_slots:
+      slots: "{{ cluster_plan.patroni.logical_slots }}"
+      member: "{{ inventory_hostname }}"
+      port: "{{ cluster_plan.ports.postgresql }}"
+  block:
+    - name: slots | Create new slots on the primary
+      holdfast.persistence._patroni_slots:
+        step: create
+        excluded: "{{ cluster_plan.groups.postgresql | difference(ansible_play_hosts + cluster_plan.hosts_down) }}"
+      register: __patroni_slots
+
+    - name: slots | Copy new slots, which restarts one replica at a time
+      holdfast.persistence._patroni_slots:
+        step: copy
+      throttle: 1
+
+    - name: slots | Add new slots to Patroni's configuration
+      holdfast.persistence._patroni_slots:
+        step: publish
+      when: __patroni_slots.new | length > 0
