@@ -99,7 +99,7 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
         items.sort(key=lambda item: (item.path, [not item.get_closest_marker(name) for name in reuse]))
     page = next((plugin for plugin in config.pluginmanager.get_plugins() if isinstance(plugin, ResultsPage)), None)
     if page:
-        page.list_tests(items)
+        page.list_tests(items, complete=not any("::" in argument for argument in config.args))
     # pytest applies -m and -k here.
     yield
     if wanted and not items:
@@ -164,13 +164,13 @@ class ResultsPage:
         self._commit = git("rev-parse", "--short=8", "HEAD").stdout.strip() + ("+" if changed else "")
         self._reports: list[pytest.TestReport] = []
 
-    def list_tests(self, items: list[pytest.Item]) -> None:
-        """Add new tests to the page, and remove those that no longer exist in the collected files."""
+    def list_tests(self, items: list[pytest.Item], *, complete: bool = True) -> None:
+        """Add new tests to the page. If complete files were collected, remove the tests that they no longer have."""
         tests = {item.nodeid: self._results.get(item.nodeid, Result()) for item in items}
         collected = {test.partition("::")[0] for test in tests}
         for test, result in self._results.items():
             file = test.partition("::")[0]
-            if file not in collected and (ROOT / file).exists():
+            if not complete or (file not in collected and (ROOT / file).exists()):
                 tests[test] = result
         self._results = tests
 

@@ -61,6 +61,7 @@ def test_run_resumes_with_the_tests_that_have_not_passed(tmp_path: Path) -> None
     repaired = {"test_passes": PASSED, "test_fails_once": PASSED, "test_skipped": NOT_RUN}
     assert run(REPAIRED="1") == (0, everything[1:], repaired)
     assert run("--since=HEAD") == (0, ["test_skipped"], repaired)
+    assert run("test_example.py::test_skipped") == (0, ["test_skipped"], repaired)
     earlier = {test: Result(result.verdict, "00000000") for test, result in results.parse(page.read_text()).items()}
     page.write_text(results.render(earlier))
     assert run("--since=HEAD", REPAIRED="1") == (0, everything, repaired)
