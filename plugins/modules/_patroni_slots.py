@@ -61,7 +61,7 @@ attributes:
 
 EXAMPLES = r"""
 - name: Create a slot
-  holdfast.persistence._patroni_slots:
+  holdfast.persistence._patroni_slots: &options
     url: https://192.0.2.11:8008
     ca_cert: /etc/ssl/holdfast/ca.crt
     client_cert: /etc/ssl/holdfast/postgresql.pem
@@ -69,6 +69,11 @@ EXAMPLES = r"""
     member: node1
     slots:
       - {name: orders, database: orderdb, plugin: pgoutput, state: present}
+
+- name: Let Patroni manage it
+  holdfast.persistence._patroni_slots:
+    <<: *options
+    step: publish
 """
 
 RETURN = r"""

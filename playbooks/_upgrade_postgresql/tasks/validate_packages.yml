@@ -7,7 +7,7 @@
     __postgresql_version: "{{ __upgrade.new.version | string }}"
   register: __new_packages
 
-- name: Require the packages, and versions of Patroni and pgBackRest that support them
+- name: Require the packages, and compatible versions of Patroni and pgBackRest
   ansible.builtin.assert:
     that: __problems | length == 0
     fail_msg: >-

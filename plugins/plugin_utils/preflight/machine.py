@@ -119,12 +119,19 @@ def postgresql_versions(inventory: Inventory) -> Iterator[Problem]:
         declared, wanted = str(host.value("cluster_postgresql_version") or ""), inventory.postgresql_version(host)
         versions.setdefault(wanted, []).append(host.name)
         releases.setdefault(probe.os_codename, []).append(host.name)
-        rejected = ("postgresql_version", host, "cluster_postgresql_version", declared)
+        rejected = (host, "cluster_postgresql_version", declared)
         if declared and declared not in POSTGRESQL_MAJORS:
-            yield _problem(*rejected, ", ".join(POSTGRESQL_MAJORS), "choose one of these major versions")
+            yield _problem(
+                "postgresql_version", *rejected, ", ".join(POSTGRESQL_MAJORS), "choose one of these major versions"
+            )
         elif declared and declared != wanted:
             upgrade = ", or run upgrade_postgresql.yml" if int(declared) > int(wanted) else ""
-            yield _problem(*rejected, f"{wanted}, the version of the existing cluster", f"set it to {wanted}{upgrade}")
+            yield _problem(
+                "postgresql_version",
+                *rejected,
+                f"{wanted}, the version of the existing cluster",
+                f"set it to {wanted}{upgrade}",
+            )
     if len(versions) > 1:
         yield Problem(
             rule="postgresql_version_mixed",

@@ -34,6 +34,7 @@ def test_an_application_gets_what_it_names() -> None:
     assert lists == {
         "patroni_users": [{"name": "orders"}],
         "patroni_databases": [{"name": "orderdb", "owner": "orders"}],
+        "patroni_logical_slots": [],
         "pgbouncer_databases": [{"name": "orderdb", "pool_size": 30}],
         "valkey_users": [{"name": "orders"}],
         "tls_clients": [{"name": "orders", "forms": ["der", "pkcs12"]}],

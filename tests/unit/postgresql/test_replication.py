@@ -333,6 +333,7 @@ def test_every_remedy_is_used_and_is_a_sentence():
     broken = {rule for _servers, expected in SERVERS.values() for rule, _severity, _where in expected}
     broken |= {rule for _view, expected in VIEWS.values() for rule, _severity, _where in expected}
     assert set(REMEDIES) - broken == {
+        *("slot_lag", "slot_missing", "slot_undeclared"),
         "patroni_answers",
         "one_primary",
         "member_known",
