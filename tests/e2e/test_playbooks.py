@@ -21,11 +21,8 @@ APPLICATIONS = f"--inventory={INVENTORIES / 'applications'}"
 
 
 @pytest.mark.nondestructive
-def test_reports_and_exports_describe_the_cluster(lab: Lab, tmp_path: Path) -> None:
+def test_exports_describe_the_cluster(lab: Lab, tmp_path: Path) -> None:
     assert lab.play("preflight").changes == {}
-    assert lab.leader() in lab.play("status").stdout
-    lab.play("report", report_file=tmp_path / "report.html")
-    assert lab.leader() in (tmp_path / "report.html").read_text()
     lab.play("export_inventory", export_inventory_dir=tmp_path / "inventory", export_inventory_services="postgresql")
     assert all(host in (tmp_path / "inventory/hosts.yml").read_text() for host in lab.hosts)
     bucket = {

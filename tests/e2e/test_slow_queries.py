@@ -29,6 +29,7 @@ def test_slow_query_and_blocked_session_are_shown_without_parameters(lab: Lab, t
         assert re.search(r"orderdb +orderuser +1 +[\d.]+ s .*SELECT pg_sleep\(\$\d\)", output), output
         assert re.search(rf"\d +{pid} +orderdb +orderuser +active .*pg_advisory_xact_lock\(\?\), \?", output), output
         assert PRIVATE not in output
+        assert lab.leader() in output
     assert re.search(r"shared_buffers +256MB +1/4 of 1024 MiB of memory", status)
     assert re.search(r"patroni_workload +oltp", status)
 
