@@ -58,6 +58,12 @@
         unit: patroni.service
       when: __role_change is changed and not ansible_check_mode
 
+    - name: Drop the logical slots, which a standby cluster does not advance
+      ansible.builtin.include_role:
+        name: holdfast.persistence.patroni
+        tasks_from: slots.yml
+      when: cluster_plan.patroni.logical_slots | length > 0
+
     - name: Report the result
       ansible.builtin.debug:
         msg: "{{ __role_change.msg }}"

@@ -48,6 +48,12 @@
       register: __role_change
       when: inventory_hostname == __asked_patroni.result.leader
 
+    - name: Create the logical slots
+      ansible.builtin.include_role:
+        name: holdfast.persistence.patroni
+        tasks_from: slots.yml
+      when: cluster_plan.patroni.logical_slots | length > 0
+
     - name: Report the result
       ansible.builtin.debug:
         msg: "{{ __role_change.msg }}"

@@ -17,7 +17,7 @@
     - name: Keep the slots of the copy, and raise the WAL level
       holdfast.persistence.patroni_config:
         config:
-          ignore_slots: "{{ (cluster_plan.patroni.dynamic_config).ignore_slots | default([]) + [{'type': 'logical', 'plugin': 'pgoutput'}] }}"
+          ignore_slots: "{{ cluster_plan.patroni.dynamic.ignore_slots | default([]) + [{'type': 'logical', 'plugin': 'pgoutput'}] }}"
           postgresql: {parameters: {wal_level: logical}}
       when: "'copy' in __upgrade.steps and __upgrade.is_primary"
 

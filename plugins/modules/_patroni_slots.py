@@ -42,6 +42,10 @@ options:
     type: list
     elements: str
     default: []
+  recovered:
+    description: Whether the data comes from a backup or another site. C(check.yml) then reports a new slot as recreated.
+    type: bool
+    default: false
   port:
     description: The port of PostgreSQL.
     type: int
@@ -144,11 +148,6 @@ class Member:
         self.changes.append(description)
         return not self._module.check_mode
 
-    def _mark(self, name):
-        # The marker of a restored cluster keeps its time, so that check.yml reports the slot as recreated.
-        if not self._module.check_mode:
-            as_postgres('[ -e "$1" ] || touch "$1"', slots.marker(self._data, name))
-
     def create(self):
         """Create the new slots on the primary, and remove the absent ones from Patroni's configuration."""
         if self._params["excluded"] and (self.new or self._managed.keys() & self._absent):
@@ -176,7 +175,8 @@ class Member:
                     local.inspect(
                         "SELECT pg_create_logical_replication_slot(%s, %s)", name, self._desired[name]["plugin"]
                     )
-            self._mark(name)
+            if not (self._module.check_mode or self._params["recovered"]):
+                as_postgres('[ -e "$1" ] || touch "$1"', slots.marker(self._data, name))
         for name in self._absent:
             if name in self._managed and self._change(f"remove the slot {name} from Patroni"):
                 self._client.patch("/config", {"slots": {name: None}})
@@ -216,7 +216,6 @@ class Member:
         for name in names:
             (row,) = primary.inspect("SELECT pg_read_binary_file(%s) AS state", f"pg_replslot/{name}/state")
             as_postgres(INSTALL, self._data / "pg_replslot" / name, base64.b64encode(row["state"]).decode())
-            self._mark(name)
         self._client.post("/restart", {}, self._params["wait"])
         self._wait_until_streaming(primary, self._own)
 
@@ -249,6 +248,7 @@ def main():
             slots={"type": "list", "elements": "dict", "required": True},
             member={"type": "str", "required": True},
             excluded={"type": "list", "elements": "str", "default": []},
+            recovered={"type": "bool", "default": False},
             port={"type": "int", "default": 5432},
             wait={"type": "int", "default": 120},
         ),

@@ -90,9 +90,11 @@ from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
 
+from ..module_utils.postgresql import slots
 from ..module_utils.postgresql.reader import read_settings
 from ..module_utils.postgresql.session import DATABASES, connect
 from ..module_utils.postgresql.settings import ESSENTIAL_LIBRARIES, host_problems, library_names, parse_pages, problems
+from ..module_utils.postgresql.state import TRANSIENT_SLOTS
 
 
 def has_library(folder: str, library: str) -> bool:
@@ -124,6 +126,19 @@ def libraries_in_use(params: dict[str, Any]) -> Iterator[str]:
                 )
 
 
+def slots_in_use(params: dict[str, Any]) -> Iterator[str]:
+    """Yield a problem for each logical slot with which the server would not start again."""
+    if str(level := params["parameters"].get("wal_level", "logical")).lower() == "logical":
+        return
+    with connect(params, "postgres", []) as session:
+        # patroni_config keeps wal_level for the slots of an upgrade.
+        for name in (one for one in slots.existing(session) if not one.startswith(TRANSIENT_SLOTS)):
+            yield (
+                f"wal_level would be {level}, with which the logical slot {name} prevents a start; "
+                "add it to patroni_logical_slots, with `state: absent` to drop it"
+            )
+
+
 def main() -> None:
     """Run the module."""
     module = AnsibleModule(
@@ -143,7 +158,7 @@ def main() -> None:
     if params["library_dir"]:
         found += of_host(params["parameters"], params["library_dir"])
     if settings is not None:
-        found += libraries_in_use(params)
+        found += [*libraries_in_use(params), *slots_in_use(params)]
     if found:
         msg = "Settings are refused, nothing was changed: " + "; ".join(found)
         module.fail_json(msg=msg, checked=settings is not None, problems=found)

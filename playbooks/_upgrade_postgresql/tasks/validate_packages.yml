@@ -9,12 +9,13 @@
 
 - name: Require the packages, and compatible versions of Patroni and pgBackRest
   ansible.builtin.assert:
-    that: __problems | length == 0
+    that: (__unavailable + __unmet) | length == 0 and __new_packages.source_error is not defined
     fail_msg: >-
-      Nothing was changed. PostgreSQL {{ __upgrade.new.version }} needs {{ __problems | join(', ') }}. Set host_package_source to a source
-      that has it, and run site.yml and update.yml before you change cluster_postgresql_version.
+      Nothing was changed. PostgreSQL {{ __upgrade.new.version }} needs
+      {{ (__unavailable | map(attribute='package') | select + __unmet) | join(', ') or 'packages that apt cannot install' }}.
+      Set host_package_source to a source that has them, and run site.yml and update.yml before you change cluster_postgresql_version.
+      {{ __new_packages.source_error | default(__unavailable | map(attribute='reason') | unique | join(' ')) }}
     quiet: true
   vars:
-    __problems: >-
-      {{ __new_packages.unavailable | default([]) | map(attribute='package') | select
-         + __upgrade_resolved.plans[inventory_hostname].host.unmet_requirements }}
+    __unavailable: "{{ __new_packages.unavailable | default([]) }}"
+    __unmet: "{{ __upgrade_resolved.plans[inventory_hostname].host.unmet_requirements }}"

@@ -94,6 +94,13 @@ def load(
             f"the database {into} exists and is not empty; nothing was changed. Restore into another one (restore_into), or "
             "set restore_replace: true: it is then kept under another name"
         )
+    if slots := server.query(
+        f"SELECT string_agg(slot_name, ', ') FROM pg_replication_slots WHERE database = {literal(into)}"
+    ):
+        raise Refusal(
+            f"the logical slots {slots} would stay with the replaced database {into}; nothing was changed",
+            "Set restore_into, or first drop them with `state: absent` in patroni_logical_slots",
+        )
     if check:
         return {"database": into, "replaces": used}
     with _filled(server, desired, dump, into) as name:

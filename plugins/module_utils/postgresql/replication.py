@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from ..findings import Finding, by_severity
-from .state import PatroniView, Server, StandbyNames, WalSender, parse_standby_names
+from .state import TRANSIENT_SLOTS, PatroniView, Server, StandbyNames, WalSender, parse_standby_names
 
 MEBIBYTE = 1024 * 1024
 RUNNING_STATES = ("running", "streaming")
@@ -353,8 +353,7 @@ def _logical_slots(
     if names is None or not primary.is_primary:
         return
     for slot in primary.slots:
-        # A logical upgrade and the initial copy of a subscription use such slots for a while.
-        if slot.kind == "logical" and slot.name not in names and not slot.name.startswith(("holdfast_upgrade", "pg_")):
+        if slot.kind == "logical" and slot.name not in names and not slot.name.startswith(TRANSIENT_SLOTS):
             yield _broken(
                 "slot_undeclared",
                 "warning",

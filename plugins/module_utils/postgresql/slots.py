@@ -35,7 +35,7 @@ def data_directory(session: Session) -> Path:
 
 
 def marker(data: Path, name: str) -> Path:
-    """Return the file whose modification time is when a slot was added. Unlike the slot, it is part of a backup."""
+    """Return the file whose modification time is when a slot was added, or its recreation acknowledged."""
     return data / f"holdfast-slot-{name}"
 
 

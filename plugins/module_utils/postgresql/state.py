@@ -17,6 +17,9 @@ from ..patroni.cluster import Cluster, parse_cluster
 from ..refusal import Refusal
 from .sessions import Session
 
+# The name prefixes of the slots that a logical upgrade and the initial copy of a subscription use.
+TRANSIENT_SLOTS = ("holdfast_upgrade", "pg_")
+
 
 @dataclass(frozen=True)
 class WalSender:

@@ -117,6 +117,7 @@ def plan(cluster: Cluster, host: Host) -> Plan:
         "healthy": {"members": members, "minimum_synchronous": synchronous, "maximum_lag": 16 << 20},
         "tags": {**host["patroni_tags"], **(REPORTING_TAGS if host["patroni_reporting"] else {})},
         "candidates": candidates,
+        "logical_slots": logical_slots(host),
         "wal_path": host.wal_dir,
         "has_legacy_members": any(one.facts and one.facts.legacy_authentication for one in cluster.hosts.values()),
         "database_names": names(host.declared.lists["patroni_databases"]),
@@ -153,7 +154,6 @@ def _configuration(cluster: Cluster, host: Host, facts: Facts) -> Plan:
     }
     return {
         "dynamic": dynamic,
-        "logical_slots": logical_slots(host),
         "packages": [*host["cluster_platform"]["packages"]["postgresql"], *extensions.packages(host)],
         # standby_cluster is set at bootstrap. After that only promote_cluster.yml and demote_cluster.yml add or remove it.
         "standby_dynamic": {**dynamic, "standby_cluster": standby} if host["patroni_standby_cluster"] else dynamic,

@@ -12,6 +12,7 @@
     - name: slots | Create new slots on the primary
       holdfast.persistence._patroni_slots:
         step: create
+        recovered: "{{ __options.confirm_restore is defined or __options.confirm_promote is defined }}"
         excluded: "{{ cluster_plan.groups.postgresql | difference(ansible_play_hosts + cluster_plan.hosts_down) }}"
       register: __patroni_slots
 
