@@ -15,7 +15,7 @@ from ansible.errors import AnsibleActionFail, AnsibleError
 from ..module_utils.refusal import Refusal
 from ..modules._endpoints import ARGUMENTS
 from ..plugin_utils.applications import settings
-from ..plugin_utils.applications.access import Actors, Application, Postgresql, Stream, Valkey, pools
+from ..plugin_utils.applications.access import Actors, Application, Postgresql, Stream, Valkey
 from ..plugin_utils.applications.model import EVENT_STORES, GROUP, JOURNALS, entries
 from ..plugin_utils.applications.stores import captured, daemon_pool, slot_name
 from ..plugin_utils.model import reveal, variables
@@ -93,8 +93,8 @@ class Tier:
         found = {str(entry["name"]): entry for entry in entries(self._host["cluster_applications"])}
         # A consumer has its own directory, because its user can read the changes of the whole database.
         for store in captured(self._host.variables):
-            name, port = f"{store['name']}_cdc", self._host.ports["haproxy_read_write"]
-            stream = Stream(slot_name(store), f"{store['name']}_events", store["schema"], port)
+            name = f"{store['name']}_cdc"
+            stream = Stream(slot_name(store), f"{store['name']}_events", store["schema"])
             found[name] = {"name": name, "databases": [store["database"]], "stream": stream}
         if not found:
             raise Refusal("applications is empty: there is nothing to write", "Declare them as docs/endpoints.md says")
@@ -129,13 +129,15 @@ class Tier:
             )
         vip = self._host["cluster_vip"]
         stores = [store for store in entries(self._host[EVENT_STORES]) if store["name"] == name]
+        # PgBouncer does not admit users with the REPLICATION attribute.
+        port, server = ("haproxy_read_write", "patroni") if "stream" in entry else ("pgbouncer", "pgbouncer")
         return Postgresql(
             hosts=(vip,) if vip else tuple(self._address(host) for host in balancers),
-            port=self._host.ports["pgbouncer"],
+            port=self._host.ports[port],
             user=name,
             password=self._password("patroni_users", "postgresql_user_", name),
             databases=tuple(entry["databases"]),
-            certificate=self._host["pgbouncer_client_certificates"],
+            certificate=self._host[f"{server}_client_certificates"],
             daemon={store["database"]: daemon_pool(store) for store in stores},
         )
 
@@ -192,7 +194,7 @@ def logins(application):
     if application.postgresql:
         postgresql = application.postgresql
         login = {"port": postgresql.port, "user": postgresql.user, "password": postgresql.password}
-        names = {name for database in postgresql.databases for name in pools(database)} | set(
+        names = {name for database in postgresql.databases for name in application.names(database)} | set(
             postgresql.daemon.values()
         )
         found["postgresql"] = [

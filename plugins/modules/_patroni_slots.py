@@ -65,19 +65,20 @@ attributes:
 
 EXAMPLES = r"""
 - name: Create a slot
-  holdfast.persistence._patroni_slots: &options
-    url: https://192.0.2.11:8008
-    ca_cert: /etc/ssl/holdfast/ca.crt
-    client_cert: /etc/ssl/holdfast/postgresql.pem
+  holdfast.persistence._patroni_slots:
     step: create
-    member: node1
-    slots:
-      - {name: orders, database: orderdb, plugin: pgoutput, state: present}
+    <<: &options
+      url: https://192.0.2.11:8008
+      ca_cert: /etc/ssl/holdfast/ca.crt
+      client_cert: /etc/ssl/holdfast/postgresql.pem
+      member: node1
+      slots:
+        - {name: orders, database: orderdb, plugin: pgoutput, state: present}
 
 - name: Let Patroni manage it
   holdfast.persistence._patroni_slots:
-    <<: *options
     step: publish
+    <<: *options
 """
 
 RETURN = r"""

@@ -23,7 +23,7 @@ ACTIVE = "SELECT count(*) FROM pg_replication_slots WHERE slot_type = 'logical' 
 # Each start resumes at the slot's position. pg_recvlogical's own loop would resume at the last position that it has seen.
 CONSUMER = (
     "systemd-run --unit=consumer-{slot} --property=Restart=always --property=RestartSec=1 --property=StartLimitIntervalSec=0"
-    " --property=EnvironmentFile=/srv/orders_cdc/environment pg_recvlogical --dbname=orderdb --port={port} --slot={slot}"
+    " --property=EnvironmentFile=/srv/orders_cdc/environment pg_recvlogical --dbname=orderdb --slot={slot}"
     " --start --no-loop --status-interval=1 --fsync-interval=1 --file=/srv/{slot} {options}"
 )
 
@@ -72,15 +72,15 @@ def cdc(lab: Lab) -> Lab:
 
 @contextlib.contextmanager
 def consumers(lab: Lab) -> Iterator[None]:
-    """Stream one slot through HAProxy, and the one of Debezium's settings through PgBouncer."""
+    """Stream the ledger's slot, and the one in Debezium's settings."""
     debezium = json.loads(lab.backup.file("/srv/orders_cdc/debezium.json").content)["config"]
     assert (debezium["database.port"], lab.backup.file(debezium["database.sslkey"]).exists) == (
         str(READ_WRITE_PORT),
         True,
     )
     options = f"--option=proto_version=1 --option=publication_names={debezium['publication.name']}"
-    lab.backup.check_output(CONSUMER.format(slot="ledger", port=READ_WRITE_PORT, options=""))
-    lab.backup.check_output(CONSUMER.format(slot=debezium["slot.name"], port=6432, options=options))
+    lab.backup.check_output(CONSUMER.format(slot="ledger", options=""))
+    lab.backup.check_output(CONSUMER.format(slot=debezium["slot.name"], options=options))
     try:
         yield
     finally:

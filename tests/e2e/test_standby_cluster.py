@@ -12,15 +12,17 @@ from harness.lab import Lab
 from harness.readiness import retry, wait_for_result
 from harness.snapshots import Snapshot, create_hosts, wait_until_booted
 
+SLOT = sites.EAST.with_name("slot.yml")
+LOGICAL_SLOTS = "SELECT slot_name FROM pg_replication_slots WHERE slot_type = 'logical'"
 IN_RECOVERY = "SELECT pg_is_in_recovery()"
 
 
 def east() -> Lab:
-    return Lab.load((sites.EAST,))
+    return Lab.load((sites.EAST, SLOT))
 
 
 def west() -> Lab:
-    return Lab.load((sites.WEST,))
+    return Lab.load((sites.WEST, SLOT))
 
 
 def install_sites(lab: Lab) -> None:
@@ -43,14 +45,18 @@ def wait_for_sites(lab: Lab) -> None:
 
 
 # The lab fixture covers the hosts of both sites. Playbooks must run against east() or west().
-TWO_SITES = Snapshot("two-sites", prepare=install_sites, ready=wait_for_sites, inventories=(sites.EAST, sites.WEST))
+TWO_SITES = Snapshot(
+    "two-sites", prepare=install_sites, ready=wait_for_sites, inventories=(sites.EAST, sites.WEST, SLOT)
+)
 pytestmark = pytest.mark.snapshot(TWO_SITES)
 
 
 def switch_to_west(lab: Lab) -> None:
     standby = west()
+    assert [lab.sql(LOGICAL_SLOTS, host=host) for host in ("node1", "node2")] == ["feed", ""]
     east().play("demote_cluster", confirm_demote="east", patroni_standby_cluster={"host": lab.addresses["node2"]})
     standby.play("promote_cluster", confirm_promote="west")
+    assert [lab.sql(LOGICAL_SLOTS, host=host) for host in ("node1", "node2")] == ["", "feed"]
 
 
 def wait_for_marker(lab: Lab, host: str, number: int) -> None:

@@ -9,7 +9,6 @@ Source: PgBouncer's manual, "Admin console" (PAUSE, KILL, RESUME), and src/admin
 
 from __future__ import annotations
 
-import contextlib
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
 from typing import Any, TypeAlias
@@ -59,13 +58,7 @@ def pause_all(ask: Ask, refusal: type[Exception]) -> tuple[str, ...]:
     found = kinds(ask("SHOW POOLS"))
     shared = [name for name in found.shared if name not in before]
     ended = [name for name in found.sessions if name not in before]
-    # A replication connection never releases its server. Clients have an ID, and KILL_CLIENT exists, since 1.24.
-    streams = [row for row in ask("SHOW CLIENTS") if row.get("replication", "none") != "none" and "id" in row]
     for name in shared:
-        for client in (row["id"] for row in streams if row["database"] == name):
-            # It may have disconnected since. Otherwise PAUSE times out and reports that.
-            with contextlib.suppress(refusal):
-                ask(f"KILL_CLIENT {client}")
         ask(f"PAUSE {quoted(name)}")
     for name in ended:
         ask(f"KILL {quoted(name)}")

@@ -46,12 +46,11 @@ class Actors:
 
 @dataclass(frozen=True)
 class Stream:
-    """What a consumer of changes reads. port is HAProxy's read-write port, which bypasses the pools."""
+    """What a consumer of changes reads."""
 
     slot: str
     publication: str
     schema: str
-    port: int
 
 
 @dataclass(frozen=True)
@@ -69,6 +68,10 @@ class Application:
     def file(self, name: str) -> str:
         """Return where a file of the folder lies on the application's hosts."""
         return f"{self.folder}/{name}"
+
+    def names(self, database: str) -> tuple[str, ...]:
+        """Return the names under which the application reaches a database. A consumer of changes bypasses the pools."""
+        return (database,) if self.stream else pools(database)
 
     def pool(self, database: str) -> str:
         """Return the name under which the drivers of the application's language ask for a database."""

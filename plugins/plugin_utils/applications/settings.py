@@ -62,7 +62,7 @@ def _debezium(application: Application, postgresql: Postgresql, stream: Stream) 
         "connector.class": "io.debezium.connector.postgresql.PostgresConnector",
         "topic.prefix": application.name,
         "database.hostname": _bracketed(postgresql.hosts[0]),
-        "database.port": str(stream.port),
+        "database.port": str(postgresql.port),
         "database.dbname": postgresql.databases[0],
         "database.user": postgresql.user,
         "database.password": postgresql.password,
@@ -113,7 +113,7 @@ def _services(application: Application, postgresql: Postgresql) -> str:
     """Return a service file of libpq: `psql service=NAME`, and every driver that is made of libpq."""
     lines = [f"# {NOTE} PGSERVICEFILE names it."]
     for database in postgresql.databases:
-        for name in (*pools(database), *_own_daemon(postgresql, database)):
+        for name in (*application.names(database), *_own_daemon(postgresql, database)):
             words = {"dbname": name, **libpq(application, postgresql), "password": postgresql.password, **_timeouts()}
             lines += ["", f"[{name}]", *(f"{key}={value}" for key, value in words.items())]
     return "\n".join([*lines, ""])

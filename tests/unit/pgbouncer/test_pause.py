@@ -40,8 +40,6 @@ class Console:
         if command == "SHOW POOLS":
             rows = [{"database": name, "pool_mode": mode} for name, modes in self.pools.items() for mode in modes]
             return [*rows, {"database": "pgbouncer", "pool_mode": "statement"}]
-        if command == "SHOW CLIENTS":
-            return [{"id": 1, "database": name, "replication": "none"} for name in self.pools]
         word, _blank, name = command.partition(" ")
         name = name[1:-1].replace('""', '"')
         if word == "RESUME":
