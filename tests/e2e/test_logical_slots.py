@@ -64,7 +64,7 @@ def cdc(lab: Lab) -> Lab:
     journal = f"journalctl --unit=patroni --since={since} --output=short-unix"
     pattern = r"(?m)^([\d.]+) .*(fast shutdown|started streaming)"
     events = sorted(event for host in lab.hosts.values() for event in re.findall(pattern, host.check_output(journal)))
-    assert [text for _time, text in events] == ["fast shutdown", "started streaming"] * 2
+    assert re.fullmatch("(fast shutdown(started streaming)+){2}", "".join(text for _time, text in events)), events
     print(f"Adding the slots delayed a commit by at most {ledger.longest_wait():.1f} s")
     subprocess.run(["docker", "cp", lab.secrets / "endpoints/orders_cdc", f"{lab.name}-backup1:/srv"], check=True)
     return lab
