@@ -24,7 +24,7 @@ ACTIVE = "SELECT count(*) FROM pg_replication_slots WHERE slot_type = 'logical' 
 CONSUMER = (
     "systemd-run --unit=consumer-{slot} --property=Restart=always --property=RestartSec=1 --property=StartLimitIntervalSec=0"
     " --property=EnvironmentFile=/srv/orders_cdc/environment pg_recvlogical --dbname=orderdb --slot={slot}"
-    " --start --no-loop --status-interval=1 --fsync-interval=1 --file=/srv/{slot} {options}"
+    " --start --no-loop --status-interval=1 --fsync-interval=1 --file=/srv/{slot}.out {options}"
 )
 
 
@@ -93,7 +93,9 @@ def wait_for_consumers(lab: Lab) -> None:
 
 
 def received(lab: Lab) -> list[tuple[int, int]]:
-    rows = re.findall(r"ledger: INSERT: client\S+:(\d+) number\S+:(\d+)", lab.backup.file("/srv/ledger").content_string)
+    rows = re.findall(
+        r"ledger: INSERT: client\S+:(\d+) number\S+:(\d+)", lab.backup.file("/srv/ledger.out").content_string
+    )
     return [(int(client), int(number)) for client, number in rows]
 
 
