@@ -131,7 +131,7 @@ def test_molecule_scenario_and_restore_over_ssh_leak_no_secret(
     """The scenario's steps run without Molecule itself, because its Docker driver sets the connection of each host."""
     for host in lab.all_hosts.values():
         host.check_output(IMITATE_UBUNTU)
-    refused(lab, "use ansible-core 2.22", "preflight")
+    refused(lab, "use ansible-core 2.22", "site")
     monkeypatch.setattr(playbook, "BIN", venv / "bin")
     refused(lab, "set host_allow_untested_os to true", "preflight")
     inventory = tmp_path / "ubuntu.yml"
