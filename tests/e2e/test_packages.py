@@ -23,7 +23,6 @@ def processes(lab: Lab, name: str) -> dict[str, str]:
 
 
 @pytest.mark.ci
-@pytest.mark.nondestructive
 def test_reinstalling_packages_on_the_primary_restarts_nothing(lab: Lab) -> None:
     leader = lab.leader()
     host = lab.hosts[leader]
