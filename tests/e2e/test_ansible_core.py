@@ -135,7 +135,9 @@ def test_molecule_scenario_and_restore_over_ssh_leak_no_secret(
     monkeypatch.setattr(playbook, "BIN", venv / "bin")
     refused(lab, "set host_allow_untested_os to true", "preflight")
     inventory = tmp_path / "ubuntu.yml"
-    inventory.write_text("all: {vars: {host_allow_untested_os: true, cluster_postgresql_version: 17}}")
+    inventory.write_text(
+        "all: {vars: {host_allow_untested_os: true, cluster_postgresql_version: 17, ansible_ssh_use_tty: false}}"
+    )
     lab = lab.including(inventory)
     runs = [lab.play("molecule/default/converge.yml", "--diff") for _run in range(2)]
     assert runs[-1].changes == {}
