@@ -7,6 +7,7 @@ MAKEFLAGS += --no-print-directory
 export HOLDFAST_LAB ?= holdfast
 export HOLDFAST_LAB_DIR ?= $(CURDIR)/.lab
 export HOLDFAST_SUITE ?= trixie
+export HOLDFAST_VALKEY_MODE ?= $(VALKEY_MODE)
 export ANSIBLE_CONFIG := $(CURDIR)/ansible.cfg
 export PATH := $(CURDIR)/.venv/bin:$(PATH)
 # Tests start thousands of processes, and without bytecode each one would compile the collection again.
@@ -37,7 +38,7 @@ lock: ## Pin requirements-dev.txt and its dependencies with hashes (requires uv)
 	pins=$$(uv pip compile --universal --python-version 3.11 --generate-hashes --no-header --no-annotate requirements-dev.txt) && \
 		head=$$(head --lines=2 tools/requirements.lock) && printf '%s\n' "$$head" "$$pins" > tools/requirements.lock
 
-lab: ## Deploy the whole stack on this machine and show its status
+lab: ## Deploy the whole stack on this machine and show its status (VALKEY_MODE=replication)
 	@tools/lab
 
 lab-hosts: bootstrap ## Start the lab's hosts without deploying anything

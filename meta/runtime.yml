@@ -24,6 +24,7 @@ action_groups:
   valkey:
     - _valkey_flush
     - _valkey_identity
+    - _valkey_sentinel
     - valkey_backup
     - valkey_cluster
     - valkey_cluster_info
@@ -33,6 +34,7 @@ action_groups:
     - valkey_replication_check
     - valkey_restore
     - valkey_slots
+    - valkey_switchover
 plugin_routing:
   modules:
     # Modules that can take long report their progress.
@@ -92,3 +94,5 @@ plugin_routing:
     _valkey_identity: *short
     valkey_meet: *short
     valkey_replication_check: *short
+    _valkey_sentinel: *short
+    valkey_switchover: *short

@@ -23,7 +23,8 @@
       ansible.builtin.assert:
         that: __options.confirm_destroy == cluster_plan.name
         fail_msg: >-
-          Nothing was changed. This playbook deletes all data of the cluster '{{ cluster_plan.name }}' on {{ ansible_play_hosts_all | join(', ') }}
+          Nothing was changed. This playbook deletes all {{ 'Valkey ' if __options.destroy_scope == 'valkey' else '' }}data of the cluster '{{ cluster_plan.name }}'
+          on {{ ansible_play_hosts_all | join(', ') }}
           (confirm_destroy is '{{ __options.confirm_destroy }}').
           To delete the data, run the playbook again with: -e confirm_destroy={{ cluster_plan.name }}
         quiet: true
@@ -40,6 +41,19 @@
       run_once: true
       any_errors_fatal: true
 
+    - name: Validate the scope
+      ansible.builtin.assert:
+        that:
+          - cluster_plan.groups.valkey | length > 0
+          - not (__options.destroy_secrets or __options.destroy_repositories or __options.destroy_packages)
+        fail_msg: >-
+          Nothing was changed. destroy_scope=valkey requires hosts in the group valkey,
+          and cannot be combined with destroy_secrets, destroy_repositories or destroy_packages.
+        quiet: true
+      run_once: true
+      any_errors_fatal: true
+      when: __options.destroy_scope == 'valkey'
+
     # The check of the role's arguments makes secrets that are missing, so this is the moment to look.
     - name: See whether there are secrets on the controller
       ansible.builtin.stat:
@@ -51,8 +65,19 @@
       run_once: true
       when: __options.destroy_secrets
   tasks:
+    # The two modes have different instances, so some would be left running.
+    - name: Require the installed Valkey mode
+      ansible.builtin.assert:
+        that: __other_mode not in cluster_probe.valkey_dirs | map(attribute='owner')
+        fail_msg: Nothing was changed. Valkey is installed in {{ __other_mode }} mode. Add -e valkey_mode={{ __other_mode }}.
+        quiet: true
+      vars:
+        __other_mode: "{{ 'cluster' if cluster_plan.valkey.mode == 'replication' else 'replication' }}"
+      any_errors_fatal: true
+      when: "'valkey' in group_names"
+
     - name: Show what will be deleted
-      ansible.builtin.include_tasks: _destroy/tasks/remove.yml
+      ansible.builtin.include_tasks: "_destroy/tasks/{{ __options.destroy_scope }}.yml"
       args:
         apply:
           check_mode: true
@@ -60,7 +85,7 @@
       when: not ansible_check_mode
 
     - name: Delete services, configuration and data
-      ansible.builtin.include_tasks: _destroy/tasks/remove.yml
+      ansible.builtin.include_tasks: "_destroy/tasks/{{ __options.destroy_scope }}.yml"
 
     - name: Remove the packages
       ansible.builtin.apt:

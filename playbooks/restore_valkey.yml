@@ -66,7 +66,7 @@
         - __replication is succeeded
         - __replication.findings | selectattr('severity', 'eq', 'critical') | selectattr('rule', 'in', __awaited) | length == 0
       vars:
-        __awaited: [replica_lag, replica_link_down, slots_uncovered]
+        __awaited: [replica_lag, replica_link_down, slots_uncovered, primary_missing]
       retries: 120
       delay: 1
       when: not ansible_check_mode

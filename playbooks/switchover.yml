@@ -3,6 +3,7 @@
 # Another member leads; clients behind PgBouncer wait for it and see no error.
 # `-e switchover_candidate=node2` names the new leader, `-e switchover_other_zone=true` wants it in another zone.
 # Each balancer ends its pause by itself, so that pools resume whatever becomes of this playbook.
+# `-e switchover_engine=valkey` promotes a Valkey replica instead.
 - name: Know what is asked for
   ansible.builtin.import_playbook: _common/contract.yml
   vars:
@@ -10,148 +11,15 @@
 
 - name: Refuse while etcd takes no writes
   ansible.builtin.import_playbook: _common/check_etcd_alarms.yml
+  when: __options.switchover_engine == 'postgresql'
 
 - name: One run at a time
   ansible.builtin.import_playbook: _common/lock.yml
 
-- name: Check, choose, and shorten the stop
-  hosts: "postgresql{{ ':!__left_out' if '__left_out' in groups else '' }}"
-  gather_facts: false
-  strategy: ansible.builtin.linear
-  become: true
-  module_defaults:
-    group/holdfast.persistence.patroni: "{{ cluster_plan.patroni.connection }}"
-  vars:
-    __switchover: "{{ lookup('holdfast.persistence._decide', 'switchover') }}"
-  tasks:
-    - name: Ask Patroni who leads
-      ansible.builtin.import_tasks: _common/tasks/find_leader.yml
+- name: Switch PostgreSQL over
+  ansible.builtin.import_playbook: _switchover/postgresql.yml
+  when: __options.switchover_engine == 'postgresql'
 
-    - name: Refuse a cluster without a leader that can be reached
-      ansible.builtin.assert:
-        that: __asked_patroni.result.leader | default('') in ansible_play_hosts
-        fail_msg: >-
-          The leader is '{{ __asked_patroni.result.leader | default('') }}'; the hosts that answer are {{ ansible_play_hosts | join(', ') }}.
-          {{ __asked_patroni.errors | join('; ') }} Nothing was changed; Patroni itself replaces a lost leader.
-        quiet: true
-      run_once: true
-
-    - name: Warn about unlogged tables, which a switchover empties
-      holdfast.persistence._status:
-        query: member
-        warn: unlogged_tables
-      when: inventory_hostname == __asked_patroni.result.leader
-
-    - name: Check, choose, and shorten the stop by a checkpoint
-      holdfast.persistence.patroni_switchover:
-        candidate: "{{ __options.switchover_candidate }}"
-        maximum_lag: "{{ __options.switchover_maximum_lag }}"
-        other_zone: "{{ __options.switchover_other_zone }}"
-        zones: "{{ cluster_plan.patroni.zones }}"
-        patience: "{{ __options.switchover_patience }}"
-        prepare: true
-        port: "{{ cluster_plan.ports.postgresql }}"
-      register: __switchover_plan
-      when: inventory_hostname == __asked_patroni.result.leader
-
-    - name: Show the plan
-      ansible.builtin.debug:
-        msg: "{{ __switchover.announcement }}"
-      when: "'announce' in __switchover.steps"
-
-    - name: Hold advisory locks on the new leader until their holders have stopped
-      holdfast.persistence._postgresql_lock_delay:
-        locks: "{{ __switchover.locks }}"
-        seconds: "{{ __options.switchover_lock_delay }}"
-        port: "{{ cluster_plan.ports.postgresql }}"
-      any_errors_fatal: true
-      when: "'delay_locks' in __switchover.steps"
-
-- name: Switch over while the pools are paused
-  hosts: "postgresql:balancer{{ ':!__left_out' if '__left_out' in groups else '' }}"
-  gather_facts: false
-  strategy: ansible.builtin.linear
-  become: true
-  module_defaults:
-    group/holdfast.persistence.patroni: "{{ cluster_plan.patroni.connection }}"
-  vars:
-    __switchover: "{{ lookup('holdfast.persistence._decide', 'switchover') }}"
-  tasks:
-    - name: Inspect the pools
-      holdfast.persistence.pgbouncer_info:
-        socket: "{{ cluster_plan.pgbouncer.socket }}"
-      register: __switchover_pools
-      when: "'inspect_pools' in __switchover.steps"
-
-    - name: Switch over
-      block:
-        - name: Arm a timer on each balancer that resumes the pools
-          holdfast.persistence.pgbouncer_pool:
-            socket: "{{ cluster_plan.pgbouncer.socket }}"
-            state: armed
-            hold: "{{ __options.switchover_hold }}"
-            follow:
-              leader: "{{ __switchover.previous_leader }}"
-              candidate: "{{ __switchover.leader }}"
-              members: "{{ dict(cluster_plan.groups.postgresql | zip(cluster_plan.patroni.urls)) }}"
-              ca_cert: "{{ cluster_plan.ca_cert }}"
-              client_cert: "{{ cluster_plan.tls_dir }}/haproxy.pem"
-          register: __switchover_armed
-          when: "'arm' in __switchover.steps"
-
-        - name: Pause all pools and switch over
-          holdfast.persistence.patroni_switchover:
-            maximum_lag: "{{ __options.switchover_maximum_lag }}"
-            other_zone: "{{ __options.switchover_other_zone }}"
-            zones: "{{ cluster_plan.patroni.zones }}"
-            candidate: "{{ __switchover.leader }}"
-            port: "{{ cluster_plan.ports.postgresql }}"
-            pools:
-              hosts: "{{ dict(__switchover.balancers | zip(__switchover.balancers | map('extract', cluster_plan.addresses))) }}"
-              port: "{{ cluster_plan.ports.pgbouncer }}"
-              password: "{{ lookup('holdfast.persistence._reveal', cluster_plan.pgbouncer_console_password) }}"
-              pause_timeout: "{{ __options.switchover_pause_timeout }}"
-            # The balancers' timers wait 30 s for the pause.
-            patience: "{{ [__options.switchover_patience, 5] | min }}"
-            wait: "{{ __options.switchover_hold }}"
-          register: __switchover_done
-          when: "'switch' in __switchover.steps"
-      always:
-        - name: Resume the pools
-          holdfast.persistence.pgbouncer_pool:
-            socket: "{{ cluster_plan.pgbouncer.socket }}"
-            state: resumed
-            patience: "{{ __switchover.resume_patience }}"
-          register: __switchover_resumed
-          when: "'resume' in __switchover.steps"
-
-    - name: Report a failed switchover
-      ansible.builtin.fail:
-        msg: "{{ __switchover.failure }}"
-      run_once: true
-      when: "'fail' in __switchover.steps"
-
-    - name: Wait until every member replicates from the new leader
-      holdfast.persistence.patroni_cluster_info:
-        wait: 10
-        expect:
-          members: "{{ groups['postgresql'] | reject('in', cluster_plan.hosts_down) }}"
-        unit: patroni.service
-      register: __switchover_after
-      until: __switchover_after is succeeded or __switchover_after.unmet | default([]) | length == 0
-      # Patroni rewinds a member whose timeline has diverged, which takes up to a minute.
-      retries: 6
-      delay: 0
-      when: "'verify' in __switchover.steps"
-
-    - name: Warn about WAL that was not archived
-      ansible.builtin.debug:
-        msg: >-
-          WARNING: a backup host is down, so its WAL archive may lack the old primary's last segments.
-          When the host is back, run backup.yml to make PITR possible again.
-      when: "'verify' in __switchover.steps and groups.backup | default([]) | intersect(cluster_plan.hosts_down) | length > 0"
-
-    - name: Report the result
-      ansible.builtin.debug:
-        msg: "{{ __switchover.summary }}"
-      when: "'verify' in __switchover.steps"
+- name: Switch Valkey over
+  ansible.builtin.import_playbook: _switchover/valkey.yml
+  when: __options.switchover_engine == 'valkey'

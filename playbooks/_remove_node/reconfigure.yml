@@ -30,6 +30,20 @@
 - name: Routing, pools and the virtual address
   ansible.builtin.import_playbook: ../_site/balancer.yml
 
+# After the balancers: while they still count the removed Sentinel, none of the others is spare.
+- name: Remove the host from the Sentinels
+  hosts: "valkey{{ ':!__left_out' if '__left_out' in groups else '' }}"
+  gather_facts: false
+  strategy: ansible.builtin.linear
+  become: true
+  any_errors_fatal: true
+  tasks:
+    - name: Reconfigure Valkey
+      ansible.builtin.include_role:
+        name: holdfast.persistence.valkey
+        tasks_from: configure.yml
+      when: cluster_plan.valkey.mode == 'replication'
+
 - name: Backup jobs
   ansible.builtin.import_playbook: ../_site/schedule.yml
 

@@ -15,13 +15,13 @@
         nodes: "{{ cluster_plan.valkey.surviving_nodes }}"
         gone: "{{ cluster_plan.valkey.lost_nodes }}"
       run_once: true
-      when: remove_node_host in groups['valkey'] and __options.remove_node_dead
+      when: cluster_plan.valkey.mode == 'cluster' and remove_node_host in groups['valkey'] and __options.remove_node_dead
 
     - name: Move slots and replicas to the others, and forget the host
       ansible.builtin.include_role:
         name: holdfast.persistence.valkey
         rolespec_validate: false
-      when: remove_node_host in groups['valkey']
+      when: cluster_plan.valkey.mode == 'cluster' and remove_node_host in groups['valkey']
 
 - name: Valkey leaves the host
   hosts: "valkey:&{{ remove_node_host | default('nobody', true) }}"
@@ -29,7 +29,19 @@
   strategy: ansible.builtin.linear
   become: true
   tags: [valkey]
+  any_errors_fatal: true
   tasks:
+    - name: Move the primary to another host, and check the remaining servers
+      ansible.builtin.include_role:
+        name: holdfast.persistence.valkey
+        tasks_from: "{{ __step }}"
+      loop: [leave.yml, healthy.yml]
+      loop_control:
+        loop_var: __step
+      vars:
+        __valkey_patience: 60
+      when: not __options.remove_node_dead and cluster_plan.valkey.mode == 'replication' and not ansible_check_mode
+
     - name: Stop the instances, delete configuration and data
       ansible.builtin.include_role:
         name: holdfast.persistence.valkey

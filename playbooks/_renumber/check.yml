@@ -18,6 +18,13 @@
         quiet: true
       run_once: true
 
+    - name: Reject Valkey's replication mode
+      ansible.builtin.assert:
+        that: cluster_plan.valkey.mode == 'cluster'
+        fail_msg: Nothing was changed. renumber.yml does not support valkey_mode replication. Add a new host, then remove the old one.
+        quiet: true
+      run_once: true
+
     - name: Show the new addresses
       ansible.builtin.debug:
         msg: "{{ __renumber.moves or 'No address has changed. The playbook still runs site.yml.' }}"

@@ -15,4 +15,4 @@
         nodes: "{{ cluster_plan.valkey.surviving_nodes }}"
         gone: "{{ cluster_plan.valkey.lost_nodes }}"
       run_once: true
-      when: replace_node_host in groups['valkey']
+      when: replace_node_host in groups['valkey'] and cluster_plan.valkey.mode == 'cluster'

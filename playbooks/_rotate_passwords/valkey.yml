@@ -37,6 +37,20 @@
         tasks_from: rotate_switch.yml
       when: not __options.rotate_passwords_finish
 
+- name: Give the balancers the new Sentinel password
+  hosts: balancer
+  gather_facts: false
+  strategy: ansible.builtin.linear
+  become: true
+  any_errors_fatal: true
+  tags: [valkey]
+  tasks:
+    - name: Reconfigure HAProxy
+      ansible.builtin.include_role:
+        name: holdfast.persistence.haproxy
+        rolespec_validate: false
+      when: cluster_plan.valkey.mode == 'replication'
+
 - name: Backups log in with the new passwords
   ansible.builtin.import_playbook: backup.yml
   tags: [valkey]

@@ -10,6 +10,11 @@ argument_specs:
         description: The cluster's name. Nothing is done without it.
         type: str
         default: ""
+      destroy_scope:
+        description: What to delete. With valkey, all other services keep running.
+        type: str
+        choices: [all, valkey]
+        default: all
       destroy_repositories:
         description: Whether backups on hosts and disks are deleted; object stores are never emptied.
         type: bool

@@ -2,11 +2,16 @@
 # SPDX-License-Identifier: Apache-2.0
 argument_specs:
   main:
-    short_description: Let another PostgreSQL member lead
+    short_description: Promote a PostgreSQL or Valkey replica
     description:
       - Clients behind PgBouncer wait for it and see no error.
       - With --check it only says who would lead.
     options:
+      switchover_engine:
+        description: The engine to switch over. Valkey must run in replication mode.
+        type: str
+        choices: [postgresql, valkey]
+        default: postgresql
       switchover_candidate:
         description: The member to lead; chosen if not given.
         type: str
@@ -39,3 +44,5 @@ renamed: {switchover_ignored_balancers: cluster_hosts_down}
 # Groups without whose hosts it would do nothing: one of each list.
 needs: [[postgresql]]
 hosts: {uses: [etcd, postgresql, balancer], requires: [etcd quorum]}
+variants:
+  - {option: switchover_engine, value: valkey, needs: [[valkey]], hosts: {uses: [valkey]}}

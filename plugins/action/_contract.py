@@ -80,6 +80,7 @@ class ActionModule(ActionBase):
             faults += names.wrong_target(contracts[playbook], host, selected, task_vars["groups"])
         try:
             down = hosts_down(hosts)
+            contracts[playbook] = model.variant(playbook, contracts, chosen)
         except Refusal as error:
             return {**result, "failed": True, "msg": f"Nothing was changed. {error}."}
         policy, groups, selected = contracts[playbook].hosts, task_vars["groups"], task_vars["ansible_play_hosts_all"]

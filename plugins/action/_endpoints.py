@@ -120,19 +120,22 @@ class Tier:
             stream=entry.get("stream"),
         )
 
-    def _postgresql(self, entry):
-        name = entry["name"]
+    def _balancers(self):
         balancers = self._cluster.group("balancer")
         if not balancers:
             raise Refusal(
-                "The group balancer is empty, and applications connect to its pools", "Fill it, and run site.yml"
+                "The group balancer is empty, and applications connect to its hosts", "Fill it, and run site.yml"
             )
         vip = self._host["cluster_vip"]
+        return (vip,) if vip else tuple(self._address(host) for host in balancers)
+
+    def _postgresql(self, entry):
+        name = entry["name"]
         stores = [store for store in entries(self._host[EVENT_STORES]) if store["name"] == name]
         # PgBouncer does not admit users with the REPLICATION attribute.
         port, server = ("haproxy_read_write", "patroni") if "stream" in entry else ("pgbouncer", "pgbouncer")
         return Postgresql(
-            hosts=(vip,) if vip else tuple(self._address(host) for host in balancers),
+            hosts=self._balancers(),
             port=self._host.ports[port],
             user=name,
             password=self._password("patroni_users", "postgresql_user_", name),
@@ -143,7 +146,13 @@ class Tier:
 
     def _valkey(self, name):
         nodes = [(node["address"], node["port"]) for node in self._cluster.valkey_nodes(self._cluster.group("valkey"))]
+        sentinels = []
+        if self._host.replicates_valkey():
+            sentinels = [(address, self._host.ports["valkey_sentinel"]) for address, _port in nodes]
+            nodes = [(address, self._host.ports["haproxy_valkey"]) for address in self._balancers()]
         return Valkey(
+            sentinels=tuple(sentinels),
+            name=self._host["cluster_name"],
             nodes=tuple(nodes),
             user=name,
             password=self._password("valkey_users", "valkey_user_", name),
@@ -203,7 +212,7 @@ def logins(application):
     if application.valkey:
         valkey = application.valkey
         login = {"user": valkey.user, "password": valkey.password}
-        found["valkey"] = [{**login, "host": host, "port": port} for host, port in valkey.nodes]
+        found["valkey"] = [{**login, "host": host, "port": port} for host, port in valkey.nodes + valkey.sentinels]
     return found
 
 

@@ -130,6 +130,8 @@ class Inventory:
 
     def _valkey(self, hosts):
         host = hosts[0]
+        if host.replicates_valkey():
+            raise Refusal("valkey_mode is replication", "The Kubernetes manifests support only cluster mode")
         return Valkey(
             instances=sum(len(each.valkey_ports) for each in hosts),
             replicas=int(host["valkey_replicas"]),

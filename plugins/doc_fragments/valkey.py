@@ -8,7 +8,7 @@ from __future__ import annotations
 
 
 class ModuleDocFragment:
-    """Fragments holdfast.persistence.valkey, holdfast.persistence.valkey.server and holdfast.persistence.valkey.moves."""
+    """The fragment holdfast.persistence.valkey, and its parts server, sentinel and moves."""
 
     DOCUMENTATION = r"""
 options:
@@ -60,6 +60,17 @@ options:
     description: Client port of the server, its TLS port with O(tls).
     type: int
     default: 6379
+"""
+
+    SENTINEL = r"""
+options:
+  sentinel_port:
+    description:
+      - In replication mode, the port of the Sentinel that runs on each server's host. All servers must then be listed.
+      - V(0) for cluster mode.
+    type: int
+    default: 0
+    version_added: 0.3.0
 """
 
     MOVES = r"""

@@ -25,6 +25,10 @@ options:
     description: By host the result C(instances) of M(holdfast.persistence._valkey_config).
     type: dict
     required: true
+  primary:
+    description: In replication mode, the primary as C(address:port). The input is then the list of declared nodes.
+    type: str
+    default: ""
 """
 
 EXAMPLES = r"""
@@ -42,10 +46,10 @@ _value:
   elements: dict
 """
 
-from ..plugin_utils.operations.valkey_restart import order
+from ..plugin_utils.operations.valkey_restart import order, with_roles
 
 
-def valkey_restart_order(nodes, waiting):
+def valkey_restart_order(nodes, waiting, primary=""):
     """Order restarts.
 
     Parameters: nodes, result of valkey_cluster; waiting, by host the result `instances` of valkey_config.
@@ -56,7 +60,7 @@ def valkey_restart_order(nodes, waiting):
         for host, instances in waiting.items()
         for instance in instances
     }
-    return order(nodes, reasons)
+    return order(with_roles(nodes, primary) if primary else nodes, reasons)
 
 
 class FilterModule:

@@ -11,6 +11,8 @@ RESTORER = "restorer"
 CONSOLE = "pgbouncer_console"
 POSTGRESQL = frozenset((CONSOLE, "dumper", MONITOR, "pgbouncer", "postgres", "replicator", RESTORER, "rewinder"))
 # `default` is the server's.
-VALKEY = frozenset(("admin", "backup", "default", MONITOR, "replication", "respread", "watcher"))
+VALKEY = frozenset(
+    ("admin", "backup", "default", MONITOR, "replication", "respread", "sentinel", "sentinel_check", "watcher")
+)
 # An application has one name for all engines.
 ALL = POSTGRESQL | VALKEY

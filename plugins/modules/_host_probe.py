@@ -541,9 +541,10 @@ def valkey_dirs(root, etc):
     owners = {}
     for name in names(folder):
         if name.endswith(".conf"):
-            settings = host_facts.valkey(read_text(os.path.join(folder, name)))
+            settings = host_facts.valkey(text := read_text(os.path.join(folder, name)))
             if settings["dir"]:
-                owners[settings["dir"]] = "cluster" if settings["cluster"] else "single"
+                alone = "replication" if "\n# valkey_mode: replication" in text else "single"
+                owners[settings["dir"]] = "cluster" if settings["cluster"] else alone
     return [
         {
             "path": path,

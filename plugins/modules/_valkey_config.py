@@ -195,7 +195,7 @@ restart_needed:
   returned: always
   sample: [7002]
 intact:
-  description: Whether every instance has a usable C(nodes.conf).
+  description: Whether every instance has a usable C(nodes.conf), or in replication mode has run before.
   type: bool
   returned: always
   sample: true
@@ -220,6 +220,7 @@ from ..module_utils.files.content import read_text, replace_file
 from ..module_utils.refusal import Refusal
 from ..module_utils.valkey.host import identity, steps
 from ..module_utils.valkey.host.running import Server, digest
+from ..module_utils.valkey.host.startup import MEMBER
 from ..module_utils.valkey.host.steps import Found, Running, Step
 
 
@@ -430,7 +431,9 @@ def run(module: AnsibleModule) -> dict[str, Any]:
 
 
 def has_identity(directory: str) -> bool:
-    """Return whether an instance's nodes.conf exists and is usable."""
+    """Return whether an instance's nodes.conf exists and is usable, or in replication mode whether it has run before."""
+    if Path(directory, MEMBER).exists():
+        return True
     path = Path(directory, "nodes.conf")
     return path.exists() and not identity.problem(path.read_text(encoding="utf-8", errors="replace"))
 

@@ -25,6 +25,7 @@ options:
     required: true
 extends_documentation_fragment:
   - holdfast.persistence.valkey
+  - holdfast.persistence.valkey.sentinel
 attributes:
   check_mode:
     description: Says how many keys would be deleted.
@@ -68,6 +69,7 @@ from ..module_utils.valkey.nodes import endpoints
 ARGUMENTS: dict[str, Any] = {
     "nodes": {"type": "list", "elements": "str", "required": True},
     **connection.argument_spec(),
+    **connection.SENTINEL_ARGUMENTS,
 }
 
 

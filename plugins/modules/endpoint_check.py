@@ -162,7 +162,7 @@ def ask_postgresql(driver: Any, place: Mapping[str, Any], files: Mapping[str, st
     return ""
 
 
-def ask_valkey(place: Mapping[str, Any], files: Mapping[str, str]) -> str:
+def ask_valkey(place: Mapping[str, Any], files: Mapping[str, Any]) -> str:
     """Return why a node refuses the user, nothing where it does not."""
     options = Options(username=place["user"], password=place["password"], tls=True, timeout=SECONDS, **files)
     try:

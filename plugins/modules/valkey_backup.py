@@ -72,6 +72,7 @@ options:
     default: 0
 extends_documentation_fragment:
   - holdfast.persistence.valkey
+  - holdfast.persistence.valkey.sentinel
 attributes:
   check_mode:
     description: Says whether the cluster can be backed up and who would give the files.
@@ -198,6 +199,7 @@ ARGUMENTS: dict[str, Any] = {
     "samples": {"type": "int", "default": 8},
     "rate_limit": {"type": "float", "default": 0.0},
     **connection.argument_spec(),
+    **connection.SENTINEL_ARGUMENTS,
 }
 
 

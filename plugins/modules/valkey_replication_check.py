@@ -20,6 +20,7 @@ description:
   - No host or zone may hold so many primaries that its loss leaves no majority.
   - All nodes have to agree on topology and epochs, and to have as many databases. All primaries have to have the same libraries
     of functions.
+  - With O(sentinel_port), it checks the primary, its replicas and their Sentinels instead of slots and placement.
   - It changes nothing.
 options:
   nodes:
@@ -60,6 +61,12 @@ options:
         type: str
         choices: [present, absent]
         default: present
+  balancers:
+    description: In replication mode, the balancers that must route to the primary, each as C(address:port).
+    type: list
+    elements: str
+    default: []
+    version_added: 0.3.0
   replicas:
     description: Least number of replicas for each primary.
     type: int
@@ -83,6 +90,7 @@ options:
     default: critical
 extends_documentation_fragment:
   - holdfast.persistence.valkey
+  - holdfast.persistence.valkey.sentinel
 attributes:
   check_mode:
     description: Does the same, it only reads.

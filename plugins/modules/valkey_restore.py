@@ -75,6 +75,7 @@ options:
     default: valkey-server
 extends_documentation_fragment:
   - holdfast.persistence.valkey
+  - holdfast.persistence.valkey.sentinel
 attributes:
   check_mode:
     description: Says which backup would be restored, and refuses what could not be.
@@ -186,6 +187,7 @@ ARGUMENTS: dict[str, Any] = {
     "time_budget": {"type": "float"},
     "server_program": {"type": "str", "default": restore_source.SERVER},
     **connection.argument_spec(),
+    **connection.SENTINEL_ARGUMENTS,
 }
 
 

@@ -36,7 +36,12 @@ SOURCES = (
 # check.yml reports a backup job that has not run two hours after it was due.
 MAX_AGE = 2 * 3600
 # The variables that select a kind of lab (docs/lab.md). A test's snapshot sets them, never the caller's shell.
-DEFAULTS = {"HOLDFAST_SUITE": "trixie", "HOLDFAST_LAB_CONNECTION": "docker", "HOLDFAST_MONITORING": ""}
+DEFAULTS = {
+    "HOLDFAST_SUITE": "trixie",
+    "HOLDFAST_LAB_CONNECTION": "docker",
+    "HOLDFAST_MONITORING": "",
+    "HOLDFAST_VALKEY_MODE": "",
+}
 PRIMARY = "psql -XAtU postgres -c 'SELECT NOT pg_is_in_recovery()'"
 # OverlayFS cannot rename a directory that comes from an image (EXDEV), as restores and upgrades do with data directories.
 # The first boot from a snapshot therefore copies them into the container's own layer.

@@ -3,7 +3,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 
 from ..patroni.cluster import Cluster
 from ..valkey.topology import View
@@ -21,6 +21,11 @@ def speaks_for_valkey(views: Iterable[View]) -> bool:
     itself that the cluster does not serve.
     """
     return any(_is_first(view) for view in views)
+
+
+def speaks_for_valkey_group(infos: Iterable[Mapping[str, str]]) -> bool:
+    """Return the same in replication mode, given the INFO of this host's server. A connected replica leaves it to its primary."""
+    return all(info.get("master_link_status") != "up" for info in infos)
 
 
 def _is_first(view: View) -> bool:

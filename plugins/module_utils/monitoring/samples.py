@@ -128,18 +128,23 @@ def pools(answer: Mapping[str, Any]) -> Iterator[Sample]:
         yield Sample("holdfast_pool_paused", database["paused"], {"database": database["name"]})
 
 
-def valkey(port: int, info: Mapping[str, str], state: str, view: View) -> Iterator[Sample]:
+def valkey(port: int, info: Mapping[str, str], state: str = "", view: View | None = None) -> Iterator[Sample]:
     """Yield the state of a server of this host.
 
-    Parameters: info, of INFO; state, of the cluster as CLUSTER INFO has it; view, of CLUSTER NODES.
+    Parameters: info, of INFO; state, of the cluster as CLUSTER INFO has it; view, of CLUSTER NODES. Replication mode has only info.
     """
-    me = view.myself
+    role: dict[str, float] = {"primary": info.get("role") == "master"}
+    if view:
+        me = view.myself
+        role = {
+            "cluster_ok": state == "ok",
+            "primary": me.is_primary and bool(me.slots),
+            "slots": ranges.count(me.slots),
+        }
     saved = all(info.get(name, "ok") == "ok" for name in ("rdb_last_bgsave_status", "aof_last_write_status"))
     values: dict[str, float] = {
         "up": 1,
-        "cluster_ok": state == "ok",
-        "primary": me.is_primary and bool(me.slots),
-        "slots": ranges.count(me.slots),
+        **role,
         "link_up": info.get("master_link_status", "up") == "up",
         "memory_used_bytes": int(info["used_memory"]) - int(info.get("mem_not_counted_for_evict", 0)),
         "memory_limit_bytes": int(info.get("maxmemory", 0)),

@@ -231,5 +231,6 @@ def _valkey(answer: Answer | None, addresses: Mapping[str, str]) -> dict[str, An
         "errors": list(answer.get("errors", [])),
         "answered_by": answer.get("answered_by", ""),
         **{key: result.get(key) for key in keys},
+        **({"sentinels": result["sentinels"]} if "sentinels" in result else {}),
         "nodes": nodes,
     }

@@ -30,7 +30,7 @@ from ..refusal import Refusal
 from ..running import Run
 from ..tls import tls_probe
 from ..valkey import checking, members
-from ..valkey.connection import ValkeyError, argument_spec, need_library, server_argument_spec
+from ..valkey.connection import SENTINEL_ARGUMENTS, ValkeyError, argument_spec, need_library, server_argument_spec
 from . import activity, host_state, member, trends
 
 Options = dict[str, Any]
@@ -86,7 +86,7 @@ def _patroni(_run: Run, options: Options) -> Answer:
 
 def _valkey(_run: Run, options: Options) -> Answer:
     need_library()
-    return members.inspect(options)
+    return members.inspect_group(options) if options["sentinel_port"] else members.inspect(options)
 
 
 def _shards(_run: Run, options: Options) -> Answer:
@@ -140,7 +140,15 @@ QUESTIONS = {
     "tuning": Question(lambda _run, options: {"parameters": member.tuned(options)}, LOGIN),
     "etcd": Question(_etcd, etcd.ARGUMENTS),
     "patroni": Question(_patroni, connection.argument_spec(**observe.MONITOR)),
-    "valkey": Question(_valkey, {**server_argument_spec(), **argument_spec()}),
+    "valkey": Question(
+        _valkey,
+        {
+            **server_argument_spec(),
+            **argument_spec(),
+            **SENTINEL_ARGUMENTS,
+            "nodes": {"type": "list", "elements": "str"},
+        },
+    ),
     "routes": Question(lambda _run, options: route_probe.go_through(options), route_probe.ARGUMENTS),
     "replication": Question(_replication, replication.argument_spec()),
     "shards": Question(_shards, checking.ARGUMENTS),

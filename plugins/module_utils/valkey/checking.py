@@ -10,36 +10,48 @@ from typing import Any
 from ..findings import Finding, by_severity
 from . import connection, functions, rules, shape
 from .cluster import observe_available
-from .connection import Fleet, Options
-from .nodes import NODE_OPTIONS, declared_node
+from .connection import Endpoint, Fleet, Options
+from .nodes import NODE_OPTIONS, declared_node, endpoints
+from .sentinel import observe, routes
 from .topology import parse_info
 
 ARGUMENTS: dict[str, Any] = {
     "nodes": {"type": "list", "elements": "dict", "required": True, "options": NODE_OPTIONS},
+    "balancers": {"type": "list", "elements": "str", "default": []},
     "replicas": {"type": "int", "default": 1},
     "lag_warning": {"type": "int", "default": 1048576},
     "lag_critical": {"type": "int", "default": 67108864},
     "silence": {"type": "int", "default": 30},
     **connection.argument_spec(),
+    **connection.SENTINEL_ARGUMENTS,
 }
 
 
 def inspect(params: Mapping[str, Any]) -> list[Finding]:
     """Return the findings. Parameters: params, as ARGUMENTS have them. Raises Refusal, ValkeyError."""
     limits = rules.Limits(**{name: params[name] for name in ("replicas", "lag_warning", "lag_critical", "silence")})
-    return check([declared_node(item) for item in params["nodes"]], connection.options_from(params), limits)
+    declared = [declared_node(item) for item in params["nodes"]]
+    return check(declared, connection.options_from(params), limits, endpoints(params["balancers"]))
 
 
-def check(declared: Sequence[shape.Declared], options: Options, limits: rules.Limits) -> list[Finding]:
+def check(
+    declared: Sequence[shape.Declared], options: Options, limits: rules.Limits, balancers: Sequence[Endpoint] = ()
+) -> list[Finding]:
     """Return the findings. Raises Refusal, ValkeyError."""
     shape.check_declaration(declared)
+    nodes = [node.endpoint for node in declared]
     with Fleet(options) as fleet:
-        states, errors = observe_available(fleet, [node.endpoint for node in declared])
-        serving = [e for e, s in states.items() if s.view.myself.is_primary and s.view.myself.slots]
-        for endpoint, libraries in functions.read(fleet, serving).items():
-            states[endpoint] = replace(states[endpoint], libraries=libraries)
+        if options.sentinel_port:
+            group = observe(fleet, nodes)
+            serving = [] if group.outage else [group.require_primary()]
+            findings = rules.check_group(declared, group, routes(balancers if serving else (), options), limits)
+        else:
+            states, errors = observe_available(fleet, nodes)
+            serving = [e for e, s in states.items() if s.view.myself.is_primary and s.view.myself.slots]
+            for endpoint, libraries in functions.read(fleet, serving).items():
+                states[endpoint] = replace(states[endpoint], libraries=libraries)
+            findings = rules.check(declared, states, errors, limits)
         infos, settings = fleet.all(serving, "INFO"), fleet.all(serving, "CONFIG", "GET", *rules.WRITE_SETTINGS)
-    findings = rules.check(declared, states, errors, limits)
     for node in (node for node in declared if node.endpoint in serving):
         words = settings[node.endpoint]
         findings += rules.writes(

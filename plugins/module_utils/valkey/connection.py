@@ -35,6 +35,8 @@ Command = Sequence[Any]
 
 MAX_CONNECTING = 16
 PIPELINE_CHUNK = 500
+# The option of the doc fragment holdfast.persistence.valkey.sentinel.
+SENTINEL_ARGUMENTS = {"sentinel_port": {"type": "int", "default": 0}}
 
 
 class Endpoint(NamedTuple):
@@ -88,6 +90,7 @@ class Options:
     """How to reach servers.
 
     server_name: what certificates are checked for in place of the address. timeout: seconds for a connection and for each reply.
+    sentinel_port: the port of the Sentinel on each server's host in replication mode, and 0 in cluster mode.
     """
 
     username: str | None = None
@@ -98,6 +101,7 @@ class Options:
     client_key: str | None = None
     server_name: str | None = None
     timeout: float = 10.0
+    sentinel_port: int = 0
 
 
 def argument_spec() -> dict[str, Any]:
@@ -127,7 +131,7 @@ def server_argument_spec() -> dict[str, Any]:
 
 def options_from(params: Mapping[str, Any]) -> Options:
     """Return the options out of a module's parameters."""
-    return Options(**{name: params[name] for name in argument_spec()})
+    return Options(**{name: params[name] for name in argument_spec()}, sentinel_port=params.get("sentinel_port", 0))
 
 
 class Client:

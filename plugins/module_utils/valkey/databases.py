@@ -17,7 +17,7 @@ SETTING = "cluster-databases"
 
 def limit(reply: Sequence[str]) -> int:
     """Return how many databases a server has, out of its reply to CONFIG GET of the setting: 1 where it has no such setting."""
-    return int(dict(zip(reply[::2], reply[1::2], strict=True)).get(SETTING, 1))
+    return int(reply[1]) if reply else 1
 
 
 def counting(slots: Collection[int], databases: Collection[int]) -> list[Command]:

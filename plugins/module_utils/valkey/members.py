@@ -9,6 +9,8 @@ from typing import Any
 from . import connection, ranges
 from .cluster import observe_available
 from .connection import Endpoint, Fleet
+from .nodes import endpoints
+from .sentinel import observe
 from .shape import State
 from .topology import Node, View, parse_info, parse_nodes
 
@@ -73,9 +75,31 @@ def inspect(params: Mapping[str, Any]) -> dict[str, Any]:
         "epoch": int(info["cluster_current_epoch"]),
         "slots_assigned": int(info["cluster_slots_assigned"]),
         "slots_ok": int(info["cluster_slots_ok"]),
+        "agree": len(signatures) == 1,
+        **_totals(rows),
+    }
+
+
+def inspect_group(params: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the same for the servers in `nodes` in replication mode, with the number of `sentinels` that answer."""
+    with Fleet(connection.options_from(params)) as fleet:
+        group = observe(fleet, endpoints(params["nodes"]))
+    states = {state.id: state for state in group.states.values()}
+    errors = {str(node): error for node, error in group.errors.items()}
+    rows = [described(node, states.get(node.id), errors.get(node.id, ""), states) for node in ordered(group.view(None))]
+    agree = len({one.primary for one in group.sentinels.values()}) <= 1
+    return {
+        "state": "fail" if group.outage else "ok",
+        "sentinels": len(group.sentinels),
+        "agree": agree,
+        **_totals(rows),
+    }
+
+
+def _totals(rows: list[dict[str, Any]]) -> dict[str, Any]:
+    return {
         "primaries": sum(row["role"] == "primary" and row["slot_count"] > 0 for row in rows),
         "replicas": sum(row["role"] == "replica" for row in rows),
-        "agree": len(signatures) == 1,
         "keys": sum(row["keys"] or 0 for row in rows if row["role"] == "primary"),
         "nodes": rows,
     }

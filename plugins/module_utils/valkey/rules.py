@@ -11,8 +11,9 @@ from ..findings import Finding, by_severity
 from . import databases, functions, ranges
 from .connection import Endpoint
 from .placement import crowded, survivable
+from .replication import RUNBOOK, Group
 from .shape import Declared, State, States, names_of
-from .topology import FULL, parse_spaces
+from .topology import FULL, Server, parse_spaces
 
 WRITE_SETTINGS = ("min-replicas-to-write", "stop-writes-on-bgsave-error", "save")
 CONVERGE = "Run site.yml (or valkey_cluster), which repairs it"
@@ -38,6 +39,59 @@ def check(
     """
     said = (declared, states, errors, limits)
     return by_severity([*_Members(*said).findings(), *_Shards(*said).findings()])
+
+
+def check_group(
+    declared: Sequence[Declared], group: Group, routes: Mapping[Endpoint, Server | str], limits: Limits
+) -> list[Finding]:
+    """Return the findings in replication mode. routes has the server that each balancer reaches, or the error."""
+    observed = (declared, group.states, group.errors, limits)
+    members, shard = _Members(*observed), _Shards(*observed)
+    found = [
+        *members.unreachable(),
+        *members.versions(),
+        *shard.replicas(),
+        *shard.links(),
+        *_sentinels(declared, group),
+    ]
+    if group.outage:
+        return [Finding("primary_missing", "critical", "Valkey", group.outage, "one running primary", RUNBOOK), *found]
+    primary = group.require_primary()
+    for node in (node for node in declared if node.endpoint in group.servers.keys() - {primary}):
+        if (upstream := group.servers[node.endpoint].upstream) != str(primary):
+            role = f"a replica of {upstream}" if upstream else "a second primary"
+            found.append(
+                Finding("replica_misdirected", "critical", node.name, role, f"a replica of {primary}", RUNBOOK)
+            )
+    for balancer, server in routes.items():
+        if isinstance(server, str) or server.run_id != group.servers[primary].run_id:
+            actual = server if isinstance(server, str) else "a route to another server"
+            found.append(Finding("primary_route", "critical", str(balancer), actual, f"a route to {primary}", RUNBOOK))
+    return found
+
+
+def _sentinels(declared: Sequence[Declared], group: Group) -> Iterator[Finding]:
+    for node in declared:
+        sentinel, problem = group.sentinels.get(node.endpoint), ""
+        if sentinel is None:
+            problem = group.sentinel_errors[node.endpoint]
+        elif group.primary and sentinel.primary != group.primary:
+            problem = f"it names {sentinel.primary} as the primary, and the majority names {group.primary}"
+        elif sentinel.connected < len(group.sentinels) - 1:
+            problem = f"it reaches {sentinel.connected} of the {len(group.sentinels) - 1} other running Sentinels"
+        elif not group.outage and "s_down" in sentinel.flags:
+            problem = f"it cannot reach the primary {sentinel.primary}"
+        elif len(group.servers) > 1 and not sentinel.candidates:
+            problem = "it knows no replica that it can promote"
+        if problem:
+            yield Finding(
+                "sentinel_unhealthy", "warning", node.host, problem, "every Sentinel can perform a failover", RUNBOOK
+            )
+        if sentinel and sentinel.peers >= len(declared):
+            yield Finding(
+                "node_undeclared", "warning", node.host, f"its Sentinel counts {sentinel.peers + 1} Sentinels", str(len(declared)),
+                "Stop the Sentinel that is not in the inventory, then restart the others one at a time",
+            )  # fmt: skip
 
 
 def writes(name: str, info: Mapping[str, str], settings: Mapping[str, str]) -> Iterator[Finding]:
@@ -98,7 +152,7 @@ class _Members(_Seen):
 
     def findings(self) -> Iterator[Finding]:
         """Return what does not hold."""
-        yield from self._unreachable()
+        yield from self.unreachable()
         if not self.states:
             return
         yield from self._membership()
@@ -106,9 +160,10 @@ class _Members(_Seen):
         yield from self._flags()
         yield from self._pace()
         yield from self._databases()
-        yield from self._versions()
+        yield from self.versions()
 
-    def _unreachable(self) -> Iterator[Finding]:
+    def unreachable(self) -> Iterator[Finding]:
+        """Report the servers that do not answer."""
         for node in self.declared:
             if "BUSY " in self.errors.get(node.endpoint, ""):
                 yield Finding(
@@ -208,7 +263,7 @@ class _Members(_Seen):
                     "all servers have the same databases", f"Set {databases.SETTING} in valkey_settings, then run site.yml",
                 )  # fmt: skip
 
-    def _versions(self) -> Iterator[Finding]:
+    def versions(self) -> Iterator[Finding]:
         """An older replica refuses what only newer releases know, and its link stays up (findings/valkey_older_replica_differs.sh)."""
         for node, state in self.followers.items():
             primary = self.states.get(state.view.myself.primary_id or "", state).server
@@ -229,8 +284,8 @@ class _Shards(_Seen):
             return
         yield from self._slots()
         yield from self._open_slots()
-        yield from self._replicas()
-        yield from self._links()
+        yield from self.replicas()
+        yield from self.links()
         yield from self._places()
         yield from self._majorities()
         yield from self._libraries()
@@ -269,11 +324,11 @@ class _Shards(_Seen):
                     "no slot is left open", f"If nothing is moving slots now: {CONVERGE.lower()}",
                 )  # fmt: skip
 
-    def _replicas(self) -> Iterator[Finding]:
+    def replicas(self) -> Iterator[Finding]:
+        """Report the primaries with too few replicas."""
         counts = Counter(state.view.myself.primary_id for state in self.followers.values())
         for node in self.primaries:
-            number = counts[node]
-            if number < self.limits.replicas:
+            if (number := counts[node]) < self.limits.replicas:
                 yield Finding(
                     "replicas_missing",
                     "critical" if number == 0 else "warning",
@@ -283,7 +338,8 @@ class _Shards(_Seen):
                     f"Bring the missing nodes back; if all are there: {CONVERGE.lower()}",
                 )
 
-    def _links(self) -> Iterator[Finding]:
+    def links(self) -> Iterator[Finding]:
+        """Report the replicas that are disconnected or behind."""
         for node, state in self.followers.items():
             server, primary = state.server, self.states.get(state.view.myself.primary_id or "")
             if not server.link_up:

@@ -349,7 +349,7 @@ class Server:
     offset: replication offset in bytes (of a primary what it wrote, of a replica what it received).
     link_up: state of a replica's link; True for a primary. link_silence: seconds since the link last carried data.
     data_memory: bytes that count towards max_memory. key_memory: bytes that its keys take.
-    filled: numbers of the databases that hold keys.
+    filled: numbers of the databases that hold keys. upstream: address:port of the primary that a replica is configured for.
     """
 
     version: tuple[int, ...]
@@ -367,6 +367,7 @@ class Server:
     key_memory: int = 0
     attached: tuple[AttachedReplica, ...] = ()
     filled: tuple[int, ...] = ()
+    upstream: str = ""
 
     @property
     def version_text(self) -> str:
@@ -396,6 +397,7 @@ def parse_server(text: str) -> Server:
             key_memory=_key_memory(info),
             attached=tuple(_attached(info)),
             filled=tuple(sorted(spaces)),
+            upstream=endpoint_text(info["master_host"], int(info["master_port"])) if "master_host" in info else "",
         )
     except (KeyError, ValueError) as error:
         raise _unknown("INFO", str(error)) from error

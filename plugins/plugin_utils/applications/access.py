@@ -28,12 +28,17 @@ class Postgresql:
 
 @dataclass(frozen=True)
 class Valkey:
-    """nodes: address and port of each node, any of which can be the first."""
+    """nodes: address and port of each node, any of which can be the first.
+
+    In replication mode, they are the virtual IP or the balancers, and `sentinels` monitor the primary under `name`.
+    """
 
     nodes: tuple[tuple[str, int], ...]
     user: str
     password: str
     certificate: bool = True
+    sentinels: tuple[tuple[str, int], ...] = ()
+    name: str = ""
 
 
 @dataclass(frozen=True)

@@ -28,6 +28,7 @@ FILES = (
     "environment",
     "persistence.mjs",
     "persistence.py",
+    "persistence.rb",
     "pg_service.conf",
 )
 # Longer than clients wait in a planned switchover.
@@ -38,6 +39,8 @@ KEEPALIVE = {"idle": 5, "interval": 2, "count": 3}
 VALKEY_SECONDS = 5
 # iovalkey's own 16 are used up before a replica leads.
 VALKEY_TRIES = 64
+# The same timeout in replication mode, where it must outlast a switchover and a failover.
+QUEUE_SECONDS = 20
 NOTE = "Written by endpoints.yml, which replaces it."
 
 Renderer = Callable[[Application], dict[str, str]]
@@ -157,6 +160,11 @@ def _nodes(valkey: Valkey) -> str:
     return ",".join(f"{_bracketed(host)}:{port}" for host, port in valkey.nodes)
 
 
+def _valkey_url(valkey: Valkey) -> str:
+    host, port = valkey.nodes[0]
+    return f"rediss://{quote(valkey.user, safe='')}:{quote(valkey.password, safe='')}@{_bracketed(host)}:{port}/0"
+
+
 def _valkey_environment(application: Application, valkey: Valkey) -> dict[str, str]:
     words = {
         "VALKEY_HOST": valkey.nodes[0][0],
@@ -166,6 +174,9 @@ def _valkey_environment(application: Application, valkey: Valkey) -> dict[str, s
         "VALKEY_PASSWORD": valkey.password,
         "VALKEY_CACERT": application.file(CA),
     }
+    if valkey.sentinels:
+        sentinels = ",".join(f"{_bracketed(host)}:{port}" for host, port in valkey.sentinels)
+        words |= {"VALKEY_URL": _valkey_url(valkey), "VALKEY_SENTINELS": sentinels, "VALKEY_SENTINEL_NAME": valkey.name}
     pair = {"VALKEY_CERT": application.file(CERTIFICATE), "VALKEY_KEY": application.file(KEY)}
     return {**words, **(pair if valkey.certificate else {})}
 
@@ -259,6 +270,10 @@ def _java(application: Application) -> dict[str, str]:
             "spring.data.redis.lettuce.cluster.refresh.period": f"{VALKEY_SECONDS}s",
             f"{bundle}.truststore.certificate": f"file:{application.file(CA)}",
         }
+        if valkey.sentinels:
+            words = {key: value for key, value in words.items() if ".cluster." not in key}
+            address = {"host": valkey.nodes[0][0], "port": valkey.nodes[0][1], "timeout": f"{QUEUE_SECONDS}s"}
+            words |= {f"spring.data.redis.{key}": str(value) for key, value in address.items()}
         if valkey.certificate:
             words[f"{bundle}.keystore.certificate"] = f"file:{application.file(CERTIFICATE)}"
             words[f"{bundle}.keystore.private-key"] = f"file:{application.file(KEY)}"
@@ -286,8 +301,23 @@ def _node(application: Application) -> dict[str, str]:
         lines += [
             f"export const postgresql = {{ {_javascript(words)}, ssl: {_node_files(application, postgresql.certificate)} }};"
         ]
-    if application.valkey:
-        valkey = application.valkey
+    if (valkey := application.valkey) and valkey.sentinels:
+        words = {
+            "host": valkey.nodes[0][0],
+            "port": valkey.nodes[0][1],
+            "username": valkey.user,
+            "password": valkey.password,
+        }
+        words |= {
+            "connectTimeout": QUEUE_SECONDS * 1000,
+            "socketTimeout": QUEUE_SECONDS * 1000,
+            "maxRetriesPerRequest": None,
+        }
+        lines += ["// new Valkey(valkey) of iovalkey, or BullMQ's new Worker(name, processor, { connection: valkey })."]
+        lines += [
+            f"export const valkey = {{ {_javascript(words)}, tls: {_node_files(application, valkey.certificate)} }};"
+        ]
+    elif valkey:
         nodes = json.dumps([{"host": host, "port": port} for host, port in valkey.nodes])
         words = {"username": valkey.user, "password": valkey.password}
         words |= {"connectTimeout": VALKEY_SECONDS * 1000, "socketTimeout": VALKEY_SECONDS * 1000}
@@ -314,7 +344,7 @@ def _node_files(application: Application, certificate: bool) -> str:
 def _python(application: Application) -> dict[str, str]:
     """Return a module with the arguments of SQLAlchemy's create_engine() and of valkey-py's ValkeyCluster()."""
     lines = [f'"""{NOTE}"""']
-    if application.valkey:
+    if application.valkey and not application.valkey.sentinels:
         lines += ["", "from valkey.cluster import ClusterNode"]
     if application.postgresql:
         postgresql = application.postgresql
@@ -334,10 +364,55 @@ def _python(application: Application) -> dict[str, str]:
         keys |= {"ssl": True, "ssl_ca_certs": application.file(CA), "ssl_check_hostname": True}
         if valkey.certificate:
             keys |= {"ssl_certfile": application.file(CERTIFICATE), "ssl_keyfile": application.file(KEY)}
-        nodes = ", ".join(f"ClusterNode({host!r}, {port})" for host, port in valkey.nodes)
-        options = ", ".join(f"{key}={value!r}" for key, value in keys.items())
-        lines += ["", "# valkey.cluster.ValkeyCluster(**valkey)", f"valkey = dict(startup_nodes=[{nodes}], {options})"]
+        lines += _python_queues(valkey, keys) if valkey.sentinels else _python_cluster(valkey, keys)
     return {"persistence.py": "\n".join([*lines, ""])}
 
 
-_LANGUAGES: dict[str, Renderer] = {"dotnet": _dotnet, "java": _java, "node": _node, "python": _python}
+def _python_cluster(valkey: Valkey, keys: Mapping[str, Any]) -> list[str]:
+    nodes = ", ".join(f"ClusterNode({host!r}, {port})" for host, port in valkey.nodes)
+    options = ", ".join(f"{key}={value!r}" for key, value in keys.items())
+    return ["", "# valkey.cluster.ValkeyCluster(**valkey)", f"valkey = dict(startup_nodes=[{nodes}], {options})"]
+
+
+def _python_queues(valkey: Valkey, keys: Mapping[str, Any]) -> list[str]:
+    """retry_on_timeout also repeats a command whose connection was closed, as a switchover does with every waiting write."""
+    retry = {"socket_timeout": QUEUE_SECONDS, "socket_connect_timeout": QUEUE_SECONDS, "retry_on_timeout": True}
+    tls = {key: value for key, value in keys.items() if key.startswith("ssl_") and isinstance(value, str)}
+    address = f"{_valkey_url(valkey)}?{urlencode({**tls, 'ssl_cert_reqs': 'required'}, safe='/')}"
+    retrying = f"{address}&{urlencode(retry)}"
+    celery = {
+        "broker_url": address,
+        "broker_transport_options": retry,
+        "broker_connection_timeout": QUEUE_SECONDS,
+        "broker_connection_max_retries": None,
+        "result_backend": address,
+        "result_backend_always_retry": True,
+        **{f"redis_{key}": value for key, value in retry.items()},
+    }
+    cache = {"BACKEND": "django.core.cache.backends.redis.RedisCache", "LOCATION": retrying}
+    sections = (
+        (
+            "valkey.Valkey(**valkey)",
+            "valkey",
+            {"host": valkey.nodes[0][0], "port": valkey.nodes[0][1], **keys, **retry},
+        ),
+        ("Celery: app.conf.update(celery)", "celery", celery),
+        ("RQ: rq worker --config persistence, and Queue(connection=redis.from_url(REDIS_URL))", "REDIS_URL", retrying),
+        ("Django: from persistence import CACHES", "CACHES", {"default": cache}),
+    )
+    return [line for usage, name, value in sections for line in ("", f"# {usage}", f"{name} = {value!r}")]
+
+
+def _ruby(application: Application) -> dict[str, str]:
+    """Return Sidekiq's connection options in replication mode."""
+    if not ((valkey := application.valkey) and valkey.sentinels):
+        return {}
+    names = {"ca_file": CA, **({"cert": CERTIFICATE, "key": KEY} if valkey.certificate else {})}
+    # Ruby interpolates after a # in double quotes.
+    tls = _javascript({key: application.file(name) for key, name in names.items()}).replace("#", "\\#")
+    options = _javascript({"url": _valkey_url(valkey), "timeout": QUEUE_SECONDS, "reconnect_attempts": [0, 1, 2, 4, 8]})
+    usage = "In Sidekiq.configure_server and Sidekiq.configure_client: config.redis = VALKEY"
+    return {"persistence.rb": f"# {NOTE}\n# {usage}\nVALKEY = {{ {options}, ssl_params: {{ {tls} }} }}\n"}
+
+
+_LANGUAGES: dict[str, Renderer] = {"dotnet": _dotnet, "java": _java, "node": _node, "python": _python, "ruby": _ruby}

@@ -4,9 +4,10 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
 
+from ...module_utils.refusal import Refusal
 from .hosts import Policy
 
 # Every playbook has it.
@@ -19,6 +20,7 @@ class Contract:
 
     An option without a default may be absent. Of each entry of needs one group must have a host. If the playbook acts on one
     host, target has the `option` that names it, and the `tags` that apply to the hosts of each group.
+    variants has the `needs` and `hosts` that apply instead when an `option` has a certain `value`.
     """
 
     playbook: str
@@ -31,6 +33,7 @@ class Contract:
     needs: tuple[tuple[str, ...], ...]
     target: Mapping[str, Any]
     hosts: Policy
+    variants: tuple[Mapping[str, Any], ...] = ()
 
     @property
     def names(self) -> frozenset[str]:
@@ -55,6 +58,7 @@ def read(playbook: str, content: Mapping[str, Any]) -> Contract:
         needs=tuple(map(tuple, content.get("needs", ()))),
         target=content.get("target", {}),
         hosts=Policy(**content.get("hosts", {})),
+        variants=tuple(content.get("variants", ())),
     )
 
 
@@ -66,3 +70,13 @@ def whole(playbook: str, contracts: Mapping[str, Contract]) -> dict[str, Mapping
         for option, specification in contracts[name].options.items():
             options.setdefault(option, specification)
     return options
+
+
+def variant(playbook: str, contracts: Mapping[str, Contract], chosen: Mapping[str, Any]) -> Contract:
+    """Return a playbook's contract for the chosen options. Raises Refusal if they would repurpose a playbook that it includes."""
+    for name in (*contracts[playbook].includes, playbook):
+        for one in (one for one in contracts[name].variants if chosen.get(one["option"]) == one["value"]):
+            if name != playbook:
+                raise Refusal(f"{one['option']}={one['value']} applies only to {name}.yml", "Remove it")
+            return replace(contracts[name], needs=tuple(map(tuple, one["needs"])), hosts=Policy(**one["hosts"]))
+    return contracts[playbook]

@@ -6,6 +6,7 @@ from __future__ import annotations
 from ...module_utils.pgbackrest import access
 from . import extensions, secrets
 from .cluster import Cluster, Host, Plan, Values, only, unique
+from .valkey import sentinel_port
 
 STATE_DIR = "/var/lib/holdfast/backup-jobs"
 # The engine that each kind of job backs up.
@@ -155,6 +156,7 @@ def plan(cluster: Cluster, host: Host) -> Plan:
         "username": "backup",
         "password": secrets.password("valkey_backup"),
         "nodes": cluster.valkey_nodes(cluster.group("valkey")),
+        **sentinel_port(host),
         "offsite": [one["name"] for one in host["backup_offsite"] if _receives_valkey(one["name"], jobs)],
         **host.client_tls(certificate),
     }

@@ -9,7 +9,7 @@ from ...module_utils.apt.versions import is_at_least
 from ...module_utils.refusal import Refusal
 from ..applications import pool_names
 from . import secrets
-from .cluster import Cluster, Host, Plan, names, unique
+from .cluster import Cluster, Host, Plan, names, only, unique
 
 LIBRARY = "/usr/local/lib/holdfast/pgbouncer"
 TARGETS = ("read_write", "read_only", "synchronous")
@@ -146,6 +146,8 @@ def haproxy_plan(cluster: Cluster, host: Host) -> Plan:
     return {
         "profile": profile,
         "pooler_address": {"*": "127.0.0.1", "0.0.0.0": "127.0.0.1", "::": "::1"}.get(pooler, pooler),
+        "valkey_nodes": only(host.replicates_valkey(), *cluster.valkey_nodes(cluster.group("valkey"))),
+        "sentinel_password": secrets.generated("valkey_sentinel_check") if host.replicates_valkey() else "",
         "has_vip_command": bool(host["haproxy_vip_command"]),
         # The position of a replica can be one check interval old.
         "delay_limit": delay + replica["inter"] // 1000 if delay else 0,

@@ -35,6 +35,7 @@ def plan(host: Host, mounts: Mapping[str, str]) -> Plan:
         "etcd.service": (host.runs("etcd"), [host["etcd_data_dir"]]),
         "patroni.service": (member, [host["patroni_data_dir"], *only(host.wal_dir, host.wal_dir)]),
         "valkey-server@.service": (valkey, valkey),
+        "valkey-sentinel@.service": (host.replicates_valkey("valkey"), valkey),
         "pgbouncer.service": (balancer, []),
         "haproxy.service": (balancer, []),
         "keepalived.service": (balancer and host["cluster_vip"], []),

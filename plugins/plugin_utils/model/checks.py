@@ -45,8 +45,14 @@ def plan(cluster: Cluster, host: Host) -> Plan:
     if host.runs("valkey"):
         nodes, connection = valkey.nodes(cluster, host), valkey.connection(host)
         candidates = {"host": [node["address"] for node in nodes], "port": [node["port"] for node in nodes]}
-        queries["valkey"] = {**connection, "candidates": candidates}
-        queries["shards"] = {**connection, "nodes": nodes, "replicas": host["valkey_replicas"]}
+        servers = {"nodes": valkey.endpoints(nodes)} if host.replicates_valkey() else {"candidates": candidates}
+        queries["valkey"] = {**connection, **servers}
+        queries["shards"] = {
+            **connection,
+            "nodes": nodes,
+            "replicas": host["valkey_replicas"],
+            **valkey.balancers(cluster, host),
+        }
     if host.runs("monitoring") and host.variables.get("__playbook") == "report":
         queries["trends"] = {"host": host.address, "port": host.ports["prometheus"], **host.client_tls("monitoring")}
     return {

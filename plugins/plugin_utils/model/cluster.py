@@ -24,8 +24,10 @@ UNMANAGED_GROUPS = ("standalone", "application")
 PORTS = (
     *("etcd_client", "etcd_peer", "postgresql", "postgresql_copy", "patroni", "pgbackrest", "pgbouncer"),
     *("haproxy_read_write", "haproxy_read_only", "haproxy_synchronous", "haproxy_statistics", "haproxy_health"),
+    *("haproxy_valkey", "valkey_sentinel"),
     *("node_exporter", "postgresql_exporter", "prometheus", "alertmanager", "alertmanager_peers"),
 )
+SENTINEL_UNIT = "valkey-sentinel@holdfast.service"
 POSTGRESQL_SOCKET_DIR = "/var/run/postgresql"
 
 
@@ -125,6 +127,7 @@ def platform(variables: Values, facts: Facts) -> Plan:
         name: [package.replace("VERSION", version) for package in listed]
         for name, listed in {**variables["cluster_packages"], **release.get("packages", {})}.items()
     }
+    packages["valkey"] += only(variables["valkey_mode"] == "replication", "valkey-sentinel")
     server = {
         "version": int(version) if version.isdigit() else version,
         "bin_dir": f"/usr/lib/postgresql/{version}/bin",
@@ -177,6 +180,11 @@ class Host:
     def valkey_ports(self) -> list[int]:
         """The ports of the host's Valkey instances."""
         return [int(instance["port"]) for instance in self["valkey_instances"]] if self.runs("valkey") else []
+
+    def replicates_valkey(self, *groups: str) -> bool:
+        """Return whether Valkey runs in replication mode and, if groups are given, the host is in one of them."""
+        enabled = self["valkey_mode"] == "replication" and bool(self["groups"].get("valkey"))
+        return enabled and (not groups or self.runs(*groups))
 
     @cached_property
     def declared(self) -> Declared:
@@ -238,7 +246,7 @@ class Host:
             *only(balancer, "pgbouncer-hold", "pgbouncer-reload", "pgbouncer-renew"),
             *only(member and self.archiving, "pgbackrest-replica"),
             *only(self.runs_backup_jobs, "holdfast-backup"),
-            *only(valkey and self["valkey_respread"], "valkey-respread"),
+            *only(valkey and self["valkey_respread"] and not self.replicates_valkey(), "valkey-respread"),
             *only(valkey, "valkey-yield"),
             *only(self.monitored, "holdfast-metrics", "holdfast-check"),
         ]
@@ -259,6 +267,7 @@ class Host:
             *only(self.runs("balancer") and self["cluster_vip"], "keepalived.service"),
             *only(self.runs_pgbackrest, "pgbackrest-server.service"),
             *(f"valkey-server@{port}.service" for port in self.valkey_ports),
+            *only(self.replicates_valkey("valkey"), SENTINEL_UNIT),
             *only(self.monitored, "holdfast-metrics.service", "prometheus-node-exporter.service"),
             *only(self.runs("monitoring"), "prometheus.service", "prometheus-alertmanager.service"),
         ]

@@ -156,9 +156,11 @@ def _firewall(cluster: Cluster, host: Host) -> Plan:
     vrrp = "meta l4proto vrrp" if balancer and host["cluster_vip"] else ""
     internal = [*ports(etcd, "etcd_client", "etcd_peer"), *ports(member, "patroni", "postgresql_copy")]
     internal += ports(host.runs_pgbackrest, "pgbackrest")
-    bus = [port + VALKEY_BUS_OFFSET for port in host.valkey_ports]
+    bus = [port + VALKEY_BUS_OFFSET for port in host.valkey_ports if not host.replicates_valkey()]
     clients = ports(balancer, "pgbouncer", "haproxy_read_write", "haproxy_read_only", "haproxy_synchronous")
     clients += [*ports(balancer, "haproxy_health"), *host.valkey_ports]
+    clients += ports(host.replicates_valkey("balancer"), "haproxy_valkey")
+    clients += ports(host.replicates_valkey("valkey"), "valkey_sentinel")
     direct = [*ports(member, "postgresql"), *ports(balancer, "haproxy_statistics")]
     metrics = [*ports(True, "node_exporter"), *ports(etcd, "etcd_client"), *ports(balancer, "haproxy_statistics")]
     metrics += ports(member, "patroni", "postgresql_exporter")

@@ -143,6 +143,8 @@ def _metrics(cluster: Cluster, host: Host) -> Plan:
             "username": "watcher",
             "password": secrets.password("valkey_watcher"),
             **host.client_tls("valkey"),
+            **valkey.sentinel_port(host),
+            **valkey.balancers(cluster, host),
         }
     if host.runs_backup_jobs:
         settings["backup"] = f"{backup.STATE_DIR}/findings"

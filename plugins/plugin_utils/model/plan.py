@@ -11,7 +11,7 @@ from ..applications.model import LISTS, SOURCES
 from ..preflight import typed
 from ..preflight.variables import holds_secrets
 from . import backup, balancer, checks, etcd, machine, monitoring, patroni, secrets, tls, valkey
-from .cluster import GROUPS, Cluster, Host, Plan, VariableError
+from .cluster import GROUPS, Cluster, Host, Plan, VariableError, only
 
 Options = Mapping[str, Mapping[str, Mapping[str, Any]]]
 
@@ -122,7 +122,9 @@ def _applications(host: Host, recorded: Sequence[str]) -> Plan:
 def _secrets(host: Host) -> Plan:
     # No service on these hosts stores them in plain text, so the host keeps them for recover_secrets.yml.
     kept = {"etcd": "etcd_root", "valkey": "valkey_admin"}
+    sentinel = only(host.replicates_valkey("valkey"), "valkey_sentinel", "valkey_sentinel_check")
     return {
         "names": secrets.listing(),
-        "kept": {name: secrets.password(name) for group, name in kept.items() if host.runs(group)},
+        "kept": {name: secrets.password(name) for group, name in kept.items() if host.runs(group)}
+        | {name: secrets.generated(name) for name in sentinel},
     }

@@ -34,8 +34,9 @@ def certificates(cluster: Cluster, host: Host) -> list[Plan]:
 
     own = [host.name, host.address, "localhost", "127.0.0.1", "::1"]
     public = [*own, *only(host["cluster_vip"], host["cluster_vip"]), *host["tls_extra_names"]]
-    # HAProxy passes connections through unchanged, so PostgreSQL also answers under the balancers' names.
+    # HAProxy passes connections through unchanged, so the servers also answer under the balancers' names.
     balancers = cluster.addresses(host, "balancer")
+    balanced = [*public, *balancers, *balancers.values()]
     # renumber.yml keeps a member's former address in its certificate until all members have moved.
     former = cluster.former_addresses.get(host.name, "") if host.variables.get("__renumber_certificates") else ""
     etcd = [*own, *only(former, former), *only(host["tls_provider"] == "internal", ETCD_PEER_NAME)]
@@ -44,12 +45,12 @@ def certificates(cluster: Cluster, host: Host) -> list[Plan]:
         *only(host.runs("etcd"), server("etcd", etcd, "etcd")),
         # With authentication enabled, etcd's JSON gateway rejects a certificate that has a common name.
         *only(host.runs("etcd", "postgresql"), client("etcd-client", "postgres" if member else "root")),
-        *only(member, server("postgresql", [*public, *balancers, *balancers.values()], "postgres")),
+        *only(member, server("postgresql", balanced, "postgres")),
         *only(member, *(client(user, "postgres", user) for user in ("replicator", "rewinder"))),
         *only(
             host.runs("balancer"), server("pgbouncer", public, host.pgbouncer_user), server("haproxy", public, "root")
         ),
-        *only(host.runs("valkey"), server("valkey", public, "valkey")),
+        *only(host.runs("valkey"), server("valkey", balanced if host.replicates_valkey() else public, "valkey")),
         *only(host.runs("backup"), client("backup", "holdfast-backup", f"backup-{host.name}")),
         *only(host.runs("backup"), client("dumper", "holdfast-backup", "dumper")),
         *only(
@@ -96,9 +97,14 @@ def endpoints(host: Host) -> list[Plan]:
             endpoint("HAProxy's statistics", "haproxy_statistics", "haproxy", clients=True),
         ),
         *(
-            endpoint(name, port + offset, "valkey", clients=host["valkey_client_certificates"])
+            endpoint(name, number, "valkey", clients=host["valkey_client_certificates"])
             for port in host.valkey_ports
-            for name, offset in (("Valkey", 0), ("Valkey bus", VALKEY_BUS_OFFSET))
+            for name, number in (
+                ("Valkey", port),
+                ("Sentinel", host.ports["valkey_sentinel"])
+                if host.replicates_valkey()
+                else ("Valkey bus", port + VALKEY_BUS_OFFSET),
+            )
         ),
         *only(host.runs_pgbackrest, endpoint("pgBackRest", "pgbackrest", "pgbackrest")),
         *only(host.monitored, endpoint("node exporter", "node_exporter", "exporter")),

@@ -3,9 +3,13 @@
 
 from __future__ import annotations
 
+import re
+from collections.abc import Iterable
+
+from ...module_utils.refusal import Refusal
 from ..urls import uri_host
 from . import secrets
-from .cluster import Cluster, Host, Plan, only
+from .cluster import SENTINEL_UNIT, Cluster, Host, Plan, only
 
 # The target of an atomic slot migration runs the source's writes as the replication user, and checks them against its ACL.
 # Source: https://valkey.io/blog/atomic-slot-migration-acl-requirements/, confirmed with Valkey 9.1.2.
@@ -24,12 +28,57 @@ RULES = {
     # A backup reads the replication stream, pauses writes, and samples keys.
     "backup": "~* resetchannels -@all +psync +replconf +ping +info +cluster|nodes +client|pause +client|unpause +client|setinfo"
     " +acl|list +config|get +select +randomkey +type +memory|usage +dump +pexpiretime +get +lrange +smembers +hgetall +zrange +xrange",
+    # Without CONFIG REWRITE, the server rejects the whole transaction that promotes it.
+    "sentinel": "resetchannels &__sentinel__:hello -@all +multi +exec +slaveof +replicaof +ping +info +role +subscribe +publish"
+    " +config|rewrite +client|setname +client|kill +script|kill",
 }
+# Sentinel needs rules of its own, because it rejects those for commands that it lacks. Other users can only discover servers.
+SENTINEL_RULES = {
+    "admin": "&* +@all",
+    "sentinel": "&__sentinel__:hello -@all +ping +publish +client|setname +sentinel|is-master-down-by-addr"
+    " +sentinel|is-primary-down-by-addr",
+    "sentinel_check": "-@all +sentinel|get-master-addr-by-name",
+}
+DISCOVERY_RULES = (
+    "&+switch-master -@all +hello +ping +info +role +subscribe +client|setname +client|setinfo +client|id +sentinel|master"
+    " +sentinel|masters +sentinel|replicas +sentinel|slaves +sentinel|sentinels +sentinel|get-master-addr-by-name"
+)
+SENTINEL_FILES = {
+    "sentinel.conf.j2": "/etc/valkey/sentinel-holdfast.conf",
+    "users.acl.j2": "/etc/valkey/sentinel-users.acl",
+    "sentinel.service.conf.j2": f"/etc/systemd/system/{SENTINEL_UNIT}.d/holdfast.conf",
+}
+YIELD = (
+    "/usr/bin/setpriv --reuid valkey --regid valkey --init-groups --no-new-privs"
+    " /usr/bin/python3 -I /usr/local/lib/holdfast/programs/valkey-yield"
+)
 
 
 def connection(host: Host) -> Plan:
     """Return the options with which the Valkey modules connect from a host."""
-    return {"username": "admin", "password": secrets.password("valkey_admin"), "tls": True, **host.client_tls("valkey")}
+    return {
+        "username": "admin",
+        "password": secrets.password("valkey_admin"),
+        "tls": True,
+        **host.client_tls("valkey"),
+        **sentinel_port(host),
+    }
+
+
+def sentinel_port(host: Host) -> Plan:
+    """Return the option that selects replication mode in modules and helper programs, if it applies."""
+    return {"sentinel_port": host.ports["valkey_sentinel"]} if host.replicates_valkey() else {}
+
+
+def endpoints(listed: Iterable[Plan]) -> list[str]:
+    """Return nodes as address:port."""
+    return [f"{uri_host(node['address'])}:{node['port']}" for node in listed]
+
+
+def balancers(cluster: Cluster, host: Host) -> Plan:
+    """Return the option that lists the balancers' Valkey listeners, if they have any."""
+    listed = [f"{uri_host(one)}:{host.ports['haproxy_valkey']}" for one in cluster.addresses(host, "balancer").values()]
+    return {"balancers": listed} if host.replicates_valkey() else {}
 
 
 def nodes(cluster: Cluster, host: Host) -> list[Plan]:
@@ -52,7 +101,9 @@ def plan(cluster: Cluster, host: Host) -> Plan:
         "connection": connection(host),
         "nodes": staying,
         "declared_passwords": passwords,
-        "endpoints": [f"{uri_host(node['address'])}:{node['port']}" for node in running],
+        # A majority of the Sentinels is one of all hosts, including those that are down.
+        "endpoints": endpoints(staying if host.replicates_valkey() else running),
+        **balancers(cluster, host),
         "generated_users": [name for name, reference in passwords.items() if reference[secrets.KEY] == "generated"],
     }
     if not host.runs("valkey"):
@@ -67,7 +118,8 @@ def plan(cluster: Cluster, host: Host) -> Plan:
     own = [
         "admin",
         "replication",
-        *only(host["valkey_respread"], "respread"),
+        *only("valkey-respread" in host.programs, "respread"),
+        *only(host.replicates_valkey(), "sentinel"),
         *only(host.monitored, "monitor", "watcher"),
     ]
     own += only(host["groups"].get("backup"), "backup")
@@ -80,7 +132,7 @@ def plan(cluster: Cluster, host: Host) -> Plan:
         "nodes": staying,
     }
     drop_in = {"path": "/etc/systemd/system/valkey-server@.service.d/holdfast.conf", "template": "holdfast.conf.j2"}
-    return {
+    section = {
         **common,
         # Leaving nodes hand their slots over to the others.
         "declared_nodes": staying + [{**node, "state": "absent"} for node in cluster.valkey_nodes(leaving)],
@@ -100,20 +152,78 @@ def plan(cluster: Cluster, host: Host) -> Plan:
                     user["name"],
                     passwords[user["name"]],
                     f"valkey_user_{user['name']}",
-                    user.get("rules") or host["valkey_user_rules"],
+                    _application_rules(host, user.get("rules") or host["valkey_user_rules"]),
                 )
                 for user in host.declared.lists["valkey_users"]
             ),
         ],
         "other_admin_passwords": _other_passwords("admin", "valkey_admin"),
         "secrets": [*(f"valkey_{name}" for name in own), *secrets.generated_names(passwords)],
+        "yield_command": YIELD,
         "yield_program": host.program("valkey-yield", files=[drop_in]),
         "respread_program": host.program("valkey-respread", user="valkey", sensitive=True, settings=respread),
     }
+    return {**section, **_replication(cluster, host, section)} if host.replicates_valkey() else section
+
+
+def _replication(cluster: Cluster, host: Host, section: Plan) -> Plan:
+    """Return what replication mode adds to a Valkey host's section, or replaces there."""
+    if len(host.valkey_ports) != 1:
+        raise Refusal(f"{host.name} has {len(host.valkey_ports)} valkey_instances", "Replication mode requires one")
+    node = f"{uri_host(host.address)}:{host.valkey_ports[0]}"
+    group = {"name": host["cluster_name"], "node": node, "nodes": sorted(section["endpoints"]), **sentinel_port(host)}
+    check = _user("sentinel_check", _own_password("sentinel_check"), "valkey_sentinel_check", "")
+    users = [{**user, "rules": SENTINEL_RULES.get(user["name"], DISCOVERY_RULES)} for user in (*section["acl"], check)]
+    private = {"group": "valkey", "mode": "0640", "sensitive": True, "vars": {"sentinel_acl_users": users}}
+    certificates = [host.tls("valkey.pem"), host.tls("both-ca.crt" if host["valkey_client_certificates"] else "ca.crt")]
+    return {
+        "node": node,
+        # Including the host that remove_node.yml is removing.
+        "members": endpoints(cluster.valkey_nodes(host["groups"]["valkey"])),
+        "secrets": [*section["secrets"], "valkey_sentinel_check"],
+        # A replica waits for the primary, whose host Ansible may not have reached yet.
+        "units": [{**unit, "no_block": True} for unit in section["units"]],
+        "paths": [*section["paths"], *SENTINEL_FILES.values()],
+        "yield_program": {**section["yield_program"], "user": "valkey", "settings": group},
+        "sentinel_password": _own_password("sentinel"),
+        "sentinel_files": [
+            {"path": path, "template": template, **(private if path.startswith("/etc/valkey") else {})}
+            for template, path in SENTINEL_FILES.items()
+        ],
+        "sentinel_unit": {
+            "name": SENTINEL_UNIT,
+            "enabled": True,
+            # Sentinel has no CONFIG SET, so it loads certificates only at its start.
+            "restart_on": [
+                *SENTINEL_FILES.values(),
+                *certificates,
+                "/etc/holdfast/valkey-yield.json",
+                "/usr/bin/valkey-sentinel",
+            ],
+            "guard": [
+                "env",
+                f"HOSTS_DOWN={len(cluster.down(host, 'valkey'))}",
+                *YIELD.split(),
+                "spare",
+                f"/etc/valkey/valkey-{host.valkey_ports[0]}.conf",
+            ],
+            "guard_timeout": 60,
+            "defer": ["restart"],
+        },
+    }
+
+
+def _application_rules(host: Host, rules: str) -> str:
+    """Keep a user with all channels from publishing on that of the Sentinels. An ACL cannot exclude a channel, only list the others."""
+    unrestricted = "&* +@all" in rules and not re.search(r"pub|reset|nocommands|-@all|-@fast|\(", rules)
+    return (
+        f"{rules} -publish (+publish &[^_]* &_[^_]* &__[^s]*)" if unrestricted and host.replicates_valkey() else rules
+    )
 
 
 def _own_password(user: str) -> Plan:
-    return secrets.generated("valkey_respread") if user == "respread" else secrets.password(f"valkey_{user}")
+    reference = secrets.generated if user in ("respread", "sentinel", "sentinel_check") else secrets.password
+    return reference(f"valkey_{user}")
 
 
 def _other_passwords(user: str, secret: str) -> list[Plan]:

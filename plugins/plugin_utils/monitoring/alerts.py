@@ -341,6 +341,22 @@ def _valkey(timing: Timing) -> list[Alert]:
             "valkey-slots",
         ),
         Alert(
+            "ValkeyPrimaryUnavailable",
+            found("primary_missing|primary_route", "critical"),
+            MINUTE,
+            "critical",
+            FOUND,
+            "valkey-sentinel",
+        ),
+        Alert(
+            "ValkeySentinelUnhealthy",
+            found("sentinel_unhealthy", "warning"),
+            MINUTE,
+            "warning",
+            FOUND,
+            "valkey-sentinel",
+        ),
+        Alert(
             "ValkeyServerDown",
             "holdfast_valkey_up == 0",
             MINUTE,
@@ -350,7 +366,10 @@ def _valkey(timing: Timing) -> list[Alert]:
         ),
         Alert(
             "ValkeyReplicaMissing",
-            found("replicas_missing|replica_link_down|replica_on_primary_host|host_holds_majority", "critical"),
+            found(
+                "replicas_missing|replica_link_down|replica_misdirected|replica_on_primary_host|host_holds_majority",
+                "critical",
+            ),
             3 * MINUTE,
             "critical",
             FOUND,

@@ -6,6 +6,22 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+from ..urls import uri_host
+
+
+def with_roles(nodes: Sequence[Mapping[str, Any]], primary: str) -> list[dict[str, Any]]:
+    """Return the declared nodes of replication mode as `order` takes them. primary is address:port."""
+    names = {f"{uri_host(node['address'])}:{node['port']}": f"{node['host']}:{node['port']}" for node in nodes}
+    return [
+        {
+            **node,
+            "name": name,
+            "role": "primary" if endpoint == primary else "replica",
+            "primary": names.get(primary, ""),
+        }
+        for node, (endpoint, name) in zip(nodes, names.items(), strict=True)
+    ]
+
 
 def order(nodes: Sequence[Mapping[str, Any]], waiting: Mapping[str, Sequence[str]]) -> list[dict[str, Any]]:
     """Return the steps of a rolling restart: shard after shard, in each replicas first, its primary last.

@@ -75,7 +75,7 @@ def one_authority(inventory: Inventory) -> Iterator[Problem]:
 @rule("valkey_bus_open", reads=("host_firewall", "valkey_client_certificates"))
 def valkey_bus(inventory: Inventory) -> Iterator[Problem]:
     """Refuse Valkey's bus ports open to clients' certificates, which are all that the bus asks for."""
-    for host in inventory.members("valkey"):
+    for host in inventory.members("valkey") if inventory.valkey_mode == "cluster" else ():
         if host.value("valkey_client_certificates") is True and not host.value("host_firewall"):
             yield Problem(
                 rule="valkey_bus_open",

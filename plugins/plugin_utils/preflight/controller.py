@@ -28,6 +28,8 @@ SECRETS = {
     "valkey_admin": ("valkey",),
     "valkey_replication": ("valkey",),
     "valkey_respread": ("valkey",),
+    "valkey_sentinel": ("valkey",),
+    "valkey_sentinel_check": ("valkey",),
     "valkey_backup": ("valkey", "backup"),
     "valkey_monitor": ("valkey", "monitoring"),
     "valkey_watcher": ("valkey", "monitoring"),

@@ -340,7 +340,7 @@ def _valkey_directories(host: Host, probe: Probe) -> Iterator[Problem]:
         str(as_int(item.get("port"))) for item in host.value("valkey_instances", []) or [] if isinstance(item, Mapping)
     }
     for item in probe.valkey_dirs:
-        if item.path.rsplit("/", 1)[-1] in ports and item.populated and item.owner != "cluster":
+        if item.path.rsplit("/", 1)[-1] in ports and item.populated and item.owner not in ("cluster", "replication"):
             yield _foreign(
                 "valkey_data_dir",
                 host,

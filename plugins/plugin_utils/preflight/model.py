@@ -124,7 +124,7 @@ class ServiceDir:
     """A data directory of etcd or Valkey; populated means that it holds the service's own data.
 
     configured tells whether a configuration of the service names the directory; owner is what it says about it:
-    etcd's cluster token, `cluster` for a Valkey instance in cluster mode.
+    etcd's cluster token, or the valkey_mode of one of the collection's instances.
     """
 
     path: str
@@ -283,6 +283,11 @@ class Inventory:
     def stack(self) -> tuple[Host, ...]:
         """The hosts on which the collection runs anything."""
         return self.members(*KNOWN_GROUPS)
+
+    @property
+    def valkey_mode(self) -> str:
+        """The mode of the first Valkey host. The rule cluster_wide reports hosts that differ."""
+        return next((str(host.value("valkey_mode", "cluster")) for host in self.members("valkey")), "cluster")
 
     def probed(self) -> Iterator[tuple[Host, Probe]]:
         """Yield the hosts of the stack that were looked at, with what was seen."""

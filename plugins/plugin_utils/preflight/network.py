@@ -38,7 +38,9 @@ BALANCER_PORT_NAMES = (
     "haproxy_statistics",
     "haproxy_health",
 )
-PORT_NAMES = (*MEMBER_PORT_NAMES, *BALANCER_PORT_NAMES, *MONITORING_PORT_NAMES)
+# The ports of Valkey's replication mode, in the form of _GROUP_PORTS.
+_REPLICATION_PORTS = {"haproxy_valkey": ("balancer", "haproxy"), "valkey_sentinel": ("valkey", "valkey-sentinel")}
+PORT_NAMES = (*MEMBER_PORT_NAMES, *BALANCER_PORT_NAMES, *MONITORING_PORT_NAMES, *_REPLICATION_PORTS)
 _PORT_READS = (
     "haproxy_liveness_port",
     "pgbackrest_repositories",
@@ -151,9 +153,10 @@ def address_moved(inventory: Inventory) -> Iterator[Problem]:
 def services(host: Host, inventory: Inventory) -> list[tuple[int, str, str]]:
     """Return (port, service, process) for everything that the collection will listen on, on a host."""
     declared = ports_of(host, inventory)
+    owners = _GROUP_PORTS | (_REPLICATION_PORTS if inventory.valkey_mode == "replication" else {})
     ports = [
         (declared[key], key.replace("_", " "), process)
-        for key, (group, process) in _GROUP_PORTS.items()
+        for key, (group, process) in owners.items()
         if group in host.groups and key in declared
     ]
     if "pgbackrest" in declared and archives(inventory, host):

@@ -5,8 +5,23 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 
+from ...module_utils.valkey.host.config import MIGRATE
 from ...module_utils.valkey.primaries import FEWEST, majority_safe, requested, separable
+from ..applications.model import entries
 from .model import Host, Inventory, Problem, as_int, count, rule, valkey_ports
+from .network import parse_address, ports_of
+
+# Prefixes of the variables, and keys of valkey_instances, that only cluster mode uses.
+_CLUSTER_VARIABLES = (
+    "valkey_dead_hosts",
+    "valkey_leaving_hosts",
+    "valkey_migration",
+    "valkey_replica_migration",
+    "valkey_replicas",
+    "valkey_require_full",
+    "valkey_respread",
+)
+_CLUSTER_KEYS = ("role", "slots", "state", "weight")
 
 
 @rule(
@@ -19,7 +34,7 @@ from .model import Host, Inventory, Problem, as_int, count, rule, valkey_ports
 )
 def valkey_shape(inventory: Inventory) -> Iterator[Problem]:
     """Refuse too few primaries, replicas that must share their primary's host, and lonely instances."""
-    hosts = inventory.members("valkey")
+    hosts = inventory.members("valkey") if inventory.valkey_mode == "cluster" else ()
     replicas = as_int(hosts[0].value("valkey_replicas", 1)) if hosts else None
     if replicas is None or replicas < 0 or any("valkey_instances" not in host.variables for host in hosts):
         return  # unset without a default, or not a number: other rules say so
@@ -88,3 +103,93 @@ def _zones(hosts: tuple[Host, ...], instances: Mapping[str, int], primaries: int
         remedy="spread the instances evenly over the zones, and declare zone on every Valkey host",
         warning=True,
     )
+
+
+@rule(
+    "valkey_address",
+    "valkey_cluster_setting",
+    "valkey_one_instance",
+    "valkey_sentinels",
+    reads=("valkey_instances", "valkey_mode"),
+)
+def valkey_replication(inventory: Inventory) -> Iterator[Problem]:
+    """Reject hosts and settings that cannot work in replication mode."""
+    hosts = inventory.members("valkey") if inventory.valkey_mode == "replication" else ()
+    if hosts and len(hosts) not in (3, 5):
+        yield Problem(
+            rule="valkey_sentinels",
+            hosts=(),
+            subject="group valkey",
+            found=f"{count(len(hosts), 'host')}, each with a Sentinel",
+            allowed="3 or 5 hosts; 4 tolerate no more failures than 3",
+            remedy="add or remove hosts",
+            warning=len(hosts) == 4,
+        )
+    for host in hosts:
+        if (instances := len(valkey_ports(host))) != 1:
+            yield Problem(
+                rule="valkey_one_instance",
+                hosts=(host.name,),
+                subject="valkey_instances",
+                found=count(instances, "instance"),
+                allowed="one instance, so that no replica runs on its primary's host",
+                remedy="list one port, or remove the variable",
+            )
+        if str(parse_address(host.address)) != host.address:
+            yield Problem(
+                rule="valkey_address",
+                hosts=(host.name,),
+                subject="cluster_address",
+                found=host.address,
+                allowed="an IP address in its shortest form, which is how Sentinel identifies a server",
+                remedy="set cluster_address for the host",
+            )
+        if settings := sorted(set(_cluster_settings(host))):
+            yield Problem(
+                rule="valkey_cluster_setting",
+                hosts=(host.name,),
+                subject="valkey_mode",
+                found=f"replication, with {', '.join(settings)}",
+                allowed="no settings for slots or shards",
+                remedy="remove these settings",
+            )
+
+
+def _cluster_settings(host: Host) -> Iterator[str]:
+    yield from (name for name in host.given if name.startswith(_CLUSTER_VARIABLES))
+    instances = entries(host.value("valkey_instances"))
+    yield from (f"valkey_instances[].{key}" for instance in instances for key in _CLUSTER_KEYS if key in instance)
+    for settings in entries([host.value("valkey_settings"), *(instance.get("settings") for instance in instances)]):
+        yield from (name for name in map(str, settings) if name.startswith("cluster-"))
+
+
+@rule(
+    "valkey_mode_changed",
+    "valkey_port_changed",
+    reads=("cluster_port_valkey_sentinel", "valkey_instances", "valkey_mode"),
+)
+def valkey_installed(inventory: Inventory) -> Iterator[Problem]:
+    """Reject another mode for an existing installation, and other ports than its Sentinels know."""
+    for host, probe in ((host, probe) for host, probe in inventory.probed() if "valkey" in host.groups):
+        modes = {item.owner for item in probe.valkey_dirs} & {"cluster", "replication"}
+        if modes and inventory.valkey_mode not in modes:
+            yield Problem(
+                rule="valkey_mode_changed",
+                hosts=(host.name,),
+                subject="valkey_mode",
+                found=f"{inventory.valkey_mode}, but Valkey is installed in {min(modes)} mode",
+                allowed="the installed mode",
+                remedy=f"set it to {min(modes)}, or {MIGRATE}",
+            )
+        elif "replication" in modes:
+            actual = {item.path.rpartition("/")[2] for item in probe.valkey_dirs if item.owner == "replication"}
+            actual |= {str(item.port) for item in probe.listeners if item.process == "valkey-sentinel"}
+            if moved := actual - set(map(str, [*valkey_ports(host), ports_of(host, inventory)["valkey_sentinel"]])):
+                yield Problem(
+                    rule="valkey_port_changed",
+                    hosts=(host.name,),
+                    subject="valkey_instances or cluster_port_valkey_sentinel",
+                    found=f"port {', '.join(sorted(moved))} is in use, but no longer declared",
+                    allowed="the ports that the Sentinels know",
+                    remedy=f"restore the previous value, or {MIGRATE}",
+                )

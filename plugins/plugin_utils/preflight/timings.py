@@ -28,6 +28,7 @@ CLUSTER_WIDE = (
     "patroni_workload",
     "pgbouncer_client_certificates",
     "valkey_client_certificates",
+    "valkey_mode",
     "valkey_replicas",
 )
 

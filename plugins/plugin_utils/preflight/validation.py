@@ -58,6 +58,8 @@ SHAPE: tuple[Rule, ...] = (
     groups.etcd_members,
     network.virtual_address,
     placement.valkey_shape,
+    placement.valkey_replication,
+    placement.valkey_installed,
     backup.repositories,
 )
 

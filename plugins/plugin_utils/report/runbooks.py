@@ -78,6 +78,7 @@ RULES = {
         "replica_on_primary_host",
         "host_holds_majority",
     ),
+    "valkey-sentinel": ("primary_missing", "primary_route", "replica_misdirected", "sentinel_unhealthy"),
     "valkey-writes": ("writes_rejected", "node_busy"),
     "drift": ("setting_drift", "firewall_loaded", "unlogged_tables", "replica_identity", "collation_version"),
     "certificates": ("certificate_lasts", "certificate_in_use"),

@@ -48,8 +48,8 @@ def segments(valkey: Mapping[str, Any]) -> list[Segment]:
 
 
 def draw(model: Mapping[str, Any], width: float) -> Drawing | None:
-    """Return the bar with the name of each owner; None without Valkey."""
-    if not model["valkey"] or not model["valkey"]["nodes"]:
+    """Return the bar with the name of each owner; None without a Valkey cluster."""
+    if not model["valkey"] or not model["valkey"]["nodes"] or "sentinels" in model["valkey"]:
         return None
     found = segments(model["valkey"])
     owners = list(dict.fromkeys(name for segment in found for name in segment.owners))

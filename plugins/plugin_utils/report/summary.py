@@ -78,6 +78,11 @@ def _valkey(model: Model) -> Iterator[Fact]:
     if not valkey["nodes"]:
         yield Fact("Valkey", "no answer", "", False)
         return
+    if "sentinels" in valkey:
+        available = valkey["state"] == "ok"
+        details = f"{valkey['replicas']} replicas, {valkey['sentinels']} Sentinels, {valkey['keys']:,} keys"
+        yield Fact("Valkey", "primary available" if available else "no primary", details, available)
+        return
     whole = valkey["state"] == "ok" and valkey["slots_ok"] == 16384
     more = f"{valkey['primaries']} primaries, {valkey['replicas']} replicas, {valkey['keys']:,} keys"
     yield Fact("Valkey", "all slots served" if whole else f"{valkey['slots_ok']:,} of 16,384 slots served", more, whole)

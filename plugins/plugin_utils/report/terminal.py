@@ -305,7 +305,13 @@ def _valkey(valkey: Model | None) -> list[str]:
     names = {node["id"]: f"{node['host']}:{node['port']}" for node in valkey["nodes"]}
     rows = [_node(node, names) for node in valkey["nodes"]]
     silent = _silent([{**node, "name": names[node["id"]]} for node in valkey["nodes"]], "name")
-    lines = table(("node", "role", "slots", "lag", "keys", "memory", "note"), rows)
+    if "sentinels" in valkey:
+        state = "ok" if valkey["state"] == "ok" else "NO PRIMARY"
+        title = f"VALKEY  {state}, {valkey['sentinels']} of {len(rows)} Sentinels, "
+        title += f"{valkey['replicas']} replicas, {valkey['keys']} keys{agree}"
+        lines = table(("node", "role", "lag", "keys", "memory", "note"), [(*row[:2], *row[3:]) for row in rows])
+    else:
+        lines = table(("node", "role", "slots", "lag", "keys", "memory", "note"), rows)
     return [title, *lines, *silent, *_errors(valkey)]
 
 

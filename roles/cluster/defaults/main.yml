@@ -17,6 +17,7 @@ cluster_port_pgbouncer: 6432
 cluster_port_haproxy_read_write: 5000
 cluster_port_haproxy_read_only: 5001
 cluster_port_haproxy_synchronous: 5002
+cluster_port_haproxy_valkey: 6379
 cluster_port_haproxy_health: 5008
 cluster_port_haproxy_statistics: 7000
 # Ports by which members know each other; a running cluster keeps the ones that it has.
@@ -25,6 +26,7 @@ cluster_port_etcd_peer: 2380
 cluster_port_patroni: 8008
 cluster_port_pgbackrest: 8432
 cluster_port_postgresql: 5432
+cluster_port_valkey_sentinel: 26379
 # Of upgrades and of monitoring.
 cluster_port_postgresql_copy: 15432
 cluster_port_node_exporter: 9100

@@ -94,6 +94,10 @@ argument_specs:
         description: TCP port of HAProxy that leads to synchronous replicas. All hosts have the same.
         type: int
         default: 5002
+      cluster_port_haproxy_valkey:
+        description: TCP port on which the balancers route to the Valkey primary in replication mode.
+        type: int
+        default: 6379
       cluster_port_haproxy_health:
         description: TCP port of each balancer's HTTP health endpoint. It is the same on all hosts.
         type: int
@@ -122,6 +126,10 @@ argument_specs:
         description: TCP port of PostgreSQL. All hosts have the same; a running cluster keeps the one that it has.
         type: int
         default: 5432
+      cluster_port_valkey_sentinel:
+        description: TCP port of the Sentinels in replication mode. It cannot change after the installation.
+        type: int
+        default: 26379
       cluster_port_postgresql_copy:
         description: TCP port of the copy that an upgrade of PostgreSQL makes beside the present version. All hosts have the same.
         type: int

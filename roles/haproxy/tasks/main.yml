@@ -6,6 +6,12 @@
       - {path: /etc/haproxy/hold.lua, src: hold.lua}
       - {path: /etc/haproxy/delay.lua, src: delay.lua}
       - {path: /etc/haproxy/checks.lua, src: checks.lua}
+      - {path: /etc/haproxy/valkey.lua, src: valkey.lua, only_if: &valkey "{{ cluster_plan.haproxy.valkey_nodes | length > 0 }}"}
+      - path: /etc/haproxy/sentinel.map
+        lines: ["password {{ lookup('holdfast.persistence._reveal', cluster_plan.haproxy.sentinel_password) | to_json(ensure_ascii=false) }}"]
+        mode: "0600"
+        sensitive: true
+        only_if: *valkey
       - {path: /etc/haproxy/haproxy.cfg, template: haproxy.cfg.j2, validate: [haproxy, -c, -f, "%s"]}
       - {path: /etc/systemd/system/haproxy.service.d/sandbox.conf, template: haproxy.sandbox.conf.j2}
       - {path: /etc/keepalived/vip, template: vip.j2, mode: "0755", only_if: &vip "{{ cluster_plan.vip | length > 0 }}"}
@@ -28,6 +34,8 @@
           - /etc/haproxy/hold.lua
           - /etc/haproxy/delay.lua
           - /etc/haproxy/checks.lua
+          - /etc/haproxy/valkey.lua
+          - /etc/haproxy/sentinel.map
           - "{{ cluster_plan.tls_dir }}/haproxy.pem"
           - "{{ cluster_plan.ca_cert }}"
           - "{{ cluster_plan.tls_dir }}/both-ca.crt"

@@ -17,3 +17,5 @@
       - /etc/haproxy/hold.lua
       - /etc/haproxy/delay.lua
       - /etc/haproxy/checks.lua
+      - /etc/haproxy/valkey.lua
+      - /etc/haproxy/sentinel.map

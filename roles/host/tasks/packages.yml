@@ -16,7 +16,7 @@
           - "{{ cluster_plan.host.exporter_conditions }}"
           # The roles enable these once they are configured. Until then, a reboot would start Debian's default instances.
           - path: /etc/systemd/system-preset/10-holdfast.preset
-            lines: [disable etcd.service, disable valkey-server.service, disable pgbouncer.service, disable haproxy.service]
+            lines: [disable etcd.service, disable valkey-server.service, disable valkey-sentinel.service, disable pgbouncer.service, disable haproxy.service]
             only_if: "{{ cluster_plan.host.missing_packages | select('match', 'etcd|valkey|pgbouncer|haproxy') | length > 0 }}"
 
     # With policy-rc.d 101, nothing starts before it is configured. The lists are always updated, because images ship with empty ones

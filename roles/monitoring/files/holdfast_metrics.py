@@ -52,7 +52,11 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.status import
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey import checking as shards
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.connection import Options
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.host.local import LocalServer
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.nodes import NODE_OPTIONS, declared_node
+from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.nodes import (
+    NODE_OPTIONS,
+    declared_node,
+    endpoints,
+)
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.rules import Limits
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.topology import parse_info, parse_nodes
 
@@ -126,6 +130,31 @@ def inspections(settings: Mapping[str, Any], answers: Answers) -> Iterator[tuple
 def valkey_servers(answers: Answers) -> list[tuple[int, Any]]:
     """Return what the Valkey servers of this host answered."""
     return [answer for name, answer in answers.items() if name.startswith(VALKEY)]
+
+
+def valkey_findings(desired: Mapping[str, Any], answers: Answers) -> list[Answers] | None:
+    """Check all Valkey servers, unless another host does."""
+    options = Options(
+        desired["username"],
+        desired["password"],
+        True,
+        desired["ca_cert"],
+        desired["client_cert"],
+        timeout=5,
+        sentinel_port=desired.get("sentinel_port", 0),
+    )
+    declared = [declared_node({**NODE, **node}) for node in desired["nodes"]]
+    servers = [found for _port, found in valkey_servers(answers) if found]
+    if options.sentinel_port:
+        speaks = duty.speaks_for_valkey_group(found[0] for found in servers)
+    else:
+        speaks = duty.speaks_for_valkey(found[2] for found in servers)
+    if not speaks:
+        return None
+    findings = shards.check(
+        declared, options, Limits(replicas=desired["replicas"]), endpoints(desired.get("balancers", ()))
+    )
+    return [to_dict(finding) for finding in findings]
 
 
 class Readers:
@@ -251,8 +280,11 @@ class Readers:
             return port, None
         try:
             server.login(self._settings["valkey"]["username"], [self._settings["valkey"]["password"]])
+            info = parse_info(server.call("INFO"))
+            if self._settings["valkey"].get("sentinel_port"):
+                return port, (info,) if info["loading"] == "0" else None
             state = parse_info(server.call("CLUSTER", "INFO"))["cluster_state"]
-            return port, (parse_info(server.call("INFO")), state, parse_nodes(server.call("CLUSTER", "NODES")))
+            return port, (info, state, parse_nodes(server.call("CLUSTER", "NODES")))
         except TimeoutError:
             return port, None
         except Refusal as error:
@@ -264,15 +296,7 @@ class Readers:
 
     def shards(self) -> list[Answers] | None:
         """Return what all servers together are judged by, None where another host speaks for them."""
-        desired = self._settings["valkey"]
-        views = [found[2] for _port, found in valkey_servers(self._answers) if found]
-        if not duty.speaks_for_valkey(views):
-            return None
-        options = Options(
-            desired["username"], desired["password"], True, desired["ca_cert"], desired["client_cert"], timeout=5
-        )
-        declared = [declared_node({**NODE, **node}) for node in desired["nodes"]]
-        return [to_dict(finding) for finding in shards.check(declared, options, Limits(replicas=desired["replicas"]))]
+        return valkey_findings(self._settings["valkey"], self._answers)
 
 
 class Collector:

@@ -1,14 +1,13 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
 # Instances of a host, and the shape of the cluster they make.
-valkey_instances:
-  - port: 7001
-  - port: 7002
+valkey_mode: cluster
+valkey_instances: "{{ [{'port': 7001}] if valkey_mode == 'replication' else [{'port': 7001}, {'port': 7002}] }}"
 valkey_replicas: 1
 
 # Who may log in, next to admin and replication. Passwords that are not given are generated.
 valkey_users: []
-valkey_user_rules: "~* &* +@all -@admin -@dangerous +info -function|flush -function|delete -function|restore -function|kill -script|flush -script|kill"
+valkey_user_rules: "~* &* +@all -@admin -@dangerous +info +role -function|flush -function|delete -function|restore -function|kill -script|flush -script|kill"
 valkey_previous_passwords: {}
 
 # Memory and persistence.

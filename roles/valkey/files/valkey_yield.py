@@ -3,9 +3,11 @@
 
     valkey-yield starting CONFIGURATION     before the server starts
     valkey-yield stopped CONFIGURATION      after it has ended; systemd tells how (EXIT_CODE, EXIT_STATUS)
+    valkey-yield sentinel CONFIGURATION     before the server's Sentinel starts; generates its file
+    valkey-yield spare CONFIGURATION        succeeds if that Sentinel can be restarted now; HOSTS_DOWN is the number of hosts that are down
 
-The unit of each instance runs both. `starting` also protects nodes.conf from a power failure, and repairs the AOF after one.
-It logs in to the replicas as the replication user.
+The unit of each instance runs the first two. `starting` also protects nodes.conf from a power failure, and repairs the AOF after one.
+It logs in to the replicas as the replication user. In replication mode, it takes the server's role from the Sentinels.
 """
 
 from __future__ import annotations
@@ -14,21 +16,26 @@ import array
 import contextlib
 import fcntl
 import glob
+import json
 import os
 import sys
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 
 from ansible_collections.holdfast.persistence.plugins.module_utils.files.content import read_text, replace_file, sync
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ansible_collections.holdfast.persistence.plugins.module_utils.valkey import replication
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.connection import (
     Client,
     Endpoint,
+    Fleet,
     Options,
     ValkeyError,
 )
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.host import identity, yielding
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.host.config import parse_config
+from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.host import identity, startup, yielding
+from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.host.config import mode_of, parse_config
+from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.nodes import endpoints
+from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.sentinel import observe
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.topology import Node, parse_info
 
 # Lies among an instance's data from an orderly end to the next start. Neither a kill nor a power loss leaves it.
@@ -38,23 +45,33 @@ PROTECTED = "cluster/nodes.conf"
 # Nothing tells this program of an election: it asks the replicas again after so long.
 POLL_SECONDS = 0.2
 ANSWER_SECONDS = 1.0
+GROUP = "/etc/holdfast/valkey-yield.json"
+SENTINEL_SETTINGS = "/etc/valkey/sentinel-holdfast.conf"
+# After this long the start fails, so that the boot can finish, and systemd tries again.
+ATTEMPT_SECONDS = 60
 BLOCK_BYTES = 65536
 # From linux/fs.h, for amd64 and arm64 (ioctl_iflags(2)).
 FS_IOC_GETFLAGS, FS_IOC_SETFLAGS, FS_SYNC_FL = 0x80086601, 0x40086602, 0x8
 
 
-def replication_info(endpoint: Endpoint, settings: Mapping[str, str]) -> dict[str, str]:
-    """Return the fields of a server's INFO REPLICATION, or only `error` if it does not answer."""
-    options = Options(
+def login(settings: Mapping[str, str], sentinel_port: int = 0) -> Options:
+    """Return the connection options of the replication user."""
+    return Options(
         username=settings.get("primaryuser"),
         password=settings.get("primaryauth"),
         tls=settings.get("tls-replication") == "yes",
         ca_cert=settings.get("tls-ca-cert-file"),
         client_cert=settings.get("tls-cert-file"),
-        timeout=ANSWER_SECONDS,
+        # A busy replica that is mistaken for a stopped one would lose its data to this server.
+        timeout=ANSWER_SECONDS * (5 if sentinel_port else 1),
+        sentinel_port=sentinel_port,
     )
+
+
+def replication_info(endpoint: Endpoint, settings: Mapping[str, str]) -> dict[str, str]:
+    """Return the fields of a server's INFO REPLICATION, or only `error` if it does not answer."""
     try:
-        with contextlib.closing(Client(endpoint, options)) as client:
+        with contextlib.closing(Client(endpoint, login(settings))) as client:
             return parse_info(client.call("INFO", "replication"))
     except ValkeyError as error:
         return {"error": str(error)}
@@ -118,16 +135,77 @@ def protect_nodes_file(directory: str) -> None:
         os.close(descriptor)
 
 
+class Member:
+    """A server in replication mode, with the Sentinel on its host. The methods raise Refusal and OSError."""
+
+    def __init__(self, settings: Mapping[str, str]) -> None:
+        with open(GROUP, encoding="utf-8") as stream:
+            declared = json.load(stream)
+        self._settings, self._name = settings, declared["name"]
+        self._node, *self._nodes = endpoints([declared["node"], *declared["nodes"]])
+        self._fleet = Fleet(login(settings, declared["sentinel_port"]))
+
+    def _path(self, name: str) -> str:
+        return os.path.join(self._settings["dir"], name)
+
+    def prepare_server(self, complete: bool) -> None:
+        """Wait until the server may start, and generate its file. complete: its data has every acknowledged write."""
+        primary = self._await_primary(complete)
+        print("Starting as the primary." if primary == self._node else f"Starting as a replica of {primary}.")
+        text = f"include /etc/valkey/valkey-{self._node.port}.conf\n"
+        text += "" if primary == self._node else f"replicaof {primary.address} {primary.port}\n"
+        replace_file(f"/run/valkey-{self._node.port}/valkey.conf", text, mode=0o600)
+        # A full disk must not prevent a restart.
+        if not os.path.exists(self._path(startup.MEMBER)):
+            replace_file(self._path(startup.MEMBER), "", mode=0o640)
+        with contextlib.suppress(FileNotFoundError):
+            os.unlink(self._path(startup.FORCE))
+            sync(self._settings["dir"])
+
+    def _await_primary(self, complete: bool) -> Endpoint:
+        deadline, logged = time.monotonic() + ATTEMPT_SECONDS, ""
+        while True:
+            member, forced = (os.path.exists(self._path(name)) for name in (startup.MEMBER, startup.FORCE))
+            try:
+                found = observe(self._fleet, self._nodes)
+                return replication.primary_at_start(
+                    found, self._node, complete=complete, empty=not member, forced=forced
+                )
+            except Refusal as error:
+                if time.monotonic() > deadline:
+                    raise
+                if error.problem != logged:
+                    logged = error.problem
+                    print(f"Waiting: {logged}.", flush=True)
+            time.sleep(POLL_SECONDS)
+
+    def prepare_sentinel(self) -> None:
+        """Generate Sentinel's file."""
+        path, myself = self._path(startup.STATE), Endpoint(self._node.address, self._fleet.options.sentinel_port)
+        with open(SENTINEL_SETTINGS, encoding="utf-8") as stream:
+            text = startup.sentinel_file(stream.read(), read_text(path), self._name, self._nodes, myself)
+        replace_file(path, text, mode=0o600)
+
+    def require_spare_sentinel(self) -> None:
+        """Fail unless the other Sentinels can do without this one."""
+        replication.require_spare_sentinel(
+            observe(self._fleet, self._nodes), self._node, int(os.environ.get("HOSTS_DOWN", "0"))
+        )
+
+
 def starting(settings: Mapping[str, str]) -> None:
-    """Return when the server may start. Raises OSError."""
-    protect_nodes_file(settings["dir"])
+    """Return when the server may start. Raises Refusal, OSError."""
+    if clustered := mode_of(settings) == "cluster":
+        protect_nodes_file(settings["dir"])
     for path in glob.glob(os.path.join(settings["dir"], "*", "*.incr.aof")):
         if removed := trim_zeros(path):
             print(f"Removed {removed} zero bytes from the end of {path}.", flush=True)
     mark = os.path.join(settings["dir"], MARK)
     whole = yielding.kept_everything(settings, shut_down=os.path.exists(mark))
     nodes = read_text(os.path.join(settings["dir"], NODES))
-    if not whole and not identity.problem(nodes) and (successors := yielding.successors(identity.view_of(nodes))):
+    if not clustered:
+        Member(settings).prepare_server(whole)
+    elif not whole and not identity.problem(nodes) and (successors := yielding.successors(identity.view_of(nodes))):
         print("This primary may lack its last writes. Its start waits until a replica has taken over.", flush=True)
         print(wait(successors, settings))
     with contextlib.suppress(FileNotFoundError):
@@ -143,7 +221,12 @@ def stopped(settings: Mapping[str, str]) -> None:
 
 def main() -> int:
     """Run; return the exit status."""
-    steps = {"starting": starting, "stopped": stopped}
+    steps: dict[str, Callable[[Mapping[str, str]], None]] = {
+        "starting": starting,
+        "stopped": stopped,
+        "sentinel": lambda settings: Member(settings).prepare_sentinel(),
+        "spare": lambda settings: Member(settings).require_spare_sentinel(),
+    }
     if len(sys.argv) != 3 or sys.argv[1] not in steps:
         print(__doc__, file=sys.stderr)
         return 2

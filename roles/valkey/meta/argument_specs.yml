@@ -5,6 +5,7 @@ argument_specs:
     short_description: A Valkey cluster
     description:
       - Runs any number of Valkey instances on each host of the group C(valkey) and makes one cluster of all of them.
+      - With O(valkey_mode=replication), runs one primary with replicas and Sentinel instead.
       - Clients, replication and the cluster bus speak TLS and nothing else. The user C(default) is off.
       - Configuration, users, passwords and certificates of running servers change without a restart and without a dropped
         connection wherever the server can do that; what needs a restart is announced by check mode and rolled otherwise,
@@ -12,13 +13,20 @@ argument_specs:
     author: The holdfast.persistence authors (@holdfast)
     version_added: 0.1.0
     options:
+      valkey_mode:
+        description:
+          - V(cluster) shards the keys over at least three primaries.
+          - V(replication) runs one primary, a replica on every other host, and a Sentinel on each host. Most job queues need this mode.
+          - Set it for the group C(all). Changing it requires a backup and a restore.
+        type: str
+        choices: [cluster, replication]
+        default: cluster
       valkey_instances:
-        description: Instances of this host.
+        description:
+          - Instances of this host.
+          - Computed if not given, with the ports 7001 and 7002 in cluster mode, and 7001 in replication mode.
         type: list
         elements: dict
-        default:
-          - port: 7001
-          - port: 7002
         options:
           port:
             description: Port for clients. The cluster bus listens on this port plus 10000.
@@ -70,7 +78,7 @@ argument_specs:
           - Rules of users that have none of their own. All keys and channels, all commands but the operator's, and those that delete or end the
             functions and scripts of all users.
         type: str
-        default: "~* &* +@all -@admin -@dangerous +info -function|flush -function|delete -function|restore -function|kill -script|flush -script|kill"
+        default: "~* &* +@all -@admin -@dangerous +info +role -function|flush -function|delete -function|restore -function|kill -script|flush -script|kill"
       valkey_previous_passwords:
         description:
           - Passwords that stay valid beside the current one, a list by user name; for C(admin) and C(replication) too.

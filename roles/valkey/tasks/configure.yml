@@ -13,3 +13,7 @@
     version: "{{ cluster_plan.platform.valkey.version }}"
     memory_fraction: "{{ cluster_plan.valkey.memory_fraction }}"
   register: __valkey_configured
+
+- name: configure | Configure Sentinel
+  ansible.builtin.include_tasks: sentinel.yml
+  when: cluster_plan.valkey.mode == 'replication'

@@ -1,7 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
 # __valkey_patience: for how many seconds nodes may come back.
-- name: healthy | Wait until every slot is served and every replica in sync (repair what is found, then run again)
+- name: healthy | Wait until Valkey is available and every replica is synchronized
   holdfast.persistence.valkey_replication_check:
     nodes: "{{ cluster_plan.valkey.nodes }}"
     replicas: "{{ cluster_plan.valkey.replicas }}"

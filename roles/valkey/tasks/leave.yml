@@ -11,3 +11,13 @@
   loop: "{{ cluster_plan.valkey.instances }}"
   loop_control:
     label: "{{ item.port }}"
+  when: cluster_plan.valkey.mode == 'cluster'
+
+- name: leave | Switch over if this host has the primary
+  holdfast.persistence.valkey_switchover:
+    nodes: "{{ cluster_plan.valkey.members }}"
+    balancers: "{{ cluster_plan.valkey.balancers }}"
+    away_from: "{{ cluster_plan.valkey.node }}"
+  module_defaults:
+    group/holdfast.persistence.valkey: "{{ lookup('holdfast.persistence._reveal', cluster_plan.valkey.connection) }}"
+  when: cluster_plan.valkey.mode == 'replication'

@@ -21,14 +21,24 @@
   register: __valkey_cluster
   # Two planners would undo each other's slot migrations.
   run_once: true
-  when: (not ansible_check_mode or __valkey_configured.running) and cluster_plan.down.valkey | length == 0
+  when: cluster_plan.valkey.mode == 'cluster' and (not ansible_check_mode or __valkey_configured.running) and cluster_plan.down.valkey | length == 0
+
+- name: Wait for the replicas and Sentinels
+  ansible.builtin.import_tasks: healthy.yml
+  vars:
+    __valkey_patience: 120
+  run_once: true
+  when: cluster_plan.valkey.mode == 'replication' and not ansible_check_mode and cluster_plan.down.valkey | length == 0
 
 - name: Plan the restarts of instances with pending settings
   ansible.builtin.set_fact:
     __valkey_restart_steps: >-
-      {{ __valkey_cluster.nodes | default([]) | holdfast.persistence._valkey_restart_order(
-           dict(ansible_play_hosts | zip(ansible_play_hosts | map('extract', hostvars) | map(attribute='__valkey_configured.instances', default=[]))))
+      {{ __valkey_cluster.nodes | default(cluster_plan.valkey.nodes if __valkey_primary else []) | holdfast.persistence._valkey_restart_order(
+           dict(ansible_play_hosts | zip(ansible_play_hosts | map('extract', hostvars) | map(attribute='__valkey_configured.instances', default=[]))),
+           primary=__valkey_primary)
          if cluster_plan.down.valkey | length == 0 else [] }}
+  vars:
+    __valkey_primary: "{{ __valkey_sentinel.primary | default('') }}"
   run_once: true
 
 - name: Restart instances with pending settings

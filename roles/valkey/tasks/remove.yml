@@ -7,5 +7,5 @@
 
 - name: remove | Stop Valkey, and delete the configuration and data
   holdfast.persistence._service:
-    absent_units: "{{ ['valkey-server.service'] + cluster_plan.valkey.units | map(attribute='name') }}"
+    absent_units: "{{ ['valkey-sentinel@holdfast.service', 'valkey-server.service'] + cluster_plan.valkey.units | map(attribute='name') }}"
     absent_paths: "{{ ['/etc/valkey/users.acl'] + cluster_plan.valkey.paths }}"

@@ -19,7 +19,11 @@
     - name: restart_instance | Fail over to a replica for the restart
       holdfast.persistence.valkey_failover:
         away_from: "{{ cluster_plan.address | holdfast.persistence.uri_host }}:{{ __valkey_step.port }}"
-      when: __valkey_step.hand_over
+      when: __valkey_step.hand_over and cluster_plan.valkey.mode == 'cluster'
+
+    - name: restart_instance | Switch over to a replica for the restart
+      ansible.builtin.include_tasks: leave.yml
+      when: cluster_plan.valkey.mode == 'replication'
 
     - name: restart_instance | Restart the server
       ansible.builtin.systemd_service:
@@ -35,4 +39,4 @@
     - name: restart_instance | Fail back to the restarted instance
       holdfast.persistence.valkey_failover:
         target: "{{ cluster_plan.address | holdfast.persistence.uri_host }}:{{ __valkey_step.port }}"
-      when: __valkey_step.hand_over
+      when: __valkey_step.hand_over and cluster_plan.valkey.mode == 'cluster'

@@ -8,7 +8,7 @@
     nodes: "{{ cluster_plan.valkey.nodes }}"
   module_defaults:
     group/holdfast.persistence.valkey: "{{ lookup('holdfast.persistence._reveal', cluster_plan.valkey.connection) }}"
-  when: not __valkey_configured.intact | default(false)
+  when: cluster_plan.valkey.mode == 'cluster' and not __valkey_configured.intact | default(false)
 
 # valkey-yield keeps a primary that was killed from starting until a replica has been promoted.
 - name: service | Start the host's instances, and stop the one that the package has created

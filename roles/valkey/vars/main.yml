@@ -14,3 +14,6 @@ __valkey_unhealthy:
   - replicas_missing
   - replica_link_down
   - replica_lag
+  - primary_missing
+  - replica_misdirected
+  - sentinel_unhealthy

@@ -56,6 +56,8 @@ CAUSES: dict[str, list[Series]] = {
     "PostgreSQLSettingDrift": found("setting_drift", "warning"),
     "PostgreSQLTablesAtRisk": found("unlogged_tables", "warning"),
     "ValkeyRejectsWrites": found("writes_rejected"),
+    "ValkeyPrimaryUnavailable": found("primary_missing"),
+    "ValkeySentinelUnhealthy": found("sentinel_unhealthy", "warning"),
     "FirewallNotLoaded": found("firewall_loaded"),
     "PostgreSQLSlotUnused": found("slot_active", "warning"),
     "PostgreSQLSlotAtRisk": found("slot_missing", "warning"),

@@ -58,6 +58,7 @@ def test_every_part_of_the_plan_that_a_file_reads_exists() -> None:
     """Ansible reports a missing key only when the task runs, which some do only in an emergency."""
     complete = plan(groups=EVERYTHING, patroni_standby_cluster={"host": "192.0.2.9"}, **WITH_SECRETS)
     complete["host"]["valkey_source"] = plan(facts={"db1": Facts("bookworm")})["host"]["valkey_source"]
+    complete["valkey"] |= plan(groups=EVERYTHING, valkey_mode="replication")["valkey"]
     missing = set()
     for path in SOURCES:
         # A path that has a default, or is only tested, may be missing.

@@ -153,7 +153,7 @@ def test_preflight_knows_every_secret_that_a_role_takes_by_its_whole_name():
     texts = [path.read_text() for path in (Path(__file__).parents[3] / "roles").rglob("*.yml")]
     taken = {name for text in texts for name in re.findall(r"persistence\.secret', '(\w+)',", text)}
     # This one has no variable; the model refers to it directly.
-    assert taken | {"valkey_respread"} == set(SECRETS)
+    assert taken | {"valkey_respread", "valkey_sentinel", "valkey_sentinel_check"} == set(SECRETS)
 
 
 CERTIFICATE = """-----BEGIN CERTIFICATE-----

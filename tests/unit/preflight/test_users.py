@@ -48,4 +48,4 @@ def test_the_list_has_every_user_whom_the_roles_make() -> None:
         r"host all (\S+) all reject", "\n".join(plan(monitoring_enabled=True)["patroni"]["hba_rules"])
     )
     assert {*rejected.split(","), "pgbouncer", own_users.CONSOLE} == own_users.POSTGRESQL
-    assert {*valkey.RULES, "default"} == own_users.VALKEY
+    assert {*valkey.RULES, *valkey.SENTINEL_RULES, "default"} == own_users.VALKEY

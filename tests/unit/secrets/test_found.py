@@ -7,6 +7,7 @@ import json
 import re
 from pathlib import Path
 
+import plans
 import pytest
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.scram import verifier
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
@@ -98,6 +99,7 @@ def test_every_secret_that_a_role_takes_comes_back() -> None:
     taken |= set(re.findall(r'secrets\.(?:generated\(f?|user_passwords\(host, "\w+", )"(\w+)', model))
     assert {"etcd_root", "offsite_", "valkey_user_"} <= taken
     found = {*secrets(FILES, ["app"]), "postgresql_user_app"}  # The latter is what PostgreSQL itself answers.
+    found |= set(plans.plan(groups={"valkey": plans.HOSTS}, valkey_mode="replication")["secrets"]["kept"])
     assert [
         name
         for name in sorted(taken)

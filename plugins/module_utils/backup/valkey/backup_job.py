@@ -52,4 +52,5 @@ def options_of(config: Mapping[str, Any]) -> Options:
         tls=True,
         ca_cert=config["ca_cert"],
         client_cert=config["client_cert"],
+        sentinel_port=config.get("sentinel_port", 0),
     )

@@ -19,6 +19,7 @@ from ...files.content import replace_file
 from ...refusal import Refusal
 from ...valkey import digest, ranges
 from ...valkey.connection import Command, Endpoint, Fleet, Options, ReplyError, UnreachableError, ValkeyError, checked
+from ...valkey.sentinel import observe
 from ...valkey.topology import Node, Server, View, parse_info, parse_nodes, parse_server
 from .. import manifest as manifests
 from .. import store
@@ -93,6 +94,9 @@ class Cut:
 
 def inspect(fleet: Fleet, nodes: Sequence[Endpoint]) -> tuple[View, Endpoint]:
     """Return the cluster as the first member that answers sees it, and that member. Raises Refusal."""
+    if fleet.options.sentinel_port:
+        group = observe(fleet, nodes)
+        return group.view(group.primary), group.require_primary()
     errors = []
     for endpoint in nodes:
         try:
@@ -210,7 +214,11 @@ def paused(fleet: Fleet, leaders: Sequence[Endpoint], most: float) -> Iterator[C
         fleet.all(leaders, "CLIENT", "PAUSE", int(most * 1000), "WRITE")
         yield lambda: time.monotonic() - begin
     finally:
-        _unpause(fleet, leaders)
+        if fleet.options.sentinel_port:
+            # The pause runs out instead, because CLIENT UNPAUSE would also end that of a switchover, which would lose writes.
+            time.sleep(max(0, begin + most - time.monotonic()))
+        else:
+            _unpause(fleet, leaders)
 
 
 def _unpause(fleet: Fleet, leaders: Sequence[Endpoint]) -> None:
@@ -246,8 +254,7 @@ class Taking:
 
     def changed(self, view: View) -> str:
         """Return what became another than it was when the givers were chosen, empty for nothing. Raises ValkeyError."""
-        seen = self.fleet.all([self.endpoint(node) for node in view.primaries], "CLUSTER", "NODES")
-        views = [parse_nodes(text) for text in seen.values()]
+        views = _views(self, view)
         moved = any(found.signature != view.signature for found in views)
         return backup.unready(views) or ("roles or slots changed meanwhile" if moved else "")
 
@@ -286,9 +293,7 @@ class Taking:
         problem = backup.unready([view])
         if problem:
             return view, (), problem
-        leaders = {node.id: self.endpoint(node) for node in view.primaries}
-        seen = self.fleet.all(leaders.values(), "CLUSTER", "NODES")
-        problem = backup.unready([view, *(parse_nodes(text) for text in seen.values())])
+        problem = backup.unready([view, *_views(self, view)])
         if problem:
             return view, (), problem
         members = {node.id: self.endpoint(node) for node in view.members if not node.failed}
@@ -358,6 +363,14 @@ class Taking:
                 return
             # The replica tells its offset to whoever asks, and to nobody by itself.
             time.sleep(LAG_POLL)
+
+
+def _views(taking: Taking, view: View) -> list[View]:
+    """Return the current topology as each primary sees it, or in replication mode as the Sentinels do."""
+    if taking.options.sentinel_port:
+        return [inspect(taking.fleet, taking.desired.nodes)[0]]
+    seen = taking.fleet.all([taking.endpoint(node) for node in view.primaries], "CLUSTER", "NODES")
+    return [parse_nodes(text) for text in seen.values()]
 
 
 def picked(filled: Sequence[int], number: int) -> list[int]:

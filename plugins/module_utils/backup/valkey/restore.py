@@ -91,11 +91,9 @@ def needed_databases(shards: Iterable[Shard], declared: Mapping[str, Any]) -> in
     return max((max(s.databases, default=0) + 1 if s.databases is not None else had for s in shards), default=1)
 
 
-def databases_problem(needed: int, targets: Mapping[str, int]) -> str:
+def databases_problem(needed: int, targets: Mapping[str, int], setting: str = databases.SETTING) -> str:
     """Return which server lacks a database of the backup, empty when none does. targets: how many each has, by address."""
-    small = [
-        f"{where} has {databases.SETTING} {number}" for where, number in sorted(targets.items()) if number < needed
-    ]
+    small = [f"{where} has {setting} {number}" for where, number in sorted(targets.items()) if number < needed]
     return f"the backup needs {needed} databases, {', '.join(small)}" if small else ""
 
 

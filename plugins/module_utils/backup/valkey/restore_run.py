@@ -128,13 +128,14 @@ class Target:
         with open(os.path.join(folder, backup.SERVERS_FILE), encoding="utf-8") as file:
             needed = restore.needed_databases(shards, json.load(file))
         where = {node.endpoint: Endpoint(node.address, node.port) for node in view.primaries}
-        reported = self.fleet.all(where.values(), "CONFIG", "GET", databases.SETTING)
+        setting = "databases" if self.fleet.options.sentinel_port else databases.SETTING
+        reported = self.fleet.all(where.values(), "CONFIG", "GET", setting)
         limits = {name: databases.limit(reported[endpoint]) for name, endpoint in where.items()}
-        problem = restore.databases_problem(needed, limits)
+        problem = restore.databases_problem(needed, limits, setting)
         if problem:
             raise Refusal(
                 problem,
-                f"Nothing was changed. Set {databases.SETTING} in valkey_settings, or restore into another cluster",
+                f"Nothing was changed. Set {setting} in valkey_settings, or restore into another cluster",
             )
 
     def lasting(self, view: View) -> int:

@@ -77,6 +77,8 @@ NEVER_LIVE_BEFORE = {"io-threads": (9, 1)}
 BUS_PORT_OFFSET = 10000
 HIGHEST_PORT = 65535 - BUS_PORT_OFFSET
 
+MIGRATE = "migrate with a backup and a restore, as docs/valkey_replication.md describes"
+
 _UNITS = {"": 1, "b": 1, "k": 1000, "kb": 1 << 10, "m": 10**6, "mb": 1 << 20, "g": 10**9, "gb": 1 << 30}
 _SIZE = re.compile(r"(\d+)([kmg]?b?)", re.IGNORECASE)
 _HASH = re.compile(r"#[0-9a-f]{64}")
@@ -119,6 +121,11 @@ def parse_config(text: str, where: str = "configuration") -> dict[str, str]:
             value = f"{settings[name]} {value}"
         settings[name] = value
     return settings
+
+
+def mode_of(settings: Mapping[str, str]) -> str:
+    """Return the valkey_mode that a server's settings belong to."""
+    return "cluster" if settings.get("cluster-enabled") == "yes" else "replication"
 
 
 def _split(line: str, where: str) -> list[str]:

@@ -16,6 +16,7 @@ from ...refusal import Refusal
 from .. import databases
 from ..topology import FULL, parse_spaces
 from .config import (
+    MIGRATE,
     changed_users,
     check_apart,
     check_ports,
@@ -23,6 +24,7 @@ from .config import (
     instance_text,
     make_plan,
     masked_acl,
+    mode_of,
     parse_config,
     parse_size,
     render_setting,
@@ -193,6 +195,8 @@ def acl_for(acl: str, running: Sequence[str], installed: str) -> str:
 
 def change(desired: DesiredState, found: Found) -> Change:
     """Return what becomes of an instance, nothing where its server does not run. Raises Refusal for what its server can't be given."""
+    if found.on_disk and (mode := mode_of(parse_config(found.on_disk))) != mode_of(desired.settings):
+        raise Refusal(f"valkey {desired.port} is installed in {mode} mode", f"Set valkey_mode to {mode}, or {MIGRATE}")
     server = found.server
     if server is None:
         return Change()
@@ -257,13 +261,12 @@ def _check_limits(port: int, changes: Mapping[str, str], server: Running) -> Non
 
 
 def _check_databases(desired: DesiredState, server: Running) -> None:
-    """Refuse fewer databases than hold keys: a member of a cluster that starts with fewer can't load its data."""
-    if server.live.get("cluster-enabled") != "yes":
-        return
-    number, last = int(desired.settings.get(databases.SETTING, 1)), max(server.filled, default=0)
+    """Refuse fewer databases than hold keys: a server that starts with fewer can't load its data."""
+    setting, default = (databases.SETTING, 1) if server.live.get("cluster-enabled") == "yes" else ("databases", 16)
+    number, last = int(desired.settings.get(setting, default)), max(server.filled, default=0)
     if number <= last:
         raise Refusal(
-            f"valkey {desired.port}: {databases.SETTING} {number} is too few, database {last} holds keys",
+            f"valkey {desired.port}: {setting} {number} is too few, database {last} holds keys",
             f"Nothing was changed. Set it to {last + 1} or more in valkey_settings, or empty the databases from {number} on",
         )
 

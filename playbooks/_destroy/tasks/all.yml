@@ -43,10 +43,7 @@
   when: "'etcd' in group_names"
 
 - name: Valkey
-  ansible.builtin.import_role:
-    name: holdfast.persistence.valkey
-    tasks_from: remove.yml
-  when: "'valkey' in group_names"
+  ansible.builtin.import_tasks: valkey.yml
 
 - name: Certificates
   ansible.builtin.import_role:

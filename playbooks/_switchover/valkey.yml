@@ -1,0 +1,40 @@
+---
+# SPDX-License-Identifier: Apache-2.0
+- name: Switch Valkey over to a replica
+  hosts: "valkey{{ ':!__left_out' if '__left_out' in groups else '' }}"
+  gather_facts: false
+  strategy: ansible.builtin.linear
+  become: true
+  any_errors_fatal: true
+  run_once: true
+  tasks:
+    - name: Require replication mode
+      ansible.builtin.assert:
+        that: cluster_plan.valkey.mode == 'replication'
+        fail_msg: Nothing was changed. valkey_mode is cluster. To fail over one shard, use the module holdfast.persistence.valkey_failover.
+        quiet: true
+
+    - name: Reject a candidate
+      ansible.builtin.assert:
+        that: not (__options.switchover_candidate or __options.switchover_other_zone)
+        fail_msg: >-
+          Nothing was changed. switchover_candidate and switchover_other_zone apply only to PostgreSQL.
+          To prefer a Valkey host, give it a lower replica-priority in valkey_settings.
+        quiet: true
+
+    - name: Pause writes and promote a replica
+      holdfast.persistence.valkey_switchover:
+        nodes: "{{ cluster_plan.valkey.members }}"
+        balancers: "{{ cluster_plan.valkey.balancers }}"
+        max_lag: "{{ __options.switchover_maximum_lag }}"
+        wait_timeout: "{{ __options.switchover_patience }}"
+      module_defaults:
+        group/holdfast.persistence.valkey: "{{ lookup('holdfast.persistence._reveal', cluster_plan.valkey.connection) }}"
+      register: __switchover_valkey
+
+    - name: Report the new Valkey primary
+      ansible.builtin.debug:
+        msg: >-
+          The Valkey primary moved from {{ __switchover_valkey.previous }} to {{ __switchover_valkey.promoted }}.
+          Writes were paused for {{ __switchover_valkey.seconds }} s.
+      when: not ansible_check_mode

@@ -1,0 +1,58 @@
+# SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
+"""The files from which a server and its Sentinel start. No I/O.
+
+Both rewrite the file that they were started with, and copy included settings into it. They therefore start from generated copies,
+and the files in /etc/valkey stay as the role wrote them.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import re
+from collections.abc import Sequence
+
+from ...refusal import Refusal
+from ..connection import Endpoint
+
+# Files in a server's data directory: Sentinel's state; the server has run there before; it may start once even if that loses data.
+STATE, MEMBER, FORCE = "sentinel.conf", "member", "force-start"
+_MONITOR = re.compile(r"^sentinel monitor \S+ (\S+) (\d+) \d+$", re.MULTILINE)
+_EPOCHS = re.compile(r"^sentinel (?:config|leader|current)-epoch .*$", re.MULTILINE)
+
+
+def initial_state(name: str, primary: Endpoint, epoch: int) -> str:
+    """Return the part of a Sentinel's file that sentinel_file keeps."""
+    return (
+        f"sentinel monitor {name} {primary.address} {primary.port} 0\n"
+        f"sentinel config-epoch {name} {epoch}\nsentinel current-epoch {epoch}\n"
+    )
+
+
+def monitored(state: str) -> Endpoint | None:
+    """Return the primary that a Sentinel's file names."""
+    match = _MONITOR.search(state)
+    return Endpoint(match[1], int(match[2])) if match else None
+
+
+def sentinel_file(settings: str, state: str, name: str, nodes: Sequence[Endpoint], myself: Endpoint) -> str:
+    """Return the role's settings, with the primary and epochs of the previous file. Raises Refusal if that names no primary.
+
+    myself is the Sentinel's endpoint. The members come from the inventory, because Sentinel never forgets one by itself.
+    """
+    if (primary := monitored(state)) is None:
+        raise Refusal("Sentinel's state file names no primary", "Run site.yml, which recreates it")
+    peers = [node.address for node in nodes if node.address != myself.address]
+    lines = [
+        f"sentinel monitor {name} {primary.address} {primary.port} {len(nodes) // 2 + 1}",
+        settings,
+        f"sentinel myid {_identifier(myself.address)}",
+        *_EPOCHS.findall(state),
+        *(f"sentinel known-replica {name} {node.address} {node.port}" for node in nodes if node != primary),
+        *(f"sentinel known-sentinel {name} {peer} {myself.port} {_identifier(peer)}" for peer in peers),
+    ]
+    return "\n".join([*lines, ""])
+
+
+def _identifier(address: str) -> str:
+    """A host that is rebuilt keeps its ID, so the others do not count it twice."""
+    return hashlib.sha256(address.encode()).hexdigest()[:40]

@@ -1,0 +1,187 @@
+# SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
+"""A primary with its replicas and Sentinels, and what may be done in their current state. No I/O.
+
+Protocol: https://valkey.io/topics/sentinel/, confirmed with Valkey 8.1.1.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+
+from ..refusal import Refusal
+from .connection import Endpoint
+from .ranges import SLOT_COUNT, SlotRange
+from .shape import State
+from .topology import Node, Server, View
+
+RUNBOOK = "See docs/runbooks/valkey-sentinel.md"
+# HAProxy checks each Sentinel once a second, so by then it counts a restarted one again.
+SETTLED_SECONDS = 3
+
+
+@dataclass(frozen=True)
+class Sentinel:
+    """What one Sentinel reports.
+
+    name, epoch and flags are those of the monitored primary. candidates are the replicas that it could promote, peers the number
+    of other Sentinels that it knows, and connected the number of those that it reaches. uptime is in seconds.
+    """
+
+    name: str
+    primary: Endpoint
+    epoch: int = 0
+    flags: frozenset[str] = frozenset()
+    candidates: frozenset[Endpoint] = frozenset()
+    peers: int = 0
+    connected: int = 0
+    uptime: int = 0
+
+
+@dataclass(frozen=True)
+class Group:
+    """The declared servers, and what they and their Sentinels report. Every mapping is keyed by the server's endpoint."""
+
+    nodes: Sequence[Endpoint]
+    servers: Mapping[Endpoint, Server]
+    sentinels: Mapping[Endpoint, Sentinel]
+    errors: Mapping[Endpoint, str] = field(default_factory=dict)
+    sentinel_errors: Mapping[Endpoint, str] = field(default_factory=dict)
+
+    @property
+    def majority(self) -> int:
+        """The number of Sentinels that must agree."""
+        return len(self.nodes) // 2 + 1
+
+    @property
+    def primary(self) -> Endpoint | None:
+        """The server that a majority of the Sentinels names, whether or not it is running."""
+        votes = Counter(one.primary for one in self.sentinels.values())
+        return next((node for node, number in votes.items() if number >= self.majority), None)
+
+    @property
+    def failing_over(self) -> bool:
+        """Whether a failover has begun and not yet reached every Sentinel."""
+        return any(
+            "failover_in_progress" in one.flags or one.primary != self.primary for one in self.sentinels.values()
+        )
+
+    @property
+    def outage(self) -> str:
+        """Why there is no usable primary, or an empty string."""
+        if self.primary is None:
+            errors = "".join(f"; {node.address}: {error}" for node, error in self.sentinel_errors.items())
+            return f"fewer than {self.majority} of {len(self.nodes)} Sentinels agree on a primary{errors}"
+        if self.primary not in self.servers:
+            return (
+                f"the primary {self.primary} is unavailable ({self.errors.get(self.primary, 'not in the inventory')})"
+            )
+        if self.servers[self.primary].role != "primary":
+            return f"the Sentinels name {self.primary} as the primary, but it is a replica"
+        return ""
+
+    def require_primary(self) -> Endpoint:
+        """Return the primary. Raises Refusal during an outage."""
+        if self.outage or self.primary is None:
+            raise Refusal(self.outage, RUNBOOK)
+        return self.primary
+
+    def view(self, myself: Endpoint | None) -> View:
+        """Return the group as a cluster of one shard, which is how backups, checks and the status treat it."""
+        owner, nodes = None if self.outage else self.primary, []
+        for node in self.nodes:
+            server = self.servers.get(node)
+            upstream = server.upstream if server else str(self.primary) if node != self.primary else ""
+            flags = {"slave" if upstream else "master": True, "myself": node == myself, "fail": not server}
+            nodes.append(
+                Node(
+                    str(node),
+                    *node,
+                    bus_port=0,
+                    flags=frozenset(flag for flag, applies in flags.items() if applies),
+                    primary_id=upstream or None,
+                    slots=(SlotRange(0, SLOT_COUNT - 1),) if node == owner else (),
+                )
+            )
+        return View(tuple(nodes))
+
+    @property
+    def states(self) -> dict[Endpoint, State]:
+        """The state of each server that answers."""
+        return {node: State(self.view(node), server) for node, server in self.servers.items()}
+
+
+def primary_at_start(group: Group, node: Endpoint, *, complete: bool, empty: bool, forced: bool) -> Endpoint:
+    """Return the primary for a server that is starting, which may be that server. Raises Refusal while it has to wait.
+
+    complete: its files hold every write that it acknowledged. empty: it has never run with this data directory.
+    forced: the operator accepts a loss of data.
+    """
+    if forced and group.primary:
+        return group.primary
+    if group.primary != node:
+        # Sentinel would promote a replica that has not synchronized since its start, however old its data is.
+        primary = group.require_primary()
+        if any("o_down" in one.flags for one in group.sentinels.values()):
+            raise Refusal(f"the Sentinels still consider the primary {primary} down", RUNBOOK)
+        return primary
+    if empty:
+        raise Refusal("this primary has lost its data, and would erase that of its replicas", RUNBOOK)
+    running = set(group.servers).union(*(one.candidates for one in group.sentinels.values()))
+    if running - {node} and (group.failing_over or not complete):
+        raise Refusal("a replica may have more data than this primary, and has not been promoted yet", RUNBOOK)
+    return node
+
+
+def require_spare_sentinel(group: Group, node: Endpoint, down: int = 0) -> None:
+    """Raise Refusal if restarting the Sentinel on a server's host would cost the majority, or interrupt a failover.
+
+    If so many hosts are declared down that none is spare, all remaining Sentinels must be ready.
+    """
+    # One that is unusable, for example because its certificate has expired, does not count toward the majority now either.
+    if node not in group.sentinels:
+        return
+    others = [one for other, one in group.sentinels.items() if other != node and one.uptime >= SETTLED_SECONDS]
+    if len(others) < (required := min(group.majority, len(group.nodes) - down - 1)):
+        raise Refusal(f"{len(others)} other Sentinels are ready, and {required} are required", RUNBOOK)
+    if "failover_in_progress" in group.sentinels[node].flags:
+        raise Refusal("this Sentinel is performing a failover", RUNBOOK)
+
+
+def coordinator(group: Group, max_lag: int) -> Endpoint:
+    """Return the server whose Sentinel can perform a switchover. Raises Refusal if a replica that it could choose is not ready.
+
+    max_lag is the number of bytes that a replica may be behind.
+    """
+    primary = group.require_primary()
+    if group.failing_over:
+        raise Refusal("a failover is in progress", "Run the switchover again when it has finished")
+    chosen = max(group.sentinels, key=lambda node: len(group.sentinels[node].candidates))
+    if not group.sentinels[chosen].candidates:
+        raise Refusal(f"{primary} has no replica that Sentinel can promote", RUNBOOK)
+    for node in sorted({*group.servers, *group.sentinels[chosen].candidates} - {primary}):
+        server = group.servers.get(node)
+        if not (server and server.link_up and server.upstream == str(primary)):
+            raise Refusal(f"{node} is not replicating from {primary}", "Wait until it has synchronized, or stop it")
+        if (lag := group.servers[primary].offset - server.offset) > max_lag:
+            raise Refusal(f"{node} is {lag} bytes behind {primary}", "Wait until it has caught up, or stop it")
+    return chosen
+
+
+def initial_primary(group: Group, *, new: bool) -> tuple[Endpoint, int]:
+    """Return the primary and epoch for a Sentinel without state. new: no host has data. Raises Refusal rather than guess."""
+    primaries = [node for node, server in group.servers.items() if server.role == "primary"]
+    if group.sentinels:
+        newest = max(group.sentinels.values(), key=lambda one: one.epoch)
+        # Fewer Sentinels may all have missed a failover, and this one would give them the majority.
+        if new or len(group.sentinels) > len(group.nodes) - group.majority or primaries == [newest.primary]:
+            return newest.primary, newest.epoch
+    elif len(primaries) == 1:
+        return primaries[0], 0
+    if new and not group.servers:
+        return group.nodes[0], 0
+    raise Refusal(
+        "Too few Sentinels are running to determine the current primary",
+        "Start valkey-sentinel@holdfast on the other hosts, and run site.yml without --limit",
+    )

@@ -1,0 +1,110 @@
+# SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
+"""A switchover that loses no acknowledged write.
+
+SENTINEL FAILOVER does not inform the old primary, which accepts writes for about ten more seconds and then discards them
+(Valkey 8.1.1 and 9.1.2). Writes are therefore paused there until it has become a replica.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Sequence
+from typing import TypeVar
+
+from ..refusal import Refusal
+from .connection import Endpoint, Fleet, ReplyError, checked
+from .replication import RUNBOOK, Group, coordinator
+from .sentinel import observe, routes, sentinel_of
+
+Result = TypeVar("Result")
+POLL_SECONDS = 0.05
+CATCH_UP_SECONDS, PROMOTION_SECONDS, ROUTING_SECONDS = 2, 25, 5
+# Longer than all steps together. The server ends the pause by itself if this process dies.
+PAUSE_SECONDS = 45
+
+
+def retry(attempt: Callable[[], Result], seconds: float) -> Result:
+    """Call a function until it raises no Refusal, and return its result. Raises the last one when the time is up."""
+    deadline = time.monotonic() + seconds
+    while True:
+        try:
+            return attempt()
+        except Refusal:
+            if time.monotonic() > deadline:
+                raise
+        # Neither replication offsets nor the balancers' routes can be subscribed to.
+        time.sleep(POLL_SECONDS)
+
+
+class Switchover:
+    """One switchover of a group that `coordinator` has accepted. warnings lists what clients may have noticed."""
+
+    def __init__(self, fleet: Fleet, group: Group, balancers: Sequence[Endpoint]) -> None:
+        self._fleet, self._nodes, self._old = fleet, group.nodes, group.require_primary()
+        # A timeout for something that was already down would prolong the pause.
+        self._silent = [*group.errors, *(sentinel_of(node, fleet.options) for node in group.sentinel_errors)]
+        self._balancers = [one for one, found in routes(balancers, fleet.options).items() if not isinstance(found, str)]
+        self.warnings: list[str] = []
+
+    def run(self) -> Endpoint:
+        """Switch over and return the new primary. Raises Refusal, ValkeyError."""
+        self._fleet.client(self._old).call("CLIENT", "PAUSE", PAUSE_SECONDS * 1000, "WRITE")
+        try:
+            retry(self._request_failover, CATCH_UP_SECONDS)
+        except Refusal as error:
+            # If the Sentinels have begun a failover by themselves, it is completed like one that was requested.
+            if all(
+                one.primary == self._old and "failover_in_progress" not in one.flags
+                for one in self._observe().sentinels.values()
+            ):
+                self._fleet.client(self._old).call("CLIENT", "UNPAUSE")
+                raise Refusal(f"The switchover was canceled, and writes have resumed: {error}") from error
+            self.warnings.append(f"An automatic failover preempted the switchover, and may have lost writes: {error}")
+        # From here on a replica may be promoted, so a failure must not end the pause early.
+        new = retry(self._promoted, PROMOTION_SECONDS)
+        try:
+            retry(lambda: self._require_routes(new), ROUTING_SECONDS)
+        except Refusal as error:
+            self.warnings.append(f"Clients may have received READONLY errors: {error}")
+        # Closing the connections in the same transaction spares the waiting clients a READONLY error, on which workers exit.
+        kill = [("CLIENT", "KILL", "TYPE", kind) for kind in ("normal", "pubsub")]
+        client = self._fleet.client(self._old)
+        replies = [checked(one) for one in client.pipeline([("MULTI",), *kill, ("REPLICAOF", *new), ("EXEC",)])]
+        if isinstance(demotion := replies[-1][-1], Exception):
+            raise Refusal(f"Cannot demote {self._old}: {demotion}", RUNBOOK)
+        client.call("CLIENT", "UNPAUSE")
+        return new
+
+    def _observe(self) -> Group:
+        return observe(self._fleet, self._nodes, skip=self._silent)
+
+    def _request_failover(self) -> None:
+        group = self._observe()
+        if group.primary != self._old:
+            raise Refusal(f"{self._old} is no longer the primary")
+        node = coordinator(group, max_lag=0)
+        try:
+            self._fleet.client(sentinel_of(node, self._fleet.options)).call(
+                "SENTINEL", "FAILOVER", group.sentinels[node].name
+            )
+        except ReplyError as error:
+            raise Refusal(str(error)) from error
+
+    def _promoted(self) -> Endpoint:
+        if (primary := self._observe().require_primary()) == self._old:
+            raise Refusal(
+                f"Sentinel has promoted no replica. Writes resume {PAUSE_SECONDS} s after they were paused", RUNBOOK
+            )
+        return primary
+
+    def _require_routes(self, new: Endpoint) -> None:
+        group = self._observe()
+        if new not in group.servers or any(one.primary != new for one in group.sentinels.values()):
+            raise Refusal(f"not every Sentinel names {new}")
+        self._balancers = [
+            balancer
+            for balancer, server in routes(self._balancers, self._fleet.options).items()
+            if isinstance(server, str) or server.run_id != group.servers[new].run_id
+        ]
+        if self._balancers:
+            raise Refusal(f"{', '.join(map(str, self._balancers))} does not route to {new}")

@@ -1,0 +1,133 @@
+#!/usr/bin/python
+# Copyright: the holdfast.persistence authors
+# Apache License 2.0 (see LICENSE) or, at your option,
+# GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
+# SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
+"""Module that gives a new Sentinel its initial state."""
+
+from __future__ import annotations
+
+DOCUMENTATION = r"""
+module: _valkey_sentinel
+short_description: Create the state file of a host's Sentinel
+version_added: 0.3.0
+author:
+  - The holdfast.persistence authors (@holdfast)
+description:
+  - This module is private to the collection. It can change or be removed in any release.
+  - A Sentinel without state takes the current primary from the others. Existing state is never changed.
+options:
+  name:
+    description: The name under which the Sentinels monitor the primary.
+    type: str
+    required: true
+  nodes:
+    description: All servers, each as C(address:port). In a new installation, the first becomes the primary.
+    type: list
+    elements: str
+    required: true
+  node:
+    description: The server of this host.
+    type: str
+    required: true
+  new:
+    description: Whether no server has run yet. Only then may a primary start without data.
+    type: bool
+    default: false
+  directory:
+    description: The parent of the data directories.
+    type: path
+    default: /var/lib/valkey
+extends_documentation_fragment:
+  - holdfast.persistence.valkey
+  - holdfast.persistence.valkey.sentinel
+attributes:
+  check_mode:
+    description: Reports whether the state file would be created.
+    support: full
+  diff_mode:
+    description: Not supported.
+    support: none
+"""
+
+EXAMPLES = r"""
+- name: Join the running Sentinels
+  holdfast.persistence._valkey_sentinel:
+    name: orders
+    nodes: ["198.18.0.11:7001", "198.18.0.12:7001", "198.18.0.13:7001"]
+    node: 198.18.0.13:7001
+    sentinel_port: 26379
+
+- name: Prepare the first host of a new installation
+  holdfast.persistence._valkey_sentinel:
+    name: orders
+    nodes: ["198.18.0.11:7001", "198.18.0.12:7001", "198.18.0.13:7001"]
+    node: 198.18.0.11:7001
+    sentinel_port: 26379
+    new: true
+"""
+
+RETURN = r"""
+primary:
+  description: The primary according to this host's Sentinel. Empty in check mode if there is no state yet.
+  type: str
+  returned: success
+  sample: 198.18.0.11:7001
+"""
+
+import os
+import pwd
+from typing import Any
+
+from ansible.module_utils.basic import AnsibleModule
+
+from ..module_utils.files.content import read_text, replace_file
+from ..module_utils.refusal import Refusal
+from ..module_utils.valkey import connection
+from ..module_utils.valkey.connection import Fleet
+from ..module_utils.valkey.host import startup
+from ..module_utils.valkey.nodes import endpoints
+from ..module_utils.valkey.replication import initial_primary
+from ..module_utils.valkey.sentinel import observe
+
+ARGUMENTS: dict[str, Any] = {
+    "name": {"type": "str", "required": True},
+    "nodes": {"type": "list", "elements": "str", "required": True},
+    "node": {"type": "str", "required": True},
+    "new": {"type": "bool", "default": False},
+    "directory": {"type": "path", "default": "/var/lib/valkey"},
+    **connection.argument_spec(),
+    **connection.SENTINEL_ARGUMENTS,
+}
+
+
+def run(module: AnsibleModule) -> dict[str, Any]:
+    """Write the missing files, and return the result. Raises Refusal, OSError."""
+    params, missing = module.params, {}
+    node, *nodes = endpoints([params["node"], *params["nodes"]])
+    directory = os.path.join(params["directory"], str(node.port))
+    primary = startup.monitored(read_text(os.path.join(directory, startup.STATE)))
+    if primary is None and not module.check_mode:
+        connection.need_library()
+        with Fleet(connection.options_from(params)) as fleet:
+            primary, epoch = initial_primary(observe(fleet, nodes), new=params["new"])
+        missing[startup.STATE] = startup.initial_state(params["name"], primary, epoch)
+    if params["new"] and primary == node and {startup.MEMBER, startup.FORCE}.isdisjoint(os.listdir(directory)):
+        missing[startup.FORCE] = ""
+    for name, text in () if module.check_mode else missing.items():
+        owner = pwd.getpwnam("valkey")
+        replace_file(os.path.join(directory, name), text, mode=0o600, uid=owner.pw_uid, gid=owner.pw_gid)
+    return {"changed": bool(missing) or primary is None, "primary": str(primary or "")}
+
+
+def main() -> None:
+    """Run the module."""
+    module = AnsibleModule(argument_spec=ARGUMENTS, supports_check_mode=True)
+    try:
+        module.exit_json(**run(module))
+    except (Refusal, OSError) as error:
+        module.fail_json(msg=str(error))
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,156 @@
+#!/usr/bin/python
+# Copyright: the holdfast.persistence authors
+# Apache License 2.0 (see LICENSE) or, at your option,
+# GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
+# SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
+"""Module that promotes a replica of a Sentinel-managed Valkey primary without losing writes."""
+
+from __future__ import annotations
+
+DOCUMENTATION = r"""
+module: valkey_switchover
+short_description: Switch a Sentinel-managed Valkey primary over to a replica
+version_added: 0.3.0
+author:
+  - The holdfast.persistence authors (@holdfast)
+description:
+  - Pauses writes, waits until the replicas have caught up, and has Sentinel promote one of them. No acknowledged write is lost.
+  - When the Sentinels and balancers point to the new primary, the old one closes its client connections and becomes a replica.
+  - Sentinel chooses the replica with the lowest C(replica-priority) above 0.
+options:
+  nodes:
+    description: The primary and all replicas, each as C(address:port).
+    type: list
+    elements: str
+    required: true
+  sentinel_port:
+    description: The port of the Sentinel that runs on each server's host. It must accept the same user as the servers.
+    type: int
+    default: 26379
+  balancers:
+    description: The balancers to wait for before clients are disconnected, each as C(address:port).
+    type: list
+    elements: str
+    default: []
+  away_from:
+    description: Switch over only if this server, given as C(address:port), is the primary.
+    type: str
+  max_lag:
+    description: The number of bytes that a replica may be behind when the pause begins.
+    type: int
+    default: 1048576
+  wait_timeout:
+    description: The number of seconds to wait for the replicas and Sentinels to be ready.
+    type: float
+    default: 30
+extends_documentation_fragment:
+  - holdfast.persistence.valkey
+attributes:
+  check_mode:
+    description: Fails if a switchover is not possible.
+    support: full
+  diff_mode:
+    description: Shows the primary before and after.
+    support: full
+seealso:
+  - module: holdfast.persistence.valkey_failover
+"""
+
+EXAMPLES = r"""
+- name: Promote a replica
+  holdfast.persistence.valkey_switchover:
+    nodes: ["198.18.0.11:7001", "198.18.0.12:7001", "198.18.0.13:7001"]
+
+- name: Move the primary off a host before maintenance
+  holdfast.persistence.valkey_switchover:
+    nodes: ["198.18.0.11:7001", "198.18.0.12:7001", "198.18.0.13:7001"]
+    away_from: 198.18.0.11:7001
+"""
+
+RETURN = r"""
+previous:
+  description: The primary before the task.
+  type: str
+  returned: success
+  sample: 198.18.0.11:7001
+promoted:
+  description: The new primary. Empty in check mode, and if no switchover was needed.
+  type: str
+  returned: success
+  sample: 198.18.0.12:7001
+seconds:
+  description: How long writes were paused.
+  type: float
+  returned: success
+  sample: 2.1
+"""
+
+import signal
+import time
+from typing import Any
+
+from ansible.module_utils.basic import AnsibleModule, missing_required_lib
+
+from ..module_utils.refusal import Refusal
+from ..module_utils.valkey import connection
+from ..module_utils.valkey.connection import Fleet, ValkeyError
+from ..module_utils.valkey.nodes import endpoints
+from ..module_utils.valkey.replication import Group, coordinator
+from ..module_utils.valkey.sentinel import observe
+from ..module_utils.valkey.switchover import Switchover, retry
+
+ARGUMENTS: dict[str, Any] = {
+    "nodes": {"type": "list", "elements": "str", "required": True},
+    "sentinel_port": {"type": "int", "default": 26379},
+    "balancers": {"type": "list", "elements": "str", "default": []},
+    "away_from": {"type": "str"},
+    "max_lag": {"type": "int", "default": 1048576},
+    "wait_timeout": {"type": "float", "default": 30},
+    **connection.argument_spec(),
+}
+
+
+def run(module: AnsibleModule) -> dict[str, Any]:
+    """Switch over if that is needed, and return the result. Raises Refusal, ValkeyError."""
+    params, nodes = module.params, endpoints(module.params["nodes"])
+    leaving = endpoints([params["away_from"]]) if params["away_from"] else nodes
+    if not set(leaving) <= set(nodes):
+        raise Refusal(f"Unknown server {params['away_from']} in away_from", f"Choose from {', '.join(params['nodes'])}")
+
+    def ready() -> Group:
+        found = observe(fleet, nodes)
+        if found.require_primary() in leaving:
+            coordinator(found, params["max_lag"])
+        return found
+
+    with Fleet(connection.options_from(params)) as fleet:
+        group = retry(ready, params["wait_timeout"])
+        result = {"changed": group.primary in leaving, "previous": str(group.primary), "promoted": "", "seconds": 0.0}
+        if not result["changed"]:
+            return result
+        if not module.check_mode:
+            switchover = Switchover(fleet, group, endpoints(params["balancers"]))
+            # An interrupted playbook must not leave the old primary paused alongside the new one.
+            for number in (signal.SIGHUP, signal.SIGINT, signal.SIGTERM):
+                signal.signal(number, signal.SIG_IGN)
+            started = time.monotonic()
+            result |= {"promoted": str(switchover.run()), "seconds": round(time.monotonic() - started, 1)}
+            for warning in switchover.warnings:
+                module.warn(warning)
+    return {**result, "diff": {"before": f"{group.primary}\n", "after": f"{result['promoted'] or 'a replica'}\n"}}
+
+
+def main() -> None:
+    """Run the module."""
+    module = AnsibleModule(argument_spec=ARGUMENTS, supports_check_mode=True)
+    if connection.library is None:
+        module.fail_json(msg=missing_required_lib("valkey or redis"), exception=connection.LIBRARY_ERROR)
+    try:
+        result = run(module)
+    except (Refusal, ValkeyError) as error:
+        module.fail_json(msg=str(error))
+    module.exit_json(**result)
+
+
+if __name__ == "__main__":
+    main()
