@@ -56,3 +56,19 @@ serve() {
   servers+=($!)
   until [ "$(program "$1" valkey-cli -p "$2" PING 2> /dev/null)" = PONG ]; do kill -0 "${servers[@]}"; done
 }
+
+# sentinel SUITE PORT PRIMARY_PORT: a Sentinel that monitors `m` with a quorum of 1 and a timeout of 2 s; its log is $folder/PORT.log.
+sentinel() {
+  printf '%s\n' "port $2" 'bind 127.0.0.1' "sentinel monitor m 127.0.0.1 $3 1" 'sentinel down-after-milliseconds m 2000' > "$folder/$2.conf"
+  _become "$1" valkey-server "$folder/$2.conf" --sentinel > "$folder/$2.log" &
+  servers+=($!)
+}
+
+# logged PORT TEXT [COUNT]: wait up to a minute until a Sentinel has logged a text so many times.
+logged() {
+  local deadline=$((SECONDS + 60))
+  until [ "$(grep --count --no-messages --fixed-strings -- "$2" "$folder/$1.log")" -ge "${3:-1}" ] 2> /dev/null; do
+    [ $SECONDS -lt $deadline ] || { echo "Sentinel did not log $2" >&2; exit 1; }
+    sleep 0.1
+  done
+}
