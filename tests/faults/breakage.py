@@ -200,9 +200,9 @@ def cut_off(where: Callable[[Lab], Machine]) -> Callable[[Lab], Wound]:
     return lambda lab: _rules(where(lab), ["INPUT -i eth0", "OUTPUT -o eth0"])
 
 
-def half_cut(lab: Lab) -> Wound:
-    """Cut the primary's host from the other hosts; clients still reach it."""
-    machine = lab.primary()
+def half_cut(lab: Lab, where: Callable[[Lab], Machine] = Lab.primary) -> Wound:
+    """Cut a host, by default the primary's, from the other hosts; clients still reach it."""
+    machine = where(lab)
     rules = [f"INPUT -s {a}" for a in _peers(lab, machine)] + [f"OUTPUT -d {a}" for a in _peers(lab, machine)]
     return _rules(machine, rules)
 

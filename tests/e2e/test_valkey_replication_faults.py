@@ -1,0 +1,139 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The fault campaign of Valkey's replication mode: no confirmed write is lost, and no client is left waiting."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, contextmanager
+from functools import partial
+
+import pytest
+from faults import breakage
+from harness import workload
+from harness.lab import Lab, eventually
+from harness.sentinel import REPLICATED, SENTINEL_UNIT, SERVER_UNIT, Ledger, connect, primary, wait_for_group
+
+pytestmark = [pytest.mark.snapshot(REPLICATED), pytest.mark.shared]
+
+KILL = f"systemctl kill --signal=KILL {SERVER_UNIT}; systemctl stop {SERVER_UNIT}"
+START = f"systemctl start --no-block {SERVER_UNIT} {SENTINEL_UNIT}"
+# A balancer holds a new connection for 15 s, and a failover whose first election fails takes longer than that.
+LONGEST_WAIT = 29
+
+
+@contextmanager
+def campaign(lab: Lab, *, frozen: bool = False) -> Iterator[tuple[Ledger, str, str, str]]:
+    """Write through every balancer during a fault. Yields the last host's ledger, the primary's host, and those of the replicas."""
+    old = wait_for_group(lab)
+    replicas = sorted(set(lab.hosts) - {old})
+    with ExitStack() as stack:
+        # A balancer that is frozen itself cannot answer its clients.
+        ledgers = [
+            stack.enter_context(Ledger(lab, partial(connect, lab, lab.addresses[host]), reconnect=host == replicas[0]))
+            for host in (replicas if frozen else [old, *replicas])
+        ]
+        yield ledgers[-1], old, replicas[0], replicas[1]
+        wait_for_group(lab)
+    lost, longest = [ledger.lost() for ledger in ledgers], max(ledger.longest for ledger in ledgers)
+    print(
+        f"{sum(len(ledger.confirmed) for ledger in ledgers)} confirmed, {sum(map(len, lost))} acknowledged but lost, "
+        f"no writes for {ledgers[-1].pause():.1f} s, longest wait {longest:.1f} s"
+    )
+    assert [
+        number for ledger, missing in zip(ledgers, lost, strict=True) for number in missing & ledger.confirmed
+    ] == []
+    assert longest < LONGEST_WAIT
+
+
+def logs(lab: Lab, host: str, text: str) -> bool:
+    command = f"journalctl --unit={SERVER_UNIT} --since=-20s"
+    return eventually(lambda: text in lab.hosts[host].check_output(command), bool, 20)
+
+
+def valkey_primary(targets: breakage.Lab) -> breakage.Machine:
+    return targets.valkey_role("master")[0]
+
+
+FAULTS: dict[str, Callable[[breakage.Lab], breakage.Wound]] = {
+    "killed primary": breakage.valkey_gone,
+    "immediate restart": breakage.valkey_server("master", "KILL"),
+    "frozen host": breakage.host("pause", valkey_primary),
+    "partition": partial(breakage.half_cut, where=valkey_primary),
+}
+
+
+@pytest.mark.parametrize("name", FAULTS)
+def test_replica_takes_over(lab: Lab, name: str) -> None:
+    with campaign(lab, frozen=name == "frozen host") as (ledger, old, replica, _other):
+        fault = FAULTS[name](lab.fault_targets())
+        try:
+            assert eventually(lambda: primary(lab, replica), old.__ne__) != old
+            assert ledger.progresses()
+        finally:
+            fault.heal()
+    assert primary(lab) != old
+
+
+def test_sessions_from_before_a_reload_leave_a_hung_primary(lab: Lab) -> None:
+    with campaign(lab) as (ledger, old, replica, _other):
+        for shell in lab.hosts.values():
+            shell.check_output("systemctl reload haproxy")
+        assert not eventually(lambda: ledger.errors, bool, 6)
+        fault = breakage.valkey_server("master", "STOP")(lab.fault_targets())
+        try:
+            assert eventually(lambda: primary(lab, replica), old.__ne__) != old
+            assert ledger.progresses(10)
+        finally:
+            fault.heal()
+
+
+def test_old_primary_returns_with_a_stale_replica(lab: Lab) -> None:
+    with campaign(lab) as (ledger, old, stale, survivor):
+        lab.hosts[stale].check_output(KILL)
+        assert ledger.progresses()
+        lab.hosts[old].check_output(f"systemctl stop {SENTINEL_UNIT}; {KILL}")
+        assert eventually(lambda: primary(lab, survivor), survivor.__eq__) == survivor
+        for host in (old, stale):
+            lab.hosts[host].check_output(START)
+    assert primary(lab) == survivor
+
+
+def test_stale_replica_is_not_promoted_after_all_servers_were_down(lab: Lab) -> None:
+    with campaign(lab) as (ledger, old, stale, other):
+        lab.hosts[stale].check_output(KILL)
+        assert ledger.progresses()
+        for host in (other, old):
+            lab.hosts[host].check_output(f"systemctl stop {SERVER_UNIT}")
+        lab.hosts[stale].check_output(START)
+        assert logs(lab, stale, f"Waiting: the primary {lab.addresses[old]}")
+        # Long enough for a failover, if there were a candidate.
+        time.sleep(10)
+        for host in (old, other):
+            lab.hosts[host].check_output(START)
+    assert primary(lab) == old
+
+
+def test_sentinels_down(lab: Lab) -> None:
+    with campaign(lab) as (ledger, old, replica, _other):
+        lab.hosts[replica].check_output(f"systemctl stop {SENTINEL_UNIT}")
+        assert list(workload.findings(lab, "sentinel_unhealthy")) == [replica]
+        assert ledger.errors == []
+        lab.hosts[old].check_output(f"systemctl stop {SENTINEL_UNIT}")
+        assert "fewer than 2 of 3 Sentinels" in workload.findings(lab, "primary_missing")["Valkey"]
+        assert not ledger.progresses(LONGEST_WAIT)
+        for host in (old, replica):
+            lab.hosts[host].check_output(START)
+    assert primary(lab) == old
+
+
+def test_primary_without_data_waits_until_the_operator_chooses_a_replica(lab: Lab) -> None:
+    with campaign(lab) as (_ledger, old, replica, other):
+        for host in (other, replica, old):
+            lab.hosts[host].check_output(f"systemctl stop {SERVER_UNIT}")
+        lab.hosts[old].check_output("find /var/lib/valkey/7001 -mindepth 1 ! -name sentinel.conf -delete")
+        for shell in lab.hosts.values():
+            shell.check_output(START)
+        assert logs(lab, old, "this primary has lost its data")
+        lab.hosts[replica].check_output("touch /var/lib/valkey/7001/force-start")
+    assert primary(lab) == replica
