@@ -23,8 +23,8 @@
       ansible.builtin.assert:
         that: __options.confirm_destroy == cluster_plan.name
         fail_msg: >-
-          Nothing was changed. This playbook deletes all {{ 'Valkey ' if __options.destroy_scope == 'valkey' else '' }}data of the cluster '{{ cluster_plan.name }}'
-          on {{ ansible_play_hosts_all | join(', ') }}
+          Nothing was changed. This playbook deletes all {{ 'Valkey ' if __options.destroy_scope == 'valkey' else '' }}data
+          of the cluster '{{ cluster_plan.name }}' on {{ ansible_play_hosts_all | join(', ') }}
           (confirm_destroy is '{{ __options.confirm_destroy }}').
           To delete the data, run the playbook again with: -e confirm_destroy={{ cluster_plan.name }}
         quiet: true

@@ -32,7 +32,7 @@ from harness.sentinel import (
     primary,
     wait_for_group,
 )
-from harness.snapshots import INSTALLED, create_hosts
+from harness.snapshots import BARE, INSTALLED, create_hosts
 from harness.upgrades import allow_reboots
 
 pytestmark = pytest.mark.snapshot(REPLICATED)
@@ -59,9 +59,9 @@ def through_sentinel(lab: Lab) -> Any:
     return valkey.Sentinel(sentinels, sentinel_kwargs=options, **options).master_for(lab.cluster)
 
 
-def switch_over(lab: Lab) -> None:
+def switch_over(lab: Lab, **variables: Any) -> None:
     old = primary(lab)
-    lab.play("switchover", switchover_engine="valkey")
+    lab.play("switchover", switchover_engine="valkey", **variables)
     assert primary(lab) != old
 
 
@@ -98,6 +98,23 @@ def test_migration_from_cluster_mode_and_switchover(lab: Lab, monkeypatch: pytes
     promoted = primary(lab)
     assert lab.play("site", "--tags=valkey,haproxy").changes == {}
     assert primary(lab) == promoted
+
+
+@pytest.mark.snapshot(BARE)
+def test_check_mode_on_bare_hosts(lab: Lab) -> None:
+    assert "sentinel-holdfast.conf" in lab.play("site", "--check", "--diff", valkey_mode="replication").stdout
+    assert not lab.hosts["node1"].file("/etc/valkey").exists
+
+
+@pytest.mark.shared
+def test_switchover_is_canceled_if_a_replica_does_not_catch_up(lab: Lab) -> None:
+    old = primary(lab)
+    replica = min(set(lab.hosts) - {old})
+    with planned(lab, disconnects=0):
+        call(lab, replica, SERVER, "CLIENT", "PAUSE", 60_000, "WRITE")
+        workload.refused(lab, "writes have resumed", "switchover", switchover_engine="valkey")
+        call(lab, replica, SERVER, "CLIENT", "UNPAUSE")
+    assert wait_for_group(lab) == old
 
 
 @pytest.mark.shared
@@ -198,6 +215,17 @@ def test_update_and_reboot_switch_over_first(lab: Lab) -> None:
         lab.play("reboot")
     assert (ledger.lost(), ledger.errors[1:]) == (set(), [])
     assert wait_for_group(lab) != old
+
+
+def test_operations_with_a_host_down(lab: Lab) -> None:
+    down = max(set(lab.hosts) - {primary(lab), "node1"})
+    subprocess.run(["docker", "stop", f"{lab.name}-{down}"], check=True)
+    users = [{"name": "orderapp"}, {"name": "added"}]
+    with planned(lab, disconnects=1):
+        lab.play("site", "--tags=valkey", cluster_hosts_down=[down], valkey_users=users)
+        switch_over(lab, cluster_hosts_down=[down])
+        back_up(lab)
+    assert "added" in call(lab, "node1", SENTINEL, "ACL", "USERS")
 
 
 def test_status_and_alerts(lab: Lab, monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
