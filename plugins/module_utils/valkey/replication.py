@@ -27,6 +27,7 @@ class Sentinel:
 
     name, epoch and flags are those of the monitored primary. candidates are the replicas that it could promote, peers the number
     of other Sentinels that it knows, and connected the number of those that it reaches. uptime is in seconds.
+    undemoted are the replicas that were primaries when it last read their role, which it does every 10 seconds.
     """
 
     name: str
@@ -37,6 +38,7 @@ class Sentinel:
     peers: int = 0
     connected: int = 0
     uptime: int = 0
+    undemoted: frozenset[Endpoint] = frozenset()
 
 
 @dataclass(frozen=True)
@@ -164,6 +166,9 @@ def coordinator(group: Group, max_lag: int) -> Endpoint:
         server = group.servers.get(node)
         if not (server and server.link_up and server.upstream == str(primary)):
             raise Refusal(f"{node} is not replicating from {primary}", "Wait until it has synchronized, or stop it")
+        # That Sentinel would undo the promotion at once (findings/sentinel_demotes_without_grace_period.sh).
+        if any(node in one.undemoted for one in group.sentinels.values()):
+            raise Refusal(f"a Sentinel has not yet noticed that {node} is a replica", "Wait 10 seconds")
         if (lag := group.servers[primary].offset - server.offset) > max_lag:
             raise Refusal(f"{node} is {lag} bytes behind {primary}", "Wait until it has caught up, or stop it")
     return chosen

@@ -95,6 +95,9 @@ def _sentinel(client: Client) -> Sentinel:
             for one in replicas
             if one["flags"] == "slave" and one["runid"] and one["slave-priority"] != "0"
         ),
+        undemoted=frozenset(
+            Endpoint(one["ip"], int(one["port"])) for one in replicas if one["role-reported"] == "master"
+        ),
         peers=len(peers),
         connected=sum({"s_down", "disconnected"}.isdisjoint(one["flags"].split(",")) for one in peers),
         uptime=int(parse_info(client.call("INFO", "server"))["uptime_in_seconds"]),

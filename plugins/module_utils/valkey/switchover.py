@@ -49,19 +49,19 @@ class Switchover:
     def run(self) -> Endpoint:
         """Switch over and return the new primary. Raises Refusal, ValkeyError."""
         self._fleet.client(self._old).call("CLIENT", "PAUSE", PAUSE_SECONDS * 1000, "WRITE")
+        reason = ""
         try:
             retry(self._request_failover, CATCH_UP_SECONDS)
         except Refusal as error:
-            # If the Sentinels have begun a failover by themselves, it is completed like one that was requested.
-            if all(
-                one.primary == self._old and "failover_in_progress" not in one.flags
-                for one in self._observe().sentinels.values()
-            ):
-                self._fleet.client(self._old).call("CLIENT", "UNPAUSE")
-                raise Refusal(f"The switchover was canceled, and writes have resumed: {error}") from error
-            self.warnings.append(f"An automatic failover preempted the switchover, and may have lost writes: {error}")
-        # From here on a replica may be promoted, so a failure must not end the pause early.
-        new = retry(self._promoted, PROMOTION_SECONDS)
+            # The Sentinels may have begun a failover by themselves, which is completed like one that was requested.
+            reason = str(error)
+        if (new := retry(self._outcome, PROMOTION_SECONDS)) == self._old:
+            self._fleet.client(self._old).call("CLIENT", "UNPAUSE")
+            raise Refusal(
+                f"The switchover was canceled, and writes have resumed: {reason or 'Sentinel aborted the failover'}"
+            )
+        if reason:
+            self.warnings.append(f"An automatic failover preempted the switchover, and may have lost writes: {reason}")
         try:
             retry(lambda: self._require_routes(new), ROUTING_SECONDS)
         except Refusal as error:
@@ -90,10 +90,13 @@ class Switchover:
         except ReplyError as error:
             raise Refusal(str(error)) from error
 
-    def _promoted(self) -> Endpoint:
-        if (primary := self._observe().require_primary()) == self._old:
+    def _outcome(self) -> Endpoint:
+        """Return the promoted replica, or the old primary once it is certain that no promotion is under way."""
+        group = self._observe()
+        if (primary := group.require_primary()) == self._old and (group.failing_over or group.sentinel_errors):
             raise Refusal(
-                f"Sentinel has promoted no replica. Writes resume {PAUSE_SECONDS} s after they were paused", RUNBOOK
+                f"The outcome of the failover is unknown. Writes resume {PAUSE_SECONDS} s after they were paused",
+                RUNBOOK,
             )
         return primary
 
