@@ -132,7 +132,6 @@ def assert_no_gap(lab: Lab) -> None:
     assert set(range(first, max(numbers) + 1)) - numbers == set()
 
 
-@pytest.mark.ci
 @pytest.mark.nondestructive
 @pytest.mark.usefixtures("stopped_schedule")
 def test_backups_come_from_a_standby_and_continue_after_a_switchover(lab: Lab) -> None:
@@ -147,7 +146,6 @@ def test_backups_come_from_a_standby_and_continue_after_a_switchover(lab: Lab) -
     assert_no_gap(lab)
 
 
-@pytest.mark.ci
 @pytest.mark.nondestructive
 @pytest.mark.usefixtures("stopped_schedule")
 def test_switchover_during_a_backup_leaves_no_partial_backup(lab: Lab) -> None:

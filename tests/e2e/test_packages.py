@@ -22,7 +22,6 @@ def processes(lab: Lab, name: str) -> dict[str, str]:
     return {**pids, "postgresql": lab.sql("SELECT pg_postmaster_start_time()", host=name)}
 
 
-@pytest.mark.ci
 def test_reinstalling_packages_on_the_primary_restarts_nothing(lab: Lab) -> None:
     leader = lab.leader()
     host = lab.hosts[leader]
