@@ -177,6 +177,7 @@ def test_job_queues_survive_a_switchover_and_a_failover(lab: Lab, request: pytes
             lab.hosts[old].check_output(f"systemctl kill --signal=KILL {SERVER_UNIT}")
             assert wait_for_group(lab) != old
         print("killed primary:", counts)
+        assert [name for name, one in counts.items() if one["rejected"] > 1] == []
 
 
 @pytest.mark.shared
