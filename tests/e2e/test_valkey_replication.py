@@ -168,7 +168,7 @@ def test_job_queues_survive_a_switchover_and_a_failover(lab: Lab, request: pytes
         settings = {"PYTHONPATH": str(lab.secrets / "endpoints/python_jobs")}
         assert clients.run(queues.PYTHON, "-Bc", DJANGO, environment=settings) == "{'a': 1, 'b': 2} True\n"
         with queues.jobs(workers) as counts:
-            for _number in range(3):
+            for _number in range(5):
                 switch_over(lab)
         print("switchovers:", counts)
         assert [name for name, one in counts.items() if one["lost"]] == []

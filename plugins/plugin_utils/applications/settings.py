@@ -376,18 +376,20 @@ def _python_cluster(valkey: Valkey, keys: Mapping[str, Any]) -> list[str]:
 
 def _python_queues(valkey: Valkey, keys: Mapping[str, Any]) -> list[str]:
     """retry_on_timeout also repeats a command whose connection was closed, as a switchover does with every waiting write."""
-    retry = {"socket_timeout": QUEUE_SECONDS, "socket_connect_timeout": QUEUE_SECONDS, "retry_on_timeout": True}
+    timeouts = {"socket_timeout": QUEUE_SECONDS, "socket_connect_timeout": QUEUE_SECONDS}
+    retry = {**timeouts, "retry_on_timeout": True}
     tls = {key: value for key, value in keys.items() if key.startswith("ssl_") and isinstance(value, str)}
     address = f"{_valkey_url(valkey)}?{urlencode({**tls, 'ssl_cert_reqs': 'required'}, safe='/')}"
     retrying = f"{address}&{urlencode(retry)}"
     celery = {
         "broker_url": address,
-        "broker_transport_options": retry,
+        # Celery must handle reconnection itself.
+        "broker_transport_options": timeouts,
         "broker_connection_timeout": QUEUE_SECONDS,
         "broker_connection_max_retries": None,
         "result_backend": address,
         "result_backend_always_retry": True,
-        **{f"redis_{key}": value for key, value in retry.items()},
+        **{f"redis_{key}": value for key, value in timeouts.items()},
     }
     cache = {"BACKEND": "django.core.cache.backends.redis.RedisCache", "LOCATION": retrying}
     sections = (
