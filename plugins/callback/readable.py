@@ -1,0 +1,87 @@
+# Copyright: the holdfast.persistence authors
+# Apache License 2.0 (see LICENSE) or, at your option,
+# GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
+# SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
+"""Ansible's default output, with each error printed once as plain text."""
+
+from __future__ import annotations
+
+DOCUMENTATION = r"""
+name: readable
+type: stdout
+short_description: Print each error once, as plain text
+version_added: 0.3.0
+author: The holdfast.persistence authors (@holdfast)
+description:
+  - The default callback prints an error twice, first with an excerpt of the playbook and then as part of the task result.
+    This callback prints only the message and the output of a failed command. Hosts that fail with the same error get one line each.
+  - All other output is unchanged. Run with C(-v) to see the full result of a failed task.
+extends_documentation_fragment:
+  - ansible.builtin.default_callback
+  - ansible.builtin.result_format_callback
+requirements:
+  - Set C(stdout_callback = holdfast.persistence.readable) in C(ansible.cfg).
+"""
+
+import textwrap
+from collections.abc import Mapping
+from typing import Any
+
+from ansible import constants
+from ansible.plugins.callback.default import CallbackModule as DefaultCallback
+
+
+def error_text(result: Mapping[str, Any]) -> str:
+    """Return the message and command output of a failed task, or an empty string if the result has no message."""
+    message = result.get("msg")
+    if not message:
+        return ""
+    parts = message if isinstance(message, list) else [message]
+    output = [result.get(key) for key in ("stdout", "stderr", "module_stdout", "module_stderr")]
+    return "\n".join(str(part).strip() for part in (*parts, *output) if part)
+
+
+class CallbackModule(DefaultCallback):
+    """Overrides the failure events of the default callback."""
+
+    CALLBACK_NAME = "holdfast.persistence.readable"
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._reported = ("", "")
+
+    def v2_runner_on_failed(self, result: Any, ignore_errors: bool = False) -> None:
+        """Report a failed task. The items of a loop have already been reported."""
+        if ignore_errors or not self._is_plain(result):
+            super().v2_runner_on_failed(result, ignore_errors)
+        elif not (result.task.loop and "results" in result.result):
+            self._report(result, f"fatal: [{self.host_label(result)}]: FAILED!")
+
+    def v2_runner_item_on_failed(self, result: Any) -> None:
+        """Report a failed loop item."""
+        if self._is_plain(result):
+            self._report(result, f"failed: [{self.host_label(result)}] (item={self._get_item_label(result.result)})")
+        else:
+            super().v2_runner_item_on_failed(result)
+
+    def v2_runner_on_unreachable(self, result: Any) -> None:
+        """Report an unreachable host."""
+        if self._is_plain(result):
+            ignored = " (ignored)" if result.task.ignore_unreachable else ""
+            self._report(result, f"fatal: [{self.host_label(result)}]: UNREACHABLE!{ignored}")
+        else:
+            super().v2_runner_on_unreachable(result)
+
+    def _is_plain(self, result: Any) -> bool:
+        # Ansible removes the message from the result of a no_log task, so the default callback handles those.
+        return not self._display.verbosity and bool(error_text(result.result))
+
+    def _report(self, result: Any, heading: str) -> None:
+        if self._last_task_banner != result.task._uuid:
+            self._print_task_banner(result.task)
+        self._handle_warnings(result.result)
+        error = error_text(result.result)
+        previous, self._reported = self._reported, (result.task._uuid, error)
+        details = " Same error as above." if self._reported == previous else "\n" + textwrap.indent(error, "  ")
+        color = constants.config.get_config_value("COLOR_ERROR")
+        self._display.display(heading + details, color=color, stderr=self.get_option("display_failed_stderr"))
