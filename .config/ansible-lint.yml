@@ -1,6 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# No rule is skipped; a finding is mended, not listed here.
+# Fix violations instead of skipping rules.
 profile: production
 offline: true
 exclude_paths:

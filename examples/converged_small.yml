@@ -1,7 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# The smallest tier that survives the loss of a machine: three machines run everything, a fourth keeps the backups.
-# Their 8 GiB are shared by PostgreSQL and Valkey, so each gets a bound of its own.
+# The smallest deployment that tolerates a host failure: three hosts run all services, and a fourth stores the backups.
+# PostgreSQL and Valkey share 8 GiB of memory per host, so each has an explicit limit.
 all:
   vars:
     ansible_user: root

@@ -1,7 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# The company's own authority signs every certificate; no key of an authority lies on the controller.
-# The folder holds ca.crt and hosts/NAME/SERVICE.pem as docs/install.md lists them; site.yml checks each before it places any.
+# A corporate CA signs all certificates, so no CA key is stored on the controller.
+# tls_folder contains ca.crt and hosts/NAME/SERVICE.pem (see docs/install.md). site.yml validates all certificates before installing any.
 all:
   vars:
     ansible_user: deploy

@@ -1,7 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# A ledger needs PostgreSQL that survives a machine, and nothing else: no cache, no virtual address.
-# Three machines carry etcd and PostgreSQL together; applications connect to the pools on any of them.
+# Highly available PostgreSQL for a ledger application, without a cache or virtual IP.
+# Three hosts run both etcd and PostgreSQL. Applications can connect to PgBouncer on any of them.
 all:
   vars:
     ansible_user: root
@@ -11,7 +11,7 @@ all:
         owner: ledger
     patroni_users:
       - name: ledger
-    # The archive lies on an NFS export that all three mount, so no backup host is needed.
+    # The repository is on an NFS export mounted on all three hosts, so no backup host is needed.
     pgbackrest_repositories:
       - name: nfs
         type: disk

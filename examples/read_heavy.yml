@@ -1,7 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# A catalogue that is read a hundred times for each write: five database machines behind two balancers.
-# One replica serves reports and never leads; two others confirm each commit.
+# A catalog with a 100:1 read-to-write ratio: five database hosts behind two balancers.
+# One replica serves reports and is never promoted. The others are candidates for synchronous replication.
 all:
   vars:
     ansible_user: root
@@ -27,7 +27,7 @@ all:
         db2: {ansible_host: 192.0.2.32, zone: b}
         db3: {ansible_host: 192.0.2.33, zone: c}
         db4: {ansible_host: 192.0.2.34, zone: a}
-        # Long reports may hold back what it replays, so that it neither leads nor confirms commits.
+        # Long-running reports can delay WAL replay, so this replica is excluded from failover and synchronous replication.
         db5: {ansible_host: 192.0.2.35, zone: b, patroni_tags: {nofailover: true, nosync: true}}
     balancer:
       hosts:

@@ -1,6 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# No machine is free for backups: WAL, physical backups and their encryption go straight to an object store.
+# No backup host: WAL and physical backups are encrypted and sent directly to an object store.
 all:
   vars:
     ansible_user: root
@@ -16,10 +16,10 @@ all:
         bucket: example-tickets
         endpoint: s3.eu-central-1.amazonaws.com
         region: eu-central-1
-        # From a file that ansible-vault encrypts.
+        # Define these variables in a file encrypted with ansible-vault.
         key: "{{ vault_bucket_key | default('set by the vault') }}"
         key_secret: "{{ vault_bucket_key_secret | default('set by the vault') }}"
-        # The bucket has versioning and object lock, so that no host of the tier can destroy what it has written.
+        # The bucket uses versioning and object lock, so cluster hosts cannot destroy existing backups.
         locked: true
         retention_full: 30
         retention_full_type: time

@@ -1,11 +1,11 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# The first of two sites that may change places. site_second.yml is the other; docs/standby_cluster.md leads through both.
+# The primary site of a pair that can switch roles. See site_second.yml for the standby site and docs/standby_cluster.md for the procedure.
 all:
   vars:
     ansible_user: root
     cluster_name: orders-north
-    # Both sites share passwords of PostgreSQL and the authority, so both keep them in one folder of the controller.
+    # Directory on the controller for the PostgreSQL passwords and the CA, which both sites share.
     cluster_secrets_dir: ~/.holdfast/orders
     patroni_replication_networks: [198.51.100.0/24]
     patroni_databases:
@@ -13,7 +13,7 @@ all:
         owner: orders
     patroni_users:
       - name: orders
-    # Counts when this site is made anew after it lost its lead; a cluster that leads keeps leading.
+    # Applies when this site is rebuilt as a standby after a failover. Setting it does not demote a running primary cluster.
     patroni_standby_cluster: {}
   children:
     etcd:

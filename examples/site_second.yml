@@ -1,14 +1,14 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# The second of two sites: follows the first one, serves reads, and leads as soon as promote_cluster.yml says so.
+# The standby site. It replicates from the first site and serves reads until it is promoted with promote_cluster.yml.
 all:
   vars:
     ansible_user: root
     cluster_name: orders-south
-    # With the first site's passwords of PostgreSQL, and without the keys of its authorities: docs/standby_cluster.md.
+    # Contains the first site's PostgreSQL passwords, but not its CA keys. See docs/standby_cluster.md.
     cluster_secrets_dir: ~/.holdfast/orders-south
     patroni_replication_networks: [192.0.2.0/24]
-    # Whichever host of the first site takes writes is followed. Users and databases come along by replication.
+    # Replicate from whichever of these hosts accepts writes. Users and databases are replicated too.
     patroni_standby_cluster:
       host: 192.0.2.11,192.0.2.12,192.0.2.13
   children:

@@ -1,7 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# Machines with two networks: Ansible and people come through one, the members talk in the other.
-# The firewall lets applications in from their own network only, and SSH from the administrators'.
+# Hosts with two networks: one for Ansible and administrators, and one for cluster traffic.
+# The firewall allows applications only from the client network, and SSH only from the management network.
 all:
   vars:
     ansible_user: admin

@@ -1,7 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# Two rooms and a witness: etcd needs a third place, which a small machine in the office gives.
-# Each room has a database machine and a balancer; synchronous commits reach the other room before they are acknowledged.
+# Two zones and a witness. etcd needs a third location for quorum, provided here by a small host in the office.
+# Each zone has database hosts and a balancer. Any replica can acknowledge a commit, so losing a whole zone can lose recent commits.
 all:
   vars:
     ansible_user: root
@@ -31,5 +31,5 @@ all:
         west2: *west2
     backup:
       hosts:
-        # Backups stay where neither room's fire reaches them.
+        # Store backups outside both zones, so that they survive the loss of either one.
         vault1: {ansible_host: 192.0.2.32, zone: office}

@@ -1,7 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# A session store: Valkey and nothing else, on three machines with two instances each.
-# Sessions may be lost to eviction, never to a failed machine, so a full instance drops the least used keys.
+# A Valkey-only session store on three hosts with two instances each.
+# Sessions must survive a host failure but may be evicted, so a full instance drops the least recently used keys.
 all:
   vars:
     ansible_user: root
@@ -12,7 +12,7 @@ all:
     valkey_maxmemory_policy: allkeys-lru
     valkey_users:
       - name: web
-        # The shop's sessions alone, by every command that works on keys.
+        # Allow all data commands, but only on session keys.
         rules: "~session:* resetchannels +@all -@admin -@dangerous"
   children:
     valkey:

@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
 # ansible-core 2.22.0 strips the value of a module's no_log option and masks it in the output of every later task, even inside other
-# words. 2.19.14 masks it only in that module's result. A module that takes the content of files in such an option therefore hides
-# whatever a one-line file holds. With ansible.posix's callback `json`, a masked `{}` makes the report invalid JSON.
+# words. 2.19.14 masks it only in that module's result. Passing a one-line file in such an option therefore masks that line
+# everywhere. With the ansible.posix.json callback, a masked `{}` makes the report invalid JSON.
 # Requires Python 3.13 or later; set PYTHON if that is not python3.
 set -euo pipefail
 

@@ -1,14 +1,14 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# After an ALTER TABLE asyncpg recovers on a connection of its own, and never behind a pool that has renewed its connections.
+# After ALTER TABLE, asyncpg recovers on a direct connection, but not through a pool that has replaced its server connections.
 #
-# asyncpg 0.32.0 (PyPI), PgBouncer 1.24.1 with max_prepared_statements. asyncpg keeps the columns of a prepared statement. PostgreSQL tells it
-# that they changed by "cached plan must not change result type" (0A000), and it prepares anew. A pool that got new connections (RECONNECT)
-# prepares the statement there by itself, so that error never comes, and each row is refused by asyncpg's own comparison, for as long as the
-# client is connected: ProtocolError, "the number of columns in the result row (2) is different from what was described (1)".
-# A new connection of the client is right at once; so is one with statement_cache_size=0.
+# asyncpg 0.32.0 (PyPI), PgBouncer 1.24.1 with max_prepared_statements. asyncpg caches a prepared statement's columns, and prepares it again
+# when PostgreSQL raises "cached plan must not change result type" (0A000). After RECONNECT, PgBouncer transparently prepares the statement
+# on the new connections, so that error never occurs. asyncpg then rejects every row until the client disconnects:
+# ProtocolError, "the number of columns in the result row (2) is different from what was described (1)".
+# New client connections and connections with statement_cache_size=0 are not affected.
 #
-# Exits with 0 when it sees that, else with 1.
+# Exits with 0 only if the behavior is reproduced.
 . "$(dirname "$0")/lib/pool.sh"
 start_postgresql
 start_pgbouncer
@@ -26,7 +26,7 @@ async def connect(port, database="postgres", **options):
 
 
 async def read(link):
-    """Return how three reads went."""
+    """Return the outcomes of three reads."""
     told = []
     for _time in range(3):
         try:

@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# HAProxy 2.6 misses the end of core.msleep(1) in about one connection of ten, which then waits for the whole inspect-delay.
+# HAProxy 2.6 fails to wake up from core.msleep(1) on about one in ten connections, which then stall for the full inspect-delay.
 #
-# HAProxy 2.6.12 (Debian 12): an action of Lua for `tcp-request content` that sleeps for 1 ms, five times. Some connections go on only when the time
-# for rules is over, here 3 s. With 5 ms none does; HAProxy 3.0.11 (Debian 13) wakes up each time.
+# HAProxy 2.6.12 (Debian 12), with a `tcp-request content` Lua action that sleeps five times for 1 ms. Some connections resume only when
+# inspect-delay (3 s here) expires. This does not happen with 5 ms sleeps or with HAProxy 3.0.11 (Debian 13).
 #
-# Exits with 0 when it sees that, else with 1.
+# Exits with 0 only if the behavior is reproduced.
 set -euo pipefail
 here=$(cd "$(dirname "$0")/.." && pwd)
 work=$(mktemp -d)
@@ -65,11 +65,11 @@ def seconds(port):
 
 threading.Thread(target=greet, daemon=True).start()
 for port in (17601, 17605):
-    # The first late one is enough.
+    # Stop at the first delayed connection.
     print("late" if any(seconds(port) > 2 for _turn in range(200)) else "in time")
 PY
 
-tries() { # SUITE: what connections with sleeps of 1 ms and of 5 ms are
+tries() { # SUITE: print the results for 1 ms and 5 ms sleeps
   local root pid
   root=$(XDG_CACHE_HOME=${XDG_CACHE_HOME:-/var/tmp} "$here/tools/servers" "$1" haproxy)
   "$root/run/haproxy" -v | head -1 >&2

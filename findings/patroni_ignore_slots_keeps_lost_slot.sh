@@ -5,7 +5,7 @@
 # Patroni 4.1.5 with PostgreSQL 15. After both slots were invalidated, pg_replication_slots showed:
 #   ignored lost, plain reserved
 #
-# Exits with 0 if that is still so.
+# Exits with 0 only if the behavior is reproduced.
 # shellcheck source=lib/patroni.sh
 . "$(dirname "$0")/lib/patroni.sh"
 
@@ -15,7 +15,7 @@ await returns 2 'SELECT count(confirmed_flush_lsn) FROM pg_replication_slots'
 for _segment in 1 2 3 4 5; do sql -c "SELECT pg_logical_emit_message(false, '', ''), pg_switch_wal()" > /dev/null; done
 sql -c CHECKPOINT
 await grep "drop replication slot 'plain' with wal_status=lost" log
-# Five more of Patroni's loops.
+# Wait for five more HA loop cycles.
 sleep 5
 seen=$(sql -c "SELECT string_agg(slot_name || ' ' || wal_status, ', ' ORDER BY slot_name) FROM pg_replication_slots")
 echo "$seen"

@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# A reload of Patroni misses a changed cafile, and misses a new certificate if the configuration file has changed as well.
+# A Patroni reload ignores changes to the CA file, and ignores a new certificate if the configuration file has also changed.
 #
-# Patroni 4.0.7. SIGHUP makes the REST API's TLS context anew if an option of TLS has another value, or if the configuration file is as
-# it was and the certificate has another serial number. So an authority that was added to cafile stays untrusted, and a certificate that
-# came together with any other setting stays unused. Another value of keyfile_password, which a plain key ignores, ends both.
+# Patroni 4.0.7. SIGHUP recreates the REST API's TLS context only if a TLS option has changed, or if the configuration file is unchanged
+# and the certificate has a new serial number. A CA added to cafile therefore remains untrusted, and a certificate deployed together
+# with another setting is not loaded. Changing keyfile_password, which is ignored for unencrypted keys, works around both problems.
 #
-# Exits with 0 when it sees that, else with 1.
+# Exits with 0 only if the behavior is reproduced.
 set -euo pipefail
 
 work=$(mktemp -d)
@@ -16,11 +16,11 @@ python3 -m venv venv
 venv/bin/pip install --quiet --disable-pip-version-check 'patroni[raft,psycopg3]==4.0.7' 'psycopg[binary]==3.2.9'
 venv/bin/patroni --version
 
-certificate() { # NAME: one that signs itself, with its key
+certificate() { # NAME: generate a self-signed certificate and key
   openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 1 -subj "/CN=$1" -keyout "$1.key" -out "$1.crt" 2> /dev/null
   cat "$1.key" "$1.crt" > "$1.pem"
 }
-configure() { # TAG PASSWORD; without a section bootstrap the member waits, and needs no PostgreSQL
+configure() { # TAG PASSWORD: without a bootstrap section the member only waits, so PostgreSQL is not required
   cat > config.yml <<- EOF
 	scope: finding
 	name: one
@@ -33,7 +33,7 @@ configure() { # TAG PASSWORD; without a section bootstrap the member waits, and 
 await() { for _try in $(seq 600); do "$@" && return; sleep 0.1; done; cat log >&2; return 1; }
 loops() { grep --count 'waiting for leader to bootstrap' log; }
 looped() { [[ $(loops) -gt $1 ]]; }
-# The second loop from now has begun after the signal.
+# Wait for two HA loop cycles to ensure that one started after the signal.
 reload() { kill -HUP "$patroni"; await looped $(($(loops) + 1)); }
 takes() { curl --silent --insecure --output /dev/null --cert "$1.pem" https://127.0.0.1:17510/liveness && echo yes || echo no; }
 shown() { openssl s_client -connect 127.0.0.1:17510 -cert old.pem < /dev/null 2> /dev/null | sed -n 's/^subject=CN *= *//p'; }

@@ -2,10 +2,10 @@
 # SPDX-License-Identifier: Apache-2.0
 # A Patroni reload that changes a TLS option of the REST API resets a client's connection; a reload that changes a tag does not.
 #
-# Patroni 4.0.7 closes the listening socket and opens a new one. A client that makes one request after the other sees
+# Patroni 4.0.7 closes the listening socket and opens a new one. A client sending back-to-back requests receives
 # "[Errno 104] Connection reset by peer", so health checks and configuration changes must be retried after a certificate renewal.
 #
-# Exits with 0 when it sees that, else with 1.
+# Exits with 0 only if the behavior is reproduced.
 set -euo pipefail
 
 work=$(mktemp -d)

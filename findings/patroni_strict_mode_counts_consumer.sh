@@ -5,7 +5,7 @@
 # Patroni 4.0.7 with PostgreSQL 15. With one member and pg_recvlogical, a commit returned, and pg_stat_replication showed:
 #   pg_recvlogical|sync
 #
-# Exits with 0 if that is still so.
+# Exits with 0 only if the behavior is reproduced.
 # shellcheck source=lib/patroni.sh
 . "$(dirname "$0")/lib/patroni.sh"
 

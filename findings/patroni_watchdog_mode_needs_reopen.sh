@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# Changing Patroni's watchdog mode from automatic to required with a reload does not open a device that has appeared since.
+# Reloading Patroni to change the watchdog mode from automatic to required does not open a newly available device.
 #
 # Patroni 4.0.7 (PyPI), with its own testing driver. A member that was once the leader without a device keeps a null driver.
 # After the reload it reports an unusable watchdog, and activation fails with "Configuration requires watchdog, but watchdog could not

@@ -1,13 +1,13 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# PHP's PDO with a libpq before 17 aborts transactions behind a pool that follows prepared statements.
+# With libpq older than 17, PHP's PDO aborts transactions behind a pooler that tracks prepared statements.
 #
-# PHP 8.2 with libpq 15 (Debian 12), PgBouncer 1.24.1 with max_prepared_statements. PDO frees a statement by the text DEALLOCATE pdo_stmt_...,
-# but the pool has given it another name on the server: `prepared statement "pdo_stmt_00000001" does not exist`. Outside of a transaction PDO
-# swallows that; inside, the next statement gets SQLSTATE 25P02. Every $pdo->query() in a transaction frees one.
-# PDO::ATTR_EMULATE_PREPARES => true works. With libpq 17 PHP frees by the protocol, and it works by default.
+# PHP 8.2 with libpq 15 (Debian 12), PgBouncer 1.24.1 with max_prepared_statements. PDO frees a statement by running DEALLOCATE pdo_stmt_...,
+# but PgBouncer has renamed it on the server: `prepared statement "pdo_stmt_00000001" does not exist`. Outside a transaction, PDO ignores
+# the error. Inside one, the next statement fails with SQLSTATE 25P02. Every $pdo->query() in a transaction frees a statement.
+# The workaround is PDO::ATTR_EMULATE_PREPARES => true. With libpq 17, PHP closes statements at the protocol level and is not affected.
 #
-# Exits with 0 when it sees that, else with 1.
+# Exits with 0 only if the behavior is reproduced.
 . "$(dirname "$0")/lib/pool.sh"
 . "$here/tools/lib.sh"
 install_packages php=php8.2-cli /usr/lib/php/20220829/pdo_pgsql.so=php8.2-pgsql

@@ -1,14 +1,15 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# pg8000 behind a pool in transaction mode gets rows of another client's statement, and writes into another client's table, without an error.
+# With transaction pooling, pg8000 silently returns rows from another client's statement and writes to another client's table.
 #
-# pg8000 1.31.6 (PyPI), PgBouncer 1.24.1 with max_prepared_statements. run() with arguments prepares the unnamed statement, describes it and
-# executes it, each in a round of its own that ends with Sync. Between two rounds the pool may hand the connection to another client, which
-# prepares its own unnamed statement. Seen of 1,697 turns of 4 threads, 3 connections: 1,185 reads right, 351 with another thread's rows, 161 errors
-# (SQLSTATE 26000, or AttributeError in pg8000); 304 acknowledged inserts are in another thread's table. Go's lib/pq 1.10 does the same without binary_parameters=yes.
-# A simple query between two clients (server_reset_query_always = 1) makes errors of all of them.
+# pg8000 1.31.6 (PyPI), PgBouncer 1.24.1 with max_prepared_statements. run() with arguments prepares, describes and executes the unnamed
+# statement in separate round trips, each ending with Sync. In between, PgBouncer may assign the connection to another client, which
+# replaces the unnamed statement. In 1,697 iterations with 4 threads and 3 connections, 1,185 reads were correct, 351 returned another
+# thread's rows, and 161 failed (SQLSTATE 26000, or AttributeError in pg8000). 304 acknowledged inserts went to another thread's table.
+# Go's lib/pq 1.10 behaves the same way without binary_parameters=yes.
+# Running a simple query between clients (server_reset_query_always = 1) turns all of these cases into errors.
 #
-# Exits with 0 when it sees that, else with 1.
+# Exits with 0 only if the behavior is reproduced.
 . "$(dirname "$0")/lib/pool.sh"
 start_postgresql
 start_pgbouncer 'default_pool_size = 3'
@@ -32,7 +33,7 @@ def work(worker):
             tallies["right" if rows == [[worker, worker]] else "wrong"] += 1
             link.run(f"INSERT INTO written_{worker} (owner) VALUES (:owner)", owner=worker)
         except (pg8000.exceptions.Error, AttributeError):
-            # AttributeError: rows come where it expects none.
+            # pg8000 raises AttributeError when it receives unexpected rows.
             tallies["errors"] += 1
             link = None
 

@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# With the default settings, PostgreSQL compiles the query with which pg_rewind lists the source's files, and that takes much longer than
+# By default, PostgreSQL JIT-compiles the query that pg_rewind uses to list the source files. Compilation takes much longer than
 # the query itself.
 #
-# PostgreSQL 17.12 of Debian 13, which is built with LLVM, on an empty cluster. The source server logged these durations:
+# PostgreSQL 17.12 (Debian 13, built with LLVM) on an empty cluster. The source server logged these durations:
 #   jit=off: 14 ms, jit=on: 801 ms
 #
 # Requires root. Exits with 0 if the query takes at least five times as long with jit=on as with jit=off.

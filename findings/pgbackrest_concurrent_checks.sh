@@ -1,13 +1,13 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# Of two `pgbackrest check` commands that run at the same time against an idle primary, one can fail although archiving works.
+# When two `pgbackrest check` commands run concurrently against an idle primary, one can fail even though archiving works.
 #
 # pgBackRest 2.55.1 with PostgreSQL 17.6. Each check creates a restore point, switches the WAL segment, and waits for the segment that
 # pg_walfile_name() returns for the switch. If both restore points are written first, the second switch does nothing and returns the
 # start of the next segment. That segment is not archived until something else is written:
 #   ERROR: [082]: WAL segment ... was not archived before the 3000ms timeout
 #
-# Requires micromamba. Exits with 0 if it sees this error, and single checks succeed.
+# Requires micromamba. Exits with 0 if this error occurs and sequential checks succeed.
 set -euo pipefail
 
 root=$(cd "$(dirname "$0")/.." && pwd)

@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# server_lifetime = 0 means "use a connection once" for PgBouncer as a whole, and nothing at all in the line of a database.
+# server_lifetime = 0 disables connection reuse as a global PgBouncer setting, but has no effect as a per-database setting.
 #
 # PgBouncer 1.24.1 (its manual: "If this value is 0, then the connection is to be used only once, then closed"; for a database:
-# "Configure the server_lifetime per database. If not set the database will fall back to the instance wide configured value"). A 0 in the line
-# counts as not set: the connection is used again. A 0 for the whole, with another value in the lines of all other databases, does it.
+# "Configure the server_lifetime per database. If not set the database will fall back to the instance wide configured value").
+# A per-database 0 is treated as unset, so connections are reused. As a workaround, set 0 globally and override it for all other databases.
 #
-# Exits with 0 when it sees that, else with 1.
+# Exits with 0 only if the behavior is reproduced.
 . "$(dirname "$0")/lib/pool.sh"
 start_postgresql
 databases="once = host=127.0.0.1 port=$server dbname=postgres server_lifetime=0

@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# A database that is paused and has no client is not among SHOW DATABASES of PgBouncer where only "*" covers it, but stays paused.
+# A paused database with no clients disappears from PgBouncer's SHOW DATABASES if it only matches "*", but remains paused.
 #
-# PgBouncer 1.24.1. PAUSE closes the last connections of the database, which then counts as an idle automatic one; SHOW DATABASES lists
-# those no more. Who looks there for what is still paused (after an interrupted switchover, say) finds nothing, and the next client waits.
-# RESUME by its name works all the same. A line of its own in [databases] keeps it in the list.
+# PgBouncer 1.24.1. PAUSE closes the last connections, which turns the database into an idle auto-database. SHOW DATABASES omits these,
+# so a check for paused databases (for example, after an interrupted switchover) finds nothing, and the next client blocks.
+# RESUME with the database name still works. A database with an explicit entry in [databases] remains listed.
 #
-# Exits with 0 when it sees that, else with 1.
+# Exits with 0 only if the behavior is reproduced.
 . "$(dirname "$0")/lib/pool.sh"
 start_postgresql
 databases="declared = host=127.0.0.1 port=$server dbname=postgres"

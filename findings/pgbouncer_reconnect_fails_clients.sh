@@ -3,11 +3,11 @@
 # RECONNECT makes PgBouncer disconnect its clients if the pool is logging in to the server at that moment.
 #
 # PgBouncer 1.24.1. The manual says that RECONNECT closes each server connection after it is released. One that is still logging in is
-# closed at once and counts as a failed login, although the server is healthy. Until the next login, a connected client that sends a query gets
+# closed immediately and counts as a failed login, although the server is healthy. Until the next login, client queries fail with:
 #   FATAL:  server login has been failing, cached error: connect string changed (server_login_retry)
 # A busy pool refills after each RECONNECT, so a second one soon afterwards is likely to cause this. Here pre_auth_delay prolongs the login.
 #
-# Exits with 0 when it sees that, else with 1.
+# Exits with 0 only if the behavior is reproduced.
 . "$(dirname "$0")/lib/pool.sh"
 start_postgresql
 start_pgbouncer 'server_login_retry = 3'

@@ -1,17 +1,17 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# PgBouncer tells new clients what PostgreSQL said at a pool's first login, whatever PostgreSQL has become since, until RECONNECT.
+# PgBouncer caches the server parameters from a pool's first login and reports them to new clients until RECONNECT, even if they are stale.
 #
-# PgBouncer 1.24.1. At login a server tells server_version, in_hot_standby, default_transaction_read_only and others, by which drivers choose their
-# queries, and libpq finds the server that target_session_attrs asks for. A pool keeps the answer beyond PAUSE, a restart of the server and RESUME,
-# although each of its connections is a new one by then. So after an upgrade from PostgreSQL 15 to 17 clients were told 15.20 for as long as the
-# pool lived. Here the server becomes one for read-only sessions.
+# PgBouncer 1.24.1. At login, the server reports parameters such as server_version, in_hot_standby and default_transaction_read_only.
+# Drivers use them to choose queries, and libpq uses them to evaluate target_session_attrs. The cache survives PAUSE, a server restart
+# and RESUME, even though every connection is replaced. After an upgrade from PostgreSQL 15 to 17, clients received version 15.20 for the
+# lifetime of the pool. This script switches the server to read-only sessions instead.
 #
-# Exits with 0 when it sees that, else with 1.
+# Exits with 0 only if the behavior is reproduced.
 . "$(dirname "$0")/lib/pool.sh"
 start_postgresql
 start_pgbouncer
-finds() { # PORT: whether libpq takes the server for a read-only one
+finds() { # PORT: check whether libpq considers the server read-only
   if sql -p "$1" -d "dbname=postgres target_session_attrs=read-only" -c 'SELECT 1' > "$work/answer" 2>&1; then echo yes; else echo no; fi
 }
 before=$(finds $server)/$(finds $pool)

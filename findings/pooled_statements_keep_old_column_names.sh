@@ -1,20 +1,20 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# Behind a pool, drivers that remember the columns of a statement give values under the wrong names after a migration, without an error.
+# Behind a pooler, drivers that cache a statement's columns silently return values under the wrong names after a migration.
 #
 # postgres.js 3.4.9 (npm), asyncpg 0.32.0 (PyPI), PgBouncer 1.24.1 with max_prepared_statements. A table (price, stock) loses `price` and gains
-# `weight`, so SELECT * has as many columns as before. On a connection of its own PostgreSQL tells the driver (0A000), which prepares anew.
-# A pool prepares the statement by itself on each new connection to the server, so nobody tells the driver: it returns the stock as `price`
-# and the weight as `stock`. Without named statements (prepare: false, statement_cache_size=0) both are right.
+# `weight`, so SELECT * returns the same number of columns. On a direct connection, PostgreSQL raises 0A000 and the driver prepares again.
+# PgBouncer transparently prepares the statement on each new server connection, so no error occurs. The driver returns the stock as `price`
+# and the weight as `stock`. Both drivers work correctly without named statements (prepare: false, statement_cache_size=0).
 #
-# Exits with 0 when it sees that, else with 1.
+# Exits with 0 only if the behavior is reproduced.
 . "$(dirname "$0")/lib/pool.sh"
 start_postgresql
 start_pgbouncer
 python3 -m pip install --quiet --no-warn-conflicts --disable-pip-version-check --root-user-action=ignore --target "$work/python" asyncpg==0.32.0
 npm install --silent --no-audit --no-fund --prefix "$work" postgres@3.4.9
 
-# Each reads by three connections, says so, waits for a line, and prints what the three read then.
+# Each client reads on three connections, signals that it is ready, waits for a line of input, then reads again and prints the results.
 cat > "$work/read.mjs" << 'JS'
 import { once } from "node:events";
 import postgres from "postgres";

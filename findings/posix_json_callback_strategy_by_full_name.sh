@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# ansible.posix's callback `json` (2.1.0, in the package ansible 12.3.0 with ansible-core 2.19.14) knows lock-step plays by the
-# short name of their strategy only. A play that names `ansible.builtin.linear` in full gets one entry a task AND HOST, where the
-# same play with `linear`, or without a name, gets one entry a task with all hosts in it.
-# Whoever reads such a report must look a task up by its name, not by its place, and join the entries of its hosts.
+# The ansible.posix.json callback (2.1.0, from ansible 12.3.0 with ansible-core 2.19.14) recognizes lockstep strategies only by their
+# short names. A play that uses `ansible.builtin.linear` produces one entry per task and host. With `linear` or the default strategy,
+# the same play produces one entry per task, covering all hosts.
+# Report parsers must therefore look up tasks by name instead of position, and merge the per-host entries.
 set -euo pipefail
 
 folder=$(mktemp -d)
@@ -18,7 +18,7 @@ all:
   hosts: {db1: {}, db2: {}, db3: {}}
 YAML
 
-entries() { # STRATEGY: how many entries the report has for a play of one task on three hosts
+entries() { # STRATEGY: count the report entries for one task on three hosts
   printf -- '- hosts: all\n  gather_facts: false\n  strategy: %s\n  tasks:\n    - name: Answer\n      ansible.builtin.ping:\n' "$1" > "$folder/play.yml"
   ANSIBLE_CONFIG="$folder/ansible.cfg" ANSIBLE_STDOUT_CALLBACK=ansible.posix.json \
     "$folder/venv/bin/ansible-playbook" --inventory "$folder/hosts.yml" "$folder/play.yml" |

@@ -3,11 +3,11 @@
 # pg_upgrade --check accepts a geography column with a user-defined SRID, but the upgrade itself fails. The column's type looks the
 # SRID up in spatial_ref_sys, which has no rows while the schema is restored. A geometry column with that SRID is upgraded.
 #
-# PostgreSQL 17.12 and PostGIS 3.5.2 of Debian 13, on both sides:
+# PostgreSQL 17.12 and PostGIS 3.5.2 (Debian 13) in both the old and new clusters:
 #   geometry: check 0, upgrade 0
 #   geography: check 0, upgrade 1
 #
-# Requires root. Exits with 0 if the exit statuses are still these.
+# Requires root. Exits with 0 if the exit statuses match those above.
 set -euo pipefail
 
 root=$(cd "$(dirname "$0")/.." && pwd)

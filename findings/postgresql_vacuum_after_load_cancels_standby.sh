@@ -7,7 +7,7 @@
 #   DETAIL:  User was holding a relation lock for too long.
 # The same rows loaded by INSERT, or into a table with vacuum_truncate = off, cause no conflict.
 #
-# Needs root, for chroot. Exits with 0 when it sees that, else with 1.
+# Requires root for chroot. Exits with 0 if the behavior is reproduced, and 1 otherwise.
 set -euo pipefail
 
 root=$(cd "$(dirname "$0")/.." && pwd)

@@ -1,13 +1,13 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# After a partition, a Sentinel can demote a newly promoted server at once, without waiting to hear of the failover.
+# After a partition, a Sentinel can demote a newly promoted server immediately, without waiting for the updated configuration.
 #
 # Valkey 8.1.1 (Debian 13). A Sentinel that finds an unexpected primary normally waits at least 8 s for a newer configuration. It measures that
 # time from the last role change that it saw, and reads roles every 10 s. If it loses contact just after a server was demoted, it sees neither
-# the demotion nor the next promotion, and does not wait. The server then discards what it accepted as the primary.
-# Here, closing the server's port stands for the partition, and REPLICAOF NO ONE for the failover on its other side.
+# the demotion nor the next promotion, and does not wait. The server then discards the writes it accepted as primary.
+# This script simulates the partition by closing the server's port, and the failover with REPLICAOF NO ONE.
 #
-# Output seen: "demoted after 10 s" the first time, and "demoted after 1 s" the second. Exits with 1 if that changes.
+# Observed output: "demoted after 10 s" the first time, and "demoted after 1 s" the second. Exits with 1 if that changes.
 . "$(dirname "$0")/lib/valkey.sh"
 unpack trixie '8.1.1*'
 serve trixie 17451 --repl-diskless-sync-delay 0

@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# Sentinel fails over from a healthy primary whose writes are paused, although that primary still answers PING.
+# Sentinel fails over from a healthy primary whose writes are paused, even though it still responds to PING.
 #
-# Valkey 8.1.1 (Debian 13). CLIENT PAUSE WRITE also holds PUBLISH. Sentinel publishes its announcements on the connection that carries its
-# PINGs, so they queue up behind one. A pause for a backup or a switchover must therefore stay below down-after-milliseconds.
+# Valkey 8.1.1 (Debian 13). CLIENT PAUSE WRITE also blocks PUBLISH. Sentinel sends announcements and PINGs on the same connection, so
+# PINGs queue behind a blocked announcement. A pause for a backup or switchover must therefore be shorter than down-after-milliseconds.
 #
-# Output seen: "PING during the pause: PONG", then "+switch-master m 127.0.0.1 17461 127.0.0.1 17462". Exits with 1 if that changes.
+# Observed output: "PING during the pause: PONG", then "+switch-master m 127.0.0.1 17461 127.0.0.1 17462". Exits with 1 if that changes.
 . "$(dirname "$0")/lib/valkey.sh"
 unpack trixie '8.1.1*'
 serve trixie 17461 --repl-diskless-sync-delay 0

@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# Valkey 9.1.2 (Debian's package of the suite forky) with `cluster-databases` above 1: while a slot is moved by CLUSTER MIGRATESLOTS, which
-# is what `valkey-cli --cluster-use-atomic-slot-migration` sends, acknowledged writes to database 0 land in another database of the new owner:
-# in the one whose keys were copied last. The migration ends with `success`, and no client gets an error.
-# Writes are where they belong if database 0 alone has keys of the slot.
-# Whoever has several databases moves slots key by key (MIGRATE), or while nobody writes.
+# Valkey 9.1.2 (Debian forky) with `cluster-databases` above 1. While CLUSTER MIGRATESLOTS moves a slot (as with
+# `valkey-cli --cluster-use-atomic-slot-migration`), acknowledged writes to database 0 end up in whichever database was copied last
+# to the target node. The migration reports `success`, and clients receive no errors.
+# Slots with keys only in database 0 are not affected.
+# With multiple databases, migrate slots key by key (MIGRATE) or stop writes first.
 . "$(dirname "$0")/lib/valkey.sh"
 unpack forky '9.1.2*'
 cli() { program forky valkey-cli -p "$@"; }
@@ -18,7 +18,7 @@ for port in "${ports[@]}"; do
   until [[ $(cli "$port" CLUSTER INFO) == *cluster_state:ok* ]]; do kill -0 "${servers[@]}"; done
 done
 
-moved() { # TAG DATABASE...: move the slot of {TAG}, with keys in these databases, under a writer to database 0; says what the new owner has
+moved() { # TAG DATABASE...: populate these databases, migrate {TAG}'s slot while writing to database 0, and report the target's contents
   local tag=$1 database port from to='' slot jobs='' right wrong acknowledged writer
   slot=$(cli "${ports[0]}" CLUSTER KEYSLOT "{$tag}")
   for port in "${ports[@]}"; do
@@ -27,7 +27,7 @@ moved() { # TAG DATABASE...: move the slot of {TAG}, with keys in these database
   for database in "${@:2}"; do
     seq 1 50000 | sed "s/.*/SET {$tag}old& &/" | cli "$from" -n "$database" > "$folder/filled"
   done
-  # One write after the other, until the slot is elsewhere.
+  # Keep writing until the slot has moved.
   : > "$folder/replies"
   _become forky valkey-cli -p "$from" < <(seq 1 5000000 | sed "s/.*/SET {$tag}new& &/") > "$folder/replies" 2>&1 &
   writer=$!

@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# The same password file logs redis_exporter in under one release of Debian, and not under the next.
+# A redis_exporter password file that works on one Debian release fails on the next.
 #
 # prometheus-redis-exporter 1.45.0 (Debian 12) and 1.69.0 (Debian 13) with -redis.user and -redis.password-file, Valkey 8.1.1.
-# The file maps addresses to passwords. 1.45 looks for redis://HOST:PORT, 1.69 for redis://USER@HOST:PORT. With the other key the exporter
-# starts, is scraped without an error, and says redis_up 0; its log has NOAUTH. A file with both keys serves both.
+# The file maps addresses to passwords. 1.45 looks up redis://HOST:PORT, and 1.69 looks up redis://USER@HOST:PORT. With the wrong key,
+# scrapes succeed, but the exporter reports redis_up 0 and logs NOAUTH. A file with both keys works with both versions.
 #
-# Exits with 0 when it sees that, else with 1.
+# Exits with 0 only if the behavior is reproduced.
 . "$(dirname "$0")/lib/valkey.sh"
 port=17391
 unpack trixie '8.1.1*' 'prometheus-redis-exporter=1.69.0*'
@@ -15,7 +15,7 @@ serve trixie $port
 program trixie valkey-cli -p $port ACL SETUSER monitor on '>harmless' +@all > /dev/null
 program trixie valkey-cli -p $port ACL SETUSER default off > /dev/null
 
-up() { # SUITE KEY: what the exporter says of the server
+up() { # SUITE KEY: print the server status reported by the exporter
   local listen=127.0.0.1:$((port + ${#servers[@]}))
   printf '{"%s": "harmless"}' "$2" > "$folder/passwords.json"
   _become "$1" prometheus-redis-exporter "-web.listen-address=$listen" "-redis.addr=redis://127.0.0.1:$port" -redis.user=monitor \

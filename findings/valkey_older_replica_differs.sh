@@ -1,13 +1,13 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# A replica of Valkey 8.1 follows a primary of 9.1, and when it takes over, fields that were to expire stay for ever.
+# Valkey 8.1 can replicate from a 9.1 primary, but hash fields with a TTL never expire after the replica is promoted.
 #
-# Valkey 9.1.2 (Debian's suite forky) and 8.1.1 (trixie). The primary writes the older format (RDB version 11) for the older replica, so a full copy
-# succeeds. HEXPIRE, new in 9.0, is replicated as HPEXPIREAT, which 8.1 refuses: the replica does not know that the field expires, and its link
-# stays up. As long as it follows, the primary deletes the field there too; once it leads, nobody does. No full copy succeeds while there is such
-# a field: "Can't store key (db 0) in RDB version 11". The file that 9.1 saves itself has version 80, which 8.1 can't load at all.
+# Valkey 9.1.2 (Debian forky) and 8.1.1 (trixie). The primary uses RDB version 11 for the older replica, so a full sync succeeds.
+# HEXPIRE, new in 9.0, is replicated as HPEXPIREAT, which 8.1 rejects. The replica loses the TTL, but the replication link stays up.
+# The primary still propagates the deletion on expiry, but nothing deletes the field after a promotion. Full syncs fail while such a field
+# exists: "Can't store key (db 0) in RDB version 11". Files saved by 9.1 use RDB version 80, which 8.1 cannot load.
 #
-# Exits with 0 when it sees that, else with 1.
+# Exits with 0 only if the behavior is reproduced.
 . "$(dirname "$0")/lib/valkey.sh"
 unpack forky '9.1.2*'
 unpack trixie '8.1.1*'

@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# Valkey 8.1.1 (Debian's package of the suite trixie) with `appendonly yes` and `appendfsync everysec`: a primary whose process is ended
-# by SIGKILL and started again at once, as Debian's unit does, loses writes that `WAIT 1` had confirmed. No host or disk fails.
-# While an fsync is under way the server keeps new commands in memory, answers them and sends them to its replica.
-# It is back before the cluster has missed it, so it stays the primary, and the replica drops what it had for a full copy.
-# Whoever relies on WAIT lets the replica take over first, or sets `appendfsync always`.
+# Valkey 8.1.1 (Debian trixie) with `appendonly yes` and `appendfsync everysec`. A primary that is killed with SIGKILL and restarted
+# immediately, as Debian's systemd unit does, loses writes confirmed by `WAIT 1`. No host or disk failure is involved.
+# During an fsync, the server buffers new commands in memory, but still acknowledges and replicates them.
+# It restarts before the cluster detects the failure, so it remains primary, and a full sync overwrites the replica's data.
+# If you rely on WAIT, fail over to the replica before restarting, or set `appendfsync always`.
 . "$(dirname "$0")/lib/valkey.sh"
 unpack trixie '8.1.1*'
 cli() { program trixie valkey-cli -p "$@"; }
@@ -25,10 +25,10 @@ for round in $(seq 1 20); do
   whole
   _become trixie valkey-cli -p "$primary" < <(yes $'INCR counter\nWAIT 1 0') > "$folder/replies" 2> /dev/null &
   writer=$!
-  # A busy disk, on which an fsync takes a while.
+  # Keep the disk busy to slow down fsync.
   timeout 4 bash -c "while dd if=/dev/zero of=$folder/busy bs=1M count=64 conv=fsync status=none; do :; done" &
   disk=$!
-  # Writes that wait in memory show as a buffer that is not empty between two commands.
+  # A nonempty buffer between commands indicates that writes are pending in memory.
   timeout 3 bash -c 'cat' < <(_become trixie valkey-cli -p "$primary" -r 1500 -i 0.002 INFO persistence) |
     grep --quiet --extended-regexp 'aof_buffer_length:[0-9]{3}' || true
   kill -KILL "${servers[1]}"

@@ -3,9 +3,9 @@
 # With appendfsync everysec, WAITAOF confirms writes that are not on disk yet, and a power failure loses them.
 #
 # Valkey 8.1.1 (Debian 13), one server on an ext4 loop device that is shut down without a flush. Requires root.
-# Of 20 writes that WAITAOF 1 0 has each confirmed, none was in the AOF. With appendfsync always, all 20 were. Valkey 9.1.2 does the same.
+# None of the 20 writes confirmed by WAITAOF 1 0 reached the AOF. With appendfsync always, all 20 did. Valkey 9.1.2 behaves the same way.
 #
-# Exits with 0 when it sees that, and with 1 otherwise.
+# Exits with 0 only if the behavior is reproduced.
 . "$(dirname "$0")/lib/valkey.sh"
 unpack trixie '8.1.1*'
 port=7431

@@ -1,6 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# What ansible-builder puts into an execution environment that has this collection.
+# Dependencies that ansible-builder installs in an execution environment for this collection.
 version: 3
 dependencies:
   python: meta/ee-requirements.txt

@@ -1,7 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
 requires_ansible: ">=2.19.0"
-# For module_defaults: the modules of a group extend the documentation fragment of its name, so all have its options.
+# Groups for module_defaults. All modules in a group share the options of the documentation fragment with the same name.
 action_groups:
   etcd:
     - etcd_auth
@@ -37,7 +37,7 @@ action_groups:
     - valkey_switchover
 plugin_routing:
   modules:
-    # Modules that can take long report their progress.
+    # Long-running modules report their progress.
     akka_export: &long
       action_plugin: holdfast.persistence._progress
     akka_import: *long
@@ -51,7 +51,7 @@ plugin_routing:
     valkey_cluster: *long
     valkey_restore: *long
     valkey_slots: *long
-    # All others only get the bytecode cache.
+    # All other modules use only the bytecode cache.
     _akka_azure_migrate: &short
       action_plugin: holdfast.persistence._module
     _apt_backports: *short

@@ -1,9 +1,10 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# Takes a standalone PostgreSQL of Debian's layout into a new cluster: `-e confirm_adopt=<cluster_name>`. Its host is in the group
-# `standalone` of the inventory, the cluster's hosts are in the usual ones. With --check it only says what prevents an adoption.
-# The cluster follows it first; then it stops, and the cluster leads. Run it again after an interruption. Its data is never touched.
-- name: Know what is asked for
+# Migrates a standalone PostgreSQL server with the Debian layout to a new cluster: `-e confirm_adopt=<cluster_name>`. Put the server in the `standalone`
+# group and the cluster hosts in the usual groups. The cluster replicates from the server and is promoted once the server has stopped. The original data is
+# never modified.
+# Use --check to list any blockers. Rerun the playbook to resume after an interruption.
+- name: Validate playbook variables
   ansible.builtin.import_playbook: _common/contract.yml
   vars:
     __playbook: adopt
@@ -14,7 +15,7 @@
   strategy: ansible.builtin.linear
   any_errors_fatal: true
   tasks:
-    - name: Refuse without a confirmation, and what can't be meant
+    - name: Require confirmation and validate the inventory
       ansible.builtin.assert:
         that:
           - __options.confirm_adopt == cluster_plan.name or ansible_check_mode
@@ -22,27 +23,27 @@
           - groups['standalone'] | default([]) | intersect(groups['postgresql']) | length == 0
           - cluster_plan.patroni.standby_cluster | length == 0
         fail_msg: >-
-          Nothing was changed. This playbook stops the PostgreSQL of {{ groups['standalone'] | default(['the group standalone']) | join(', ') }}
-          and lets the cluster '{{ cluster_plan.name }}' take over (confirm_adopt is '{{ __options.confirm_adopt }}'). It needs one host in the
-          group standalone that is in no other, and no patroni_standby_cluster. To do that, run the playbook again with:
-          -e confirm_adopt={{ cluster_plan.name }}
+          Nothing was changed. This playbook stops PostgreSQL on {{ groups['standalone'] | default(['the standalone host']) | join(', ') }} and promotes
+          the cluster '{{ cluster_plan.name }}' in its place. The standalone group must contain exactly one host that is in no other group, and
+          patroni_standby_cluster must not be set. To continue, rerun the playbook with -e confirm_adopt={{ cluster_plan.name }} (confirm_adopt is
+          '{{ __options.confirm_adopt }}').
         quiet: true
       run_once: true
 
 # The cluster is usually new, and its secrets and CAs are only created after a preflight.
-- name: Refuse what cannot work, before anything changes
+- name: Run preflight checks
   ansible.builtin.import_playbook: _common/preflight.yml
 
 - name: Resolve the inventory
   ansible.builtin.import_playbook: _common/resolve.yml
 
-- name: Refuse while etcd takes no writes
+- name: Check that etcd accepts writes
   ansible.builtin.import_playbook: _common/check_etcd_alarms.yml
 
-- name: One run at a time
+- name: Acquire the run lock
   ansible.builtin.import_playbook: _common/lock.yml
 
-- name: Look at the cluster that takes over
+- name: Inspect the target cluster
   hosts: postgresql
   gather_facts: false
   strategy: ansible.builtin.linear
@@ -51,8 +52,8 @@
   module_defaults:
     group/holdfast.persistence.patroni: "{{ cluster_plan.patroni.connection }}"
   tasks:
-    # Indexes over text are sorted by the C library: another version may find rows no more.
-    - name: Read the version of the C library
+    # Text indexes depend on glibc collations, so index scans may miss rows under a different version.
+    - name: Read the glibc version
       ansible.builtin.command:
         argv: [getconf, GNU_LIBC_VERSION]
       register: __adopt_glibc
@@ -70,18 +71,18 @@
       failed_when: __adopt_configured.rc not in [0, 1]
       check_mode: false
 
-    - name: Ask who leads
+    - name: Find the Patroni leader
       holdfast.persistence.patroni_cluster_info:
         wait: 30
       register: __adopt_cluster
       when: __adopt_configured.rc == 0
 
-    - name: Keep what the other plays need
+    - name: Record whether the cluster is already promoted
       ansible.builtin.set_fact:
-        # A cluster that leads before this run has finished the adoption, or was never to begin it.
+        # If the cluster already has a primary, the adoption is either complete or must not be started.
         __adopt_done: "{{ 'leader' in (__adopt_cluster.members | default([]) | map(attribute='role')) }}"
 
-- name: Make the cluster follow the standalone server
+- name: Prepare the standalone server for replication
   hosts: standalone
   gather_facts: false
   strategy: ansible.builtin.linear
@@ -96,7 +97,7 @@
       name: "{{ __options.adopt_name }}"
       certificate: "{{ cluster_plan.tls_dir }}/standalone.pem"
   tasks:
-    - name: Refuse what prevents an adoption
+    - name: Check that the server can be adopted
       holdfast.persistence._postgresql_standalone:
         state: checked
         target:
@@ -107,12 +108,12 @@
       register: __adopt_checked
       when: not __adopt.__adopt_done
 
-    - name: Show which settings the inventory should declare
+    - name: Show the settings to add to the inventory
       ansible.builtin.debug:
         msg: "{{ __adopt_checked.settings }}"
       when: __adopt_checked.settings is defined
 
-    - name: Issue a certificate of the cluster's CA for the standalone server
+    - name: Issue a certificate for the standalone server from the cluster CA
       holdfast.persistence._tls_files:
         provider: "{{ cluster_plan.tls.provider }}"
         folder: "{{ cluster_plan.tls.folder }}"
@@ -138,7 +139,7 @@
         password: "{{ lookup('holdfast.persistence._reveal', cluster_plan.postgresql_replication_password) }}"
       when: not __adopt.__adopt_done
 
-- name: Bring the cluster up as a standby of the standalone server
+- name: Deploy the cluster as a standby of the standalone server
   ansible.builtin.import_playbook: site.yml
   vars:
     patroni_standby_cluster:
@@ -146,7 +147,7 @@
       port: "{{ hostvars[groups['standalone'][0]].__adopt_checked.port }}"
   when: not ansible_check_mode and not hostvars[groups['postgresql'][0]].__adopt_done
 
-# Not with delegate_to, which reaches the wrong host if ansible_host is made from inventory_hostname.
+# Avoid delegate_to, which connects to the wrong host if ansible_host is derived from inventory_hostname.
 - name: Stop the standalone server and promote the cluster
   hosts: postgresql:standalone
   gather_facts: false
@@ -190,7 +191,7 @@
               register: __role_change
               when: inventory_hostname == __adopt.__adopt_cluster.leader
           rescue:
-            # Once Patroni may have received the request, the old server must stay down.
+            # If Patroni may have received the promotion request, the old server must stay down.
             - name: Start the standalone server again
               holdfast.persistence._postgresql_standalone:
                 state: started
@@ -200,23 +201,23 @@
               ansible.builtin.fail:
                 msg: >-
                   The cluster did not take over: {{ __adopt_promotion.msg }}.
-                  {{ 'It may have been promoted, so the standalone server stays down. Run this playbook again.'
+                  {{ 'It may have been promoted, so the standalone server stays down. Rerun the playbook.'
                      if __adopt_promotion is changed or __adopt_promotion.module_stderr is defined else 'The standalone server is running again, unchanged.' }}
               when: "'standalone' in group_names"
 
-- name: Declare what the inventory says
+- name: Apply the inventory to the cluster
   ansible.builtin.import_playbook: site.yml
   when: not ansible_check_mode
 
-- name: Tell what was done
+- name: Report the result
   hosts: standalone
   gather_facts: false
   strategy: ansible.builtin.linear
   tasks:
-    - name: Tell what was done
+    - name: Report the result
       ansible.builtin.debug:
         msg: >-
-          {{ 'Nothing to do: the cluster already leads.' if hostvars[groups['postgresql'][0]].__adopt_done else
-             'The cluster continues its data from ' ~ (__adopt_end.position | default('')) ~ '. The old server is stopped and disabled; '
-             ~ 'its data and configuration are unchanged. Point applications to the pools, then take the host out of the group standalone.' }}
+          {{ 'Nothing to do: the cluster is already promoted.' if hostvars[groups['postgresql'][0]].__adopt_done else
+             'The cluster took over at LSN ' ~ (__adopt_end.position | default('')) ~ '. The old server is stopped and disabled; '
+             ~ 'its data and configuration are unchanged. Point applications at PgBouncer, then remove the host from the standalone group.' }}
       when: not ansible_check_mode

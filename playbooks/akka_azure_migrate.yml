@@ -1,27 +1,27 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# Brings events and snapshots of Akka.Persistence.Azure into tables that the application has made. This machine reads Azure, with the
-# connection string in AZURE_STORAGE_CONNECTION_STRING; the backup host writes. `-e akka_azure_migrate_database=DB`,
-# `-e akka_azure_migrate_mapping=` default or postgresql, `-e akka_azure_migrate_table=` and `-e akka_azure_migrate_container=` as the plugin
-# has them. Run it while actors work, and once more when they have stopped. With --check it only says what it would bring.
-- name: Know what is asked for
+# Migrates Akka.Persistence.Azure events and snapshots into tables created by the application. The controller reads from Azure using
+# AZURE_STORAGE_CONNECTION_STRING, and the backup host writes to PostgreSQL.
+# Run it while the actors are running, then once more after stopping them. Use --check for a dry run.
+# Requires `-e akka_azure_migrate_database=DB`. The mapping, table and container must match the plugin settings; see specs/akka_azure_migrate.yml.
+- name: Validate playbook variables
   ansible.builtin.import_playbook: _common/contract.yml
   vars:
     __playbook: akka_azure_migrate
 
-- name: Read the journal in Azure
+- name: Read the journal from Azure
   hosts: backup[0]
   gather_facts: false
   strategy: ansible.builtin.linear
   become: true
   tasks:
-    - name: Refuse without the database of the journal
+    - name: Require the journal database name
       ansible.builtin.assert:
         that: __options.akka_azure_migrate_database | length > 0
-        fail_msg: "akka_azure_migrate_database is missing: name the database of the journal. Nothing was read."
+        fail_msg: akka_azure_migrate_database is missing. Set it to the journal database. Nothing was read.
         quiet: true
 
-    - name: Ask what PostgreSQL has
+    - name: Query the existing journal in PostgreSQL
       holdfast.persistence._backup_command:
         arguments: [events-known]
         request:
@@ -33,8 +33,8 @@
       changed_when: false
       check_mode: false
 
-    # The archive is only on its way, and deleted at the end: it is no change.
-    - name: Read what Azure has beyond that
+    # The archive is temporary and is deleted at the end, so it does not count as a change.
+    - name: Read new events and snapshots from Azure
       holdfast.persistence._akka_azure_migrate:
         connection_string: "{{ __options.akka_azure_migrate_connection_string
           or ('' if __options.akka_azure_migrate_account else lookup('ansible.builtin.env', 'AZURE_STORAGE_CONNECTION_STRING')) or omit }}"
@@ -54,12 +54,12 @@
       register: __azure_read
       changed_when: false
 
-    - name: Show what Azure has
+    - name: Show a summary of the Azure data
       ansible.builtin.debug:
         msg: "{{ __azure_read | dict2items
           | selectattr('key', 'in', ['actors', 'events', 'snapshots', 'foreign_snapshots', 'half_written', 'left_behind']) | items2dict }}"
 
-    - name: Make room for the archive
+    - name: Create the archive directory
       ansible.builtin.file:
         path: "{{ cluster_plan.backup.dir }}/azure/events/{{ __azure_read.label }}"
         state: directory
@@ -68,7 +68,7 @@
       changed_when: false
       when: not ansible_check_mode
 
-    - name: Carry the archive to the backup host
+    - name: Copy the archive to the backup host
       ansible.builtin.copy:
         src: "{{ __azure_read.path }}/"
         dest: "{{ cluster_plan.backup.dir }}/azure/events/{{ __azure_read.label }}/"
@@ -78,19 +78,19 @@
       changed_when: false
       when: not ansible_check_mode
 
-- name: Open PostgreSQL to the backup host
+- name: Create the temporary restore user
   ansible.builtin.import_playbook: _common/restorer.yml
   vars:
     __restorer: present
   when: not ansible_check_mode
 
-- name: Write the journal in PostgreSQL
+- name: Write the journal to PostgreSQL
   hosts: backup[0]
   gather_facts: false
   strategy: ansible.builtin.linear
   become: true
   tasks:
-    - name: Import and prove the archive
+    - name: Import and verify the archive
       ansible.builtin.import_tasks: _common/tasks/run_backup_program.yml
       vars:
         __program_command: events-import
@@ -105,13 +105,13 @@
           offsets: "{{ __options.akka_azure_migrate_offsets }}"
       when: not ansible_check_mode
 
-- name: Close PostgreSQL to the backup host
+- name: Drop the temporary restore user
   ansible.builtin.import_playbook: _common/restorer.yml
   vars:
     __restorer: absent
   when: not ansible_check_mode
 
-- name: Fail if the backup program failed
+- name: Check the holdfast-backup result
   ansible.builtin.import_playbook: _common/backup_result.yml
 
 - name: Delete the archive
@@ -127,7 +127,7 @@
       changed_when: false
       when: not ansible_check_mode
 
-    - name: Delete the archive on this machine
+    - name: Delete the archive on the controller
       ansible.builtin.file:
         path: "{{ __azure_read.path }}"
         state: absent

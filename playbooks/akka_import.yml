@@ -1,45 +1,43 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# Imports an archive of a journal into tables that the application has made. Its actors are stopped meanwhile.
-# `-e akka_import_archive=NAME -e akka_import_database=DB -e akka_import_mapping=` default or postgresql; `-e akka_import_schema=`,
-# `-e akka_import_snapshot_schema=`, `-e akka_import_ordering=` dense or keep, `-e akka_import_on_conflict=` refuse or skip.
-# With --check it only says what would happen.
-# `-e akka_import_identity=FILE` opens an encrypted archive.
-- name: Know what is asked for
+# Imports a journal archive into tables created by the application. The actors must be stopped during the import.
+# Example: `-e akka_import_archive=NAME -e akka_import_database=DB`. Use --check for a dry run.
+# Add `-e akka_import_identity=FILE` for an encrypted archive. See specs/akka_import.yml for all options.
+- name: Validate playbook variables
   ansible.builtin.import_playbook: _common/contract.yml
   vars:
     __playbook: akka_import
 
-- name: Refuse before PostgreSQL is opened
+- name: Validate the import options
   hosts: backup[0]
   gather_facts: false
   strategy: ansible.builtin.linear
   become: true
   tasks:
-    - name: Refuse without the archive
+    - name: Require an archive name
       ansible.builtin.assert:
         that: __options.akka_import_archive | length > 0
-        fail_msg: "akka_import_archive is missing: name the archive. Nothing was written."
+        fail_msg: akka_import_archive is missing. Set it to the archive name. Nothing was written.
         quiet: true
 
-    - name: Refuse without the database of the journal
+    - name: Require the journal database name
       ansible.builtin.assert:
         that: __options.akka_import_database | length > 0
-        fail_msg: "akka_import_database is missing: name the database of the journal. Nothing was written."
+        fail_msg: akka_import_database is missing. Set it to the journal database. Nothing was written.
         quiet: true
 
-    - name: Prepare for an encrypted archive
+    - name: Set up archive encryption
       ansible.builtin.include_tasks: _common/tasks/prepare_encryption.yml
       vars:
         __encryption_identity: akka_import_identity
       when: __options.akka_import_identity | length > 0
 
-- name: Open PostgreSQL to the backup host
+- name: Create the temporary restore user
   ansible.builtin.import_playbook: _common/restorer.yml
   vars:
     __restorer: present
 
-- name: Import a journal of Akka.NET
+- name: Import an Akka.NET journal
   hosts: backup[0]
   gather_facts: false
   strategy: ansible.builtin.linear
@@ -61,10 +59,10 @@
             if __options.akka_import_identity else '' }}"
           on_conflict: "{{ __options.akka_import_on_conflict }}"
 
-- name: Close PostgreSQL to the backup host
+- name: Drop the temporary restore user
   ansible.builtin.import_playbook: _common/restorer.yml
   vars:
     __restorer: absent
 
-- name: Fail if the backup program failed
+- name: Check the holdfast-backup result
   ansible.builtin.import_playbook: _common/backup_result.yml

@@ -1,13 +1,13 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# Every rule over replication, routing, services and certificates. Exit code 0 only where all hold.
-# `-e check_fail_on=warning` (none, warning, critical; default critical), `-e check_format=json`.
-- name: Know what is asked for
+# Checks replication, routing, services and certificates. By default, only critical findings cause a failure.
+# check_fail_on sets the failure threshold (none, warning or critical; default critical). Use `-e check_format=json` for JSON output.
+- name: Validate playbook variables
   ansible.builtin.import_playbook: _common/contract.yml
   vars:
     __playbook: check
 
-- name: Judge the cluster
+- name: Check cluster health
   ansible.builtin.import_playbook: _common/status.yml
   vars:
     __playbook: check

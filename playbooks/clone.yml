@@ -22,7 +22,7 @@
       register: __clone_probe
 
     - &validate
-      name: Reject a request that cannot succeed
+      name: Fail if validation found problems
       ansible.builtin.fail:
         msg: "{{ __clone.problems | join(' ') }} No host was changed."
       run_once: true
@@ -30,7 +30,7 @@
 
     - name: Require a separate secrets directory
       ansible.builtin.fail:
-        msg: "{{ cluster_plan.secrets_dir }} is the secrets directory of the source. Set another cluster_secrets_dir. No host was changed."
+        msg: "{{ cluster_plan.secrets_dir }} is the source cluster's secrets directory. Set a different cluster_secrets_dir. No host was changed."
       run_once: true
       when: >-
         (__clone_sources | from_json)[0].passphrase | default(none)
@@ -59,7 +59,7 @@
         step: inspect
       register: __clone_inspected
 
-    - name: Read the source's repository
+    - name: Read the source repository
       holdfast.persistence._pgbackrest_restore:
         step: preview
         sources: "{{ __clone_sources }}"
@@ -76,7 +76,7 @@
       changed_when: ansible_check_mode
       run_once: true
 
-- name: Take the cluster lock
+- name: Acquire the run lock
   ansible.builtin.import_playbook: _common/lock.yml
 
 - name: Install packages and certificates
@@ -134,7 +134,7 @@
   tasks:
     - name: Require every host to have succeeded
       ansible.builtin.fail:
-        msg: "The clone failed on {{ __clone_failed | join(', ') }}. Correct the error above, and run it again."
+        msg: "The clone failed on {{ __clone_failed | join(', ') }}. Fix the error above, then rerun the playbook."
       run_once: true
       when: __clone_failed | length > 0
       vars:
@@ -148,7 +148,7 @@
   any_errors_fatal: true
   module_defaults: *restore
   tasks:
-    - name: Finish the restore, and delete the data of the previous clone
+    - name: Finish the restore and delete the previous clone's data
       holdfast.persistence._pgbackrest_restore:
         step: [finish, cleanup]
         restore: "{{ __restore_state }}"

@@ -1,16 +1,16 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# The site that leads follows another one: `-e confirm_demote=<cluster_name>`, with `patroni_standby_cluster` in the inventory.
-# Nobody takes writes from then on, until promote_cluster.yml of the other site. With --check it only says what it would do.
-- name: Know what is asked for
+# Demotes the primary site to a standby cluster. Set patroni_standby_cluster in the inventory and pass `-e confirm_demote=<cluster_name>`. Neither site
+# accepts writes until you run promote_cluster.yml on the other site. Use --check for a dry run.
+- name: Validate playbook variables
   ansible.builtin.import_playbook: _common/contract.yml
   vars:
     __playbook: demote_cluster
 
-- name: Refuse while etcd takes no writes
+- name: Check that etcd accepts writes
   ansible.builtin.import_playbook: _common/check_etcd_alarms.yml
 
-- name: One run at a time
+- name: Acquire the run lock
   ansible.builtin.import_playbook: _common/lock.yml
 
 - name: Demote the cluster to a standby
@@ -22,22 +22,20 @@
   module_defaults:
     group/holdfast.persistence.patroni: "{{ cluster_plan.patroni.connection }}"
   tasks:
-    - name: Ask Patroni who leads
+    - name: Find the Patroni leader
       ansible.builtin.import_tasks: _common/tasks/find_leader.yml
 
-    - name: Refuse without a leader, without somebody to follow, and without a confirmation
+    - name: Require a reachable leader, an upstream server and confirmation
       ansible.builtin.assert:
         that:
           - __asked_patroni.result.leader | default('') in ansible_play_hosts
           - __asked_patroni.result.standby or cluster_plan.patroni.standby_cluster.host is defined
           - __asked_patroni.result.standby or ansible_check_mode or __options.confirm_demote == cluster_plan.name
         fail_msg: >-
-          Nothing was changed. The leader is '{{ __asked_patroni.result.leader | default('') }}';
-          the hosts that answer are {{ ansible_play_hosts | join(', ') }};
-          patroni_standby_cluster.host is '{{ cluster_plan.patroni.standby_cluster.host | default('') }}', confirm_demote '{{ __options.confirm_demote }}'.
-          This playbook ends all writes of the cluster '{{ cluster_plan.name }}'.
-          Declare in patroni_standby_cluster which server the cluster is to follow, then run
-          the playbook again with: -e confirm_demote={{ cluster_plan.name }}
+          Nothing was changed. This playbook stops all writes to the cluster '{{ cluster_plan.name }}' and requires a reachable leader (leader:
+          '{{ __asked_patroni.result.leader | default('') }}'; reachable hosts: {{ ansible_play_hosts | join(', ') }}). Set patroni_standby_cluster.host to
+          the upstream server (currently '{{ cluster_plan.patroni.standby_cluster.host | default('') }}'), then rerun the playbook with
+          -e confirm_demote={{ cluster_plan.name }} (confirm_demote is '{{ __options.confirm_demote }}').
         quiet: true
       run_once: true
 
@@ -50,7 +48,7 @@
       register: __role_change
       when: inventory_hostname == __asked_patroni.result.leader
 
-    - name: Wait until every member replicates
+    - name: Wait until every member is replicating
       holdfast.persistence.patroni_cluster_info:
         wait: 120
         expect:

@@ -1,17 +1,17 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# Takes the whole cluster down, data included: `-e confirm_destroy=<cluster_name>`.
-# Backups stay unless `-e destroy_repositories=true` (those on hosts and disks; object stores are never emptied).
-# Packages stay unless `-e destroy_packages=true`; secrets and the CA on the controller stay unless `-e destroy_secrets=true`.
-- name: Know what is asked for
+# Destroys the cluster and its data: `-e confirm_destroy=<cluster_name>`.
+# Backups, packages, and the secrets and CA on the controller are kept unless destroy_repositories, destroy_packages or destroy_secrets is true. Backups in
+# object stores are never deleted.
+- name: Validate playbook variables
   ansible.builtin.import_playbook: _common/contract.yml
   vars:
     __playbook: destroy
 
-- name: One run at a time
+- name: Acquire the run lock
   ansible.builtin.import_playbook: _common/lock.yml
 
-- name: Take the cluster down
+- name: Destroy the cluster
   hosts: "all{{ ['standalone', 'application', '__left_out'] | select('in', groups) | map('regex_replace', '^', ':!') | join }}"
   gather_facts: false
   strategy: ansible.builtin.linear
@@ -19,19 +19,19 @@
   roles:
     - role: holdfast.persistence.cluster
   pre_tasks:
-    - name: Refuse without a confirmation
+    - name: Require confirmation
       ansible.builtin.assert:
         that: __options.confirm_destroy == cluster_plan.name
         fail_msg: >-
           Nothing was changed. This playbook deletes all {{ 'Valkey ' if __options.destroy_scope == 'valkey' else '' }}data
-          of the cluster '{{ cluster_plan.name }}' on {{ ansible_play_hosts_all | join(', ') }}
+          in the cluster '{{ cluster_plan.name }}' on {{ ansible_play_hosts_all | join(', ') }}
           (confirm_destroy is '{{ __options.confirm_destroy }}').
-          To delete the data, run the playbook again with: -e confirm_destroy={{ cluster_plan.name }}
+          To delete the data, rerun the playbook with -e confirm_destroy={{ cluster_plan.name }}.
         quiet: true
       run_once: true
       any_errors_fatal: true
 
-    - name: Require all hosts to delete secrets or repositories
+    - name: Require all hosts to be up before deleting secrets or repositories
       ansible.builtin.assert:
         that: not (cluster_plan.hosts_down and (__options.destroy_secrets or __options.destroy_repositories))
         fail_msg: >-
@@ -47,15 +47,15 @@
           - cluster_plan.groups.valkey | length > 0
           - not (__options.destroy_secrets or __options.destroy_repositories or __options.destroy_packages)
         fail_msg: >-
-          Nothing was changed. destroy_scope=valkey requires hosts in the group valkey,
+          Nothing was changed. destroy_scope=valkey requires hosts in the valkey group
           and cannot be combined with destroy_secrets, destroy_repositories or destroy_packages.
         quiet: true
       run_once: true
       any_errors_fatal: true
       when: __options.destroy_scope == 'valkey'
 
-    # The check of the role's arguments makes secrets that are missing, so this is the moment to look.
-    - name: See whether there are secrets on the controller
+    # Check now, because role argument validation generates missing secrets.
+    - name: Check whether the secrets directory exists
       ansible.builtin.stat:
         path: "{{ cluster_plan.secrets_dir }}"
       register: __destroy_secrets
@@ -66,7 +66,7 @@
       when: __options.destroy_secrets
   tasks:
     # The two modes have different instances, so some would be left running.
-    - name: Require the installed Valkey mode
+    - name: Check that valkey_mode matches the installation
       ansible.builtin.assert:
         that: __other_mode not in cluster_probe.valkey_dirs | map(attribute='owner')
         fail_msg: Nothing was changed. Valkey is installed in {{ __other_mode }} mode. Add -e valkey_mode={{ __other_mode }}.

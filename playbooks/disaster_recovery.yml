@@ -25,7 +25,7 @@
       run_once: true
       when: __recovery.problems | length > 0
 
-    - name: Restore the passphrases of the backups
+    - name: Restore the backup passphrases
       holdfast.persistence._recovery_kit:
         action: restore
         path: "{{ __options.recovery_kit }}"
@@ -70,7 +70,7 @@
         msg: "{{ __recovery_previewed.summary }}"
       when: __recovery_previewed.summary is defined
 
-- name: Take the cluster lock
+- name: Acquire the run lock
   ansible.builtin.import_playbook: _common/lock.yml
 
 - name: Install packages and certificates
@@ -95,7 +95,7 @@
   vars: *decision
   tasks:
     # A job could back up the empty Valkey cluster, or expire a backup that is needed.
-    - name: Install the backup program and stop the schedule
+    - name: Install holdfast-backup with scheduled jobs paused
       ansible.builtin.import_role:
         name: holdfast.persistence.backup
         rolespec_validate: false
@@ -103,7 +103,7 @@
         __backup_paused: true
       when: __recovery.steps | length > 0
 
-    - name: Fetch the last Valkey backup
+    - name: Fetch the latest Valkey backup
       holdfast.persistence._backup_command:
         arguments: [fetch-valkey]
       register: __recovery_fetched
@@ -129,7 +129,7 @@
 - name: Verify that the new timeline is archived
   ansible.builtin.import_playbook: _site/archiving.yml
 
-- name: Apply the settings of databases and users
+- name: Apply database and user settings
   ansible.builtin.import_playbook: _site/balancer.yml
 
 - name: Deploy Valkey
@@ -182,7 +182,7 @@
   tasks:
     - name: Require every host to have succeeded
       ansible.builtin.fail:
-        msg: "The recovery failed on {{ __recovery.hosts | difference(ansible_play_hosts) | join(', ') }}. Correct the error above, and run it again."
+        msg: "The recovery failed on {{ __recovery.hosts | difference(ansible_play_hosts) | join(', ') }}. Fix the error above, then rerun the playbook."
       run_once: true
       when: __recovery.hosts | difference(ansible_play_hosts) | length > 0
 
@@ -204,6 +204,6 @@
       run_once: true
       when: not ansible_check_mode
 
-    - name: Delete the record of the recovery
+    - name: Delete the recovery state file
       holdfast.persistence._service:
         absent_paths: [/etc/holdfast/recovery.json]

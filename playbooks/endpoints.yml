@@ -1,12 +1,12 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# How each application connects, in a folder on this machine: settings for its drivers, and its certificate. Nothing changes on any host.
-- name: Know what is asked for
+# Writes each application's driver settings and client certificate to a directory on the controller. The hosts are not modified.
+- name: Validate playbook variables
   ansible.builtin.import_playbook: _common/contract.yml
   vars:
     __playbook: endpoints
 
-- name: Write how applications connect
+- name: Generate application connection settings
   hosts: "postgresql:valkey{{ ':!__left_out' if '__left_out' in groups else '' }}"
   gather_facts: false
   strategy: ansible.builtin.linear
@@ -17,7 +17,7 @@
       vars:
         __find_among: "{{ (groups['postgresql'] | default([]) + groups['valkey'] | default([])) | unique | reject('in', cluster_plan.hosts_down) }}"
 
-    - name: Log in as the applications do, and write how
+    - name: Test the application logins and write the settings
       holdfast.persistence._endpoints:
         names: "{{ __options.endpoints_applications }}"
         dest: "{{ __options.endpoints_dir }}"
@@ -28,7 +28,7 @@
       register: __endpoints
       run_once: true
 
-    - name: Show where the settings are
+    - name: Show the output directories
       ansible.builtin.debug:
         msg: "{{ __endpoints.folders }}"
       run_once: true

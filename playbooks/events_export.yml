@@ -1,13 +1,10 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# Exports a Marten event store, or the events of a range of time, into an archive beside the other backups.
-# `-e events_export_database=orderdb -e events_export_schema=events -e events_export_archive=NAME`; `-e events_export_since=TIME`,
-# `-e events_export_until=TIME`, `-e '{"events_export_tenants": [a]}'`, `-e '{"events_export_types": [order_placed]}'`,
-# `-e events_export_archived=` include, exclude or only, `-e events_export_format=` archive or jsonl, `-e events_export_documents=false`,
-# `-e '{"events_export_carry": [mt_other]}'`, `-e events_export_parallel=2`, `-e events_export_rate=` bytes a second,
-# `-e events_export_source=` replica or primary. An archive of that name is left as it is. With --check it only says what it would write.
-# `-e '{"events_export_recipients": [age1...]}'` encrypts the archive.
-- name: Know what is asked for
+# Exports a Marten event store, or a time range of its events, to an archive stored with the other backups. An existing archive with the same name is left
+# unchanged.
+# Example: `-e events_export_database=orderdb -e events_export_schema=events -e events_export_archive=NAME`. Use --check for a dry run.
+# Add `-e '{"events_export_recipients": [age1...]}'` to encrypt the archive. See specs/events_export.yml for all options.
+- name: Validate playbook variables
   ansible.builtin.import_playbook: _common/contract.yml
   vars:
     __playbook: events_export
@@ -18,19 +15,19 @@
   strategy: ansible.builtin.linear
   become: true
   tasks:
-    - name: Refuse without the database of the event store
+    - name: Require the event store database name
       ansible.builtin.assert:
         that: __options.events_export_database | length > 0
-        fail_msg: "events_export_database is missing: name the database of the event store. Nothing was written."
+        fail_msg: events_export_database is missing. Set it to the event store database. Nothing was written.
         quiet: true
 
-    - name: Refuse without the archive
+    - name: Require an archive name
       ansible.builtin.assert:
         that: __options.events_export_archive | length > 0
-        fail_msg: "events_export_archive is missing: name the archive. Nothing was written."
+        fail_msg: events_export_archive is missing. Set it to the archive name. Nothing was written.
         quiet: true
 
-    - name: Prepare for an encrypted archive
+    - name: Set up archive encryption
       ansible.builtin.include_tasks: _common/tasks/prepare_encryption.yml
       when: __options.events_export_recipients | length > 0
 
@@ -56,6 +53,6 @@
           source: "{{ __options.events_export_source }}"
       register: __program_result
 
-    - name: Show what was written
+    - name: Report the result
       ansible.builtin.debug:
         msg: "{{ __program_result.output }}"

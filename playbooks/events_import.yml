@@ -1,40 +1,38 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# Imports an archive of events into a store whose tables the application has made.
-# `-e events_import_archive=NAME -e events_import_database=DB -e events_import_schema=S`; `-e events_import_mode=` preserve or append,
-# `-e events_import_on_conflict=` refuse or skip, `-e events_import_rebuild_keys=true` (an empty store, faster),
-# `-e events_import_documents=false`, `-e '{"events_import_accept_locks": [1]}'`. With --check it only says what would happen.
-# `-e events_import_identity=FILE` opens an encrypted archive.
-- name: Know what is asked for
+# Imports an event archive into a store whose tables were created by the application.
+# Example: `-e events_import_archive=NAME -e events_import_database=DB -e events_import_schema=S`. Use --check for a dry run.
+# Add `-e events_import_identity=FILE` for an encrypted archive. See specs/events_import.yml for all options.
+- name: Validate playbook variables
   ansible.builtin.import_playbook: _common/contract.yml
   vars:
     __playbook: events_import
 
-- name: Refuse before PostgreSQL is opened
+- name: Validate the import options
   hosts: backup[0]
   gather_facts: false
   strategy: ansible.builtin.linear
   become: true
   tasks:
-    - name: Refuse without the archive
+    - name: Require an archive name
       ansible.builtin.assert:
         that: __options.events_import_archive | length > 0
-        fail_msg: "events_import_archive is missing: name the archive. Nothing was written."
+        fail_msg: events_import_archive is missing. Set it to the archive name. Nothing was written.
         quiet: true
 
-    - name: Refuse without the database of the event store
+    - name: Require the event store database name
       ansible.builtin.assert:
         that: __options.events_import_database | length > 0
-        fail_msg: "events_import_database is missing: name the database of the event store. Nothing was written."
+        fail_msg: events_import_database is missing. Set it to the event store database. Nothing was written.
         quiet: true
 
-    - name: Prepare for an encrypted archive
+    - name: Set up archive encryption
       ansible.builtin.include_tasks: _common/tasks/prepare_encryption.yml
       vars:
         __encryption_identity: events_import_identity
       when: __options.events_import_identity | length > 0
 
-- name: Open PostgreSQL to the backup host
+- name: Create the temporary restore user
   ansible.builtin.import_playbook: _common/restorer.yml
   vars:
     __restorer: present
@@ -62,10 +60,10 @@
           documents: "{{ __options.events_import_documents }}"
           accept_locks: "{{ __options.events_import_accept_locks }}"
 
-- name: Close PostgreSQL to the backup host
+- name: Drop the temporary restore user
   ansible.builtin.import_playbook: _common/restorer.yml
   vars:
     __restorer: absent
 
-- name: Fail if the backup program failed
+- name: Check the holdfast-backup result
   ansible.builtin.import_playbook: _common/backup_result.yml

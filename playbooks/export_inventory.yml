@@ -1,32 +1,30 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# The inventory that would keep a running cluster, whoever made it: `-i db1,db2,db3, -e export_inventory_dir=orders`. Hosts are only read.
-- name: Know what is asked for
+# Generates an inventory from a running cluster, however it was deployed: `-i db1,db2,db3, -e export_inventory_dir=orders`. The hosts are not modified.
+- name: Validate playbook variables
   ansible.builtin.import_playbook: _common/contract.yml
   vars:
     __playbook: export_inventory
 
-- name: Read the cluster
+- name: Inspect the cluster
   hosts: all
   gather_facts: false
   strategy: ansible.builtin.linear
   become: true
   any_errors_fatal: true
   tasks:
-    - name: Refuse to write nowhere
+    - name: Require an output directory
       ansible.builtin.assert:
         that: __options.export_inventory_dir | length > 0
-        fail_msg: >-
-          export_inventory_dir is not given, so there is no place for the inventory. Give a folder that is empty or not there yet:
-          -e export_inventory_dir=FOLDER
+        fail_msg: export_inventory_dir is not set. Specify a new or empty directory with -e export_inventory_dir=DIRECTORY. Nothing was written.
         quiet: true
       run_once: true
 
-    - name: Look at the host
+    - name: Gather host facts
       holdfast.persistence._host_probe:
       register: __export_probe
 
-    - name: Look at what runs there
+    - name: Inspect the running services
       holdfast.persistence._cluster_facts:
         services: "{{ __options.export_inventory_services or omit }}"
         patroni_config: "{{ __options.export_inventory_patroni_config or omit }}"
@@ -47,9 +45,9 @@
       run_once: true
       register: __export
 
-    - name: Show what has to be decided
+    - name: Show the items that need review
       ansible.builtin.debug:
         msg: >-
-          {{ ['The inventory is ' ~ __export.folder ~ ', its README.md says what it does not keep.']
+          {{ ['Wrote the inventory to ' ~ __export.folder ~ '. Its README.md lists the settings that were not exported.']
              + __export.notes | selectattr('kind', 'in', ['secret', 'decide']) | map(attribute='text') }}
       run_once: true

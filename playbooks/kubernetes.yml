@@ -1,12 +1,12 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# Manifests of the tier for Kubernetes, written on this machine. No host is contacted, nor is Kubernetes.
-- name: Know what is asked for
+# Generates Kubernetes manifests for the cluster on the controller, without contacting the hosts or Kubernetes.
+- name: Validate playbook variables
   ansible.builtin.import_playbook: _common/contract.yml
   vars:
     __playbook: kubernetes
 
-- name: Write the tier as manifests
+- name: Generate Kubernetes manifests
   hosts: "all{{ ['standalone', 'application', '__left_out'] | select('in', groups) | map('regex_replace', '^', ':!') | join }}"
   gather_facts: false
   strategy: ansible.builtin.linear
@@ -43,7 +43,7 @@
       run_once: true
       register: __kubernetes
 
-    - name: Show how the manifests are applied
+    - name: Show the command to apply the manifests
       ansible.builtin.debug:
         msg: "kubectl apply --server-side --filename {{ __kubernetes.folder }}"
       run_once: true

@@ -1,10 +1,10 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
 # Validates the inventory and the hosts, and changes nothing.
-- name: Know what is asked for
+- name: Validate playbook variables
   ansible.builtin.import_playbook: _common/contract.yml
   vars:
     __playbook: preflight
 
-- name: Refuse what cannot work, before anything changes
+- name: Run preflight checks
   ansible.builtin.import_playbook: _common/preflight.yml

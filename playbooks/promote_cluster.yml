@@ -1,16 +1,16 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# A standby cluster becomes the site that leads: `-e confirm_promote=<cluster_name>`. With --check it only says what it would do.
-# Take `patroni_standby_cluster` out of the inventory afterwards. Nothing is done where this site leads already.
-- name: Know what is asked for
+# Promotes a standby cluster: `-e confirm_promote=<cluster_name>`. Use --check for a dry run.
+# Remove patroni_standby_cluster from the inventory afterward. Does nothing if this site is already the primary.
+- name: Validate playbook variables
   ansible.builtin.import_playbook: _common/contract.yml
   vars:
     __playbook: promote_cluster
 
-- name: Refuse while etcd takes no writes
+- name: Check that etcd accepts writes
   ansible.builtin.import_playbook: _common/check_etcd_alarms.yml
 
-- name: One run at a time
+- name: Acquire the run lock
   ansible.builtin.import_playbook: _common/lock.yml
 
 - name: Promote the standby cluster
@@ -22,19 +22,19 @@
   module_defaults:
     group/holdfast.persistence.patroni: "{{ cluster_plan.patroni.connection }}"
   tasks:
-    - name: Ask Patroni who leads
+    - name: Find the Patroni leader
       ansible.builtin.import_tasks: _common/tasks/find_leader.yml
 
-    - name: Refuse without a leader that can be reached, and without a confirmation
+    - name: Require a reachable leader and confirmation
       ansible.builtin.assert:
         that:
           - __asked_patroni.result.leader | default('') in ansible_play_hosts
           - not __asked_patroni.result.standby or ansible_check_mode or __options.confirm_promote == cluster_plan.name
         fail_msg: >-
-          Nothing was changed. The leader is '{{ __asked_patroni.result.leader | default('') }}';
-          the hosts that answer are {{ ansible_play_hosts | join(', ') }};
-          confirm_promote is '{{ __options.confirm_promote }}'. This playbook makes the standby cluster take writes. Make sure that the site that
-          led is off or demoted (demote_cluster.yml), then run this playbook again with: -e confirm_promote={{ cluster_plan.name }}
+          Nothing was changed. This playbook enables writes on the standby cluster and requires a reachable leader (leader:
+          '{{ __asked_patroni.result.leader | default('') }}'; reachable hosts: {{ ansible_play_hosts | join(', ') }}). Make sure that the former primary
+          site is shut down or demoted (demote_cluster.yml), then rerun the playbook with -e confirm_promote={{ cluster_plan.name }} (confirm_promote is
+          '{{ __options.confirm_promote }}').
         quiet: true
       run_once: true
 

@@ -1,6 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# Rolling reboot of the hosts that need one, or of all with `-e reboot_force=true`. Run it again after an interruption.
+# Performs a rolling reboot of the hosts that need one, or of all hosts with `-e reboot_force=true`. Rerun the playbook to resume after an interruption.
 - name: Validate playbook variables
   ansible.builtin.import_playbook: _common/contract.yml
   vars:
@@ -30,7 +30,7 @@
       register: __reboot_cluster
       when: inventory_hostname in cluster_plan.groups.postgresql[:1]
 
-    - name: Decide the order
+    - name: Determine the reboot order
       ansible.builtin.set_fact:
         __reboot: "{{ lookup('holdfast.persistence._decide', 'reboot') }}"
 
@@ -39,11 +39,11 @@
         msg: "{{ __reboot.announcement }}"
       run_once: true
 
-    - name: Read the state of the services
+    - name: Query the service states
       ansible.builtin.command:
         argv: "{{ ['systemctl', 'show', '--property=ActiveState', '--value'] + __reboot.services }}"
       register: __reboot_result
-      # `show` only reads.
+      # `show` is read-only.
       changed_when: false
       check_mode: false
 

@@ -1,6 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# Writes the encrypted file with which disaster_recovery.yml can read the backups; see docs/disaster_recovery.md.
+# Writes the encrypted file that disaster_recovery.yml needs to read the backups; see docs/disaster_recovery.md.
 - name: Validate playbook variables
   ansible.builtin.import_playbook: _common/contract.yml
   vars:
@@ -12,7 +12,7 @@
   strategy: ansible.builtin.linear
   become: true
   tasks:
-    - name: Write the recovery kit, which must be stored outside this site
+    - name: Write the recovery kit for off-site storage
       holdfast.persistence._recovery_kit:
         action: write
         path: "{{ __options.recovery_kit }}"

@@ -1,15 +1,15 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# Takes one host out of the cluster: `-e remove_node_host=NAME`. Where the host is lost, `-e remove_node_dead=true` too. `--tags etcd`,
-# `patroni`, `balancer` or `valkey` takes it out of one tier only. Afterwards take it out of the inventory (or of that group).
-- name: Know what is asked for
+# Removes a host from the cluster: `-e remove_node_host=NAME`. Add `-e remove_node_dead=true` if the host has failed permanently. Use --tags with etcd,
+# patroni, balancer or valkey to remove a single component. Afterward, remove the host from the inventory or from that group.
+- name: Validate playbook variables
   ansible.builtin.import_playbook: _common/contract.yml
   vars:
     __playbook: remove_node
     # The inventory that would remain is validated before any host is contacted.
     __identify: false
 
-- name: Refuse an inventory that could not be, before anything changes
+- name: Validate the remaining inventory
   ansible.builtin.import_playbook: _remove_node/inventory.yml
 
 - name: Identify the hosts
@@ -17,27 +17,27 @@
   vars:
     __playbook: remove_node
 
-- name: Refuse while etcd takes no writes
+- name: Check that etcd accepts writes
   ansible.builtin.import_playbook: _common/check_etcd_alarms.yml
   tags: [patroni]
 
-- name: One run at a time
+- name: Acquire the run lock
   ansible.builtin.import_playbook: _common/lock.yml
 
-- name: Refuse what would break a tier, before anything changes
+- name: Check that the host can be removed safely
   ansible.builtin.import_playbook: _remove_node/check.yml
 
-- name: Valkey
+- name: Remove Valkey
   ansible.builtin.import_playbook: _remove_node/valkey.yml
 
-- name: PostgreSQL under Patroni
+- name: Remove Patroni and PostgreSQL
   ansible.builtin.import_playbook: _remove_node/postgresql.yml
 
-- name: The consensus store
+- name: Remove etcd
   ansible.builtin.import_playbook: _remove_node/etcd.yml
 
-- name: Routing, pools and the virtual address
+- name: Remove the balancer services
   ansible.builtin.import_playbook: _remove_node/balancer.yml
 
-- name: The others' configuration follows
+- name: Reconfigure the remaining hosts
   ansible.builtin.import_playbook: _remove_node/reconfigure.yml

@@ -1,35 +1,35 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# Carries the cluster to new addresses: hosts whose cluster_address in the inventory is another one than the cluster knows, one or all.
-# The hosts have their new addresses already. Safe to interrupt: only the end notes the new addresses, and the next run does what is left.
-- name: Know what is asked for
+# Reconfigures the cluster after cluster_address has changed for one or more hosts. The hosts must already have their new addresses. Safe to interrupt,
+# because the new addresses are recorded last and a rerun completes the remaining steps.
+- name: Validate playbook variables
   ansible.builtin.import_playbook: _common/contract.yml
   vars:
     __playbook: renumber
 
-- name: Refuse what cannot work, before anything changes
+- name: Run preflight checks
   ansible.builtin.import_playbook: _common/preflight.yml
   vars:
     __mended_rules: [address_moved]
 
-- name: Refuse addresses that can't be told apart, and show which hosts move
+- name: Validate and show the address changes
   ansible.builtin.import_playbook: _renumber/check.yml
 
-- name: Refuse beside an alarm of etcd
+- name: Check that etcd accepts writes
   ansible.builtin.import_playbook: _common/check_etcd_alarms.yml
 
-- name: One run at a time
+- name: Acquire the run lock
   ansible.builtin.import_playbook: _common/lock.yml
 
-- name: Remember where the moving hosts were
+- name: Record the previous addresses
   hosts: "all{{ ['standalone', 'application', '__left_out'] | select('in', groups) | map('regex_replace', '^', ':!') | join }}"
   gather_facts: false
   strategy: ansible.builtin.linear
   become: true
   any_errors_fatal: true
   tasks:
-    # etcd's own settings say so as well, until they are written anew.
-    - name: Note the former address
+    # The etcd configuration also contains this address, but only until it is regenerated.
+    - name: Record the previous address
       holdfast.persistence._service:
         files:
           - path: /etc/holdfast/address
@@ -44,10 +44,10 @@
 - name: Add the new addresses to the firewall and the certificates
   ansible.builtin.import_playbook: _site/host.yml
 
-- name: Carry etcd, Patroni and Valkey
+- name: Move etcd, Patroni and Valkey to the new addresses
   ansible.builtin.import_playbook: _renumber/members.yml
 
-- name: Everything else, and the proof
+- name: Reconfigure the remaining services and verify the cluster
   ansible.builtin.import_playbook: site.yml
   vars:
     __mended_rules: [address_moved]

@@ -1,23 +1,23 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# Rebuilds a lost host on a fresh machine of the same name and address: `-e replace_node_host=NAME`. The cluster forgets
-# the lost instances, then site.yml builds them anew from the others' data.
-- name: Know what is asked for
+# Rebuilds a failed host on a new machine with the same name and address: `-e replace_node_host=NAME`. The failed instances are removed from the cluster,
+# and site.yml then recreates them from the surviving members.
+- name: Validate playbook variables
   ansible.builtin.import_playbook: _common/contract.yml
   vars:
     __playbook: replace_node
 
-- name: Refuse what is not lost, before anything changes
+- name: Check that the host can be replaced
   ansible.builtin.import_playbook: _replace_node/check.yml
 
-- name: Refuse an inventory that could not be built again, before anything changes
+- name: Run preflight checks
   ansible.builtin.import_playbook: _common/preflight.yml
 
-- name: One run at a time
+- name: Acquire the run lock
   ansible.builtin.import_playbook: _common/lock.yml
 
-- name: Valkey forgets the lost instances
+- name: Remove the failed Valkey nodes
   ansible.builtin.import_playbook: _replace_node/valkey.yml
 
-- name: Build the fresh host
+- name: Deploy the replacement host
   ansible.builtin.import_playbook: site.yml

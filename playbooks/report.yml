@@ -1,13 +1,13 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# The whole cluster on one page, a file on the controller: who leads, where everything is, what is wrong and what to do about it.
-# `-e report_file=report.html`. It changes nothing on the hosts, and fails for nothing that it finds: that is check.yml's work.
-- name: Know what is asked for
+# Writes a single-page report with the cluster topology, findings and remedies to the controller: `-e report_file=report.html`. The hosts are not modified.
+# Unlike check.yml, this playbook does not fail on findings.
+- name: Validate playbook variables
   ansible.builtin.import_playbook: _common/contract.yml
   vars:
     __playbook: report
 
-- name: Know where the page goes
+- name: Validate the report path
   hosts: all
   gather_facts: false
   strategy: ansible.builtin.linear
@@ -21,7 +21,7 @@
         quiet: true
       run_once: true
 
-- name: Write the page
+- name: Generate the report
   ansible.builtin.import_playbook: _common/status.yml
   vars:
     __playbook: report

@@ -1,28 +1,27 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# Restores the newest backup of each engine on the backup host, where nobody uses it, looks whether it is good, writes the verdict and
-# takes it down. `-e restore_drill_engines=postgresql,valkey` narrows it. Fails where a backup is not proved. A timer does the same
-# (`backup_jobs`, kind drill).
-- name: Know what is asked for
+# Restores each engine's latest backup to an isolated instance on the backup host, verifies it, records the result and cleans up. Fails if a backup cannot
+# be verified. Use `-e restore_drill_engines=postgresql,valkey` to select engines. A `drill` job in backup_jobs runs the same test on a schedule.
+- name: Validate playbook variables
   ansible.builtin.import_playbook: _common/contract.yml
   vars:
     __playbook: restore_drill
 
-- name: Rehearse a restore
+- name: Run a restore drill
   hosts: backup[0]
   gather_facts: false
   strategy: ansible.builtin.linear
   become: true
   tasks:
-    - name: Show what would be done
+    - name: Show the plan
       ansible.builtin.debug:
         msg: "Would restore the newest backups of {{ __options.restore_drill_engines | join(', ') or 'every engine' }} on {{ inventory_hostname }}."
       when: ansible_check_mode
 
-    - name: Drill, and say what is proved
+    - name: Run the drill and report the results
       when: not ansible_check_mode
       block:
-        - name: Restore and examine the newest backups
+        - name: Restore and verify the latest backups
           holdfast.persistence._backup_command:
             arguments:
               - run
@@ -32,12 +31,12 @@
               - probes: "{{ cluster_plan.backup.drill_probes }}"
                 engines: "{{ __options.restore_drill_engines or omit }}"
       always:
-        - name: Read the verdicts
+        - name: Read the drill results
           holdfast.persistence._backup_command:
             arguments: [catalogue]
           register: __program_result
           changed_when: false
 
-        - name: Show what is proven
+        - name: Show the drill results
           ansible.builtin.debug:
             msg: "{{ __program_result.output.summary }}"

@@ -1,23 +1,22 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# Restores one database, single tables, or the roles, from a dump or from a physical backup, while the cluster serves.
-# `-e restore_database=orders`, `-e restore_into=orders_yesterday`, `-e restore_tables=[public.items]`, `-e restore_label=…`,
-# `-e restore_kind=` full, schema, data or globals, `-e restore_replace=true`, `-e restore_source=physical` with
-# `-e restore_type=time -e restore_target=…`. With --check it only says what it would do.
-- name: Know what is asked for
+# Restores a database, individual tables or the roles from a dump or physical backup while the cluster stays online.
+# Example: `-e restore_database=orders -e restore_into=orders_yesterday`. Use --check for a dry run.
+# For PITR, add `-e restore_source=physical -e restore_type=time -e restore_target=TIME`. See specs/restore_logical.yml for all options.
+- name: Validate playbook variables
   ansible.builtin.import_playbook: _common/contract.yml
   vars:
     __playbook: restore_logical
 
-- name: One run at a time
+- name: Acquire the run lock
   ansible.builtin.import_playbook: _common/lock.yml
 
-- name: Open PostgreSQL to the backup host
+- name: Create the temporary restore user
   ansible.builtin.import_playbook: _common/restorer.yml
   vars:
     __restorer: present
 
-- name: Restore
+- name: Run the logical restore
   hosts: backup[0]
   gather_facts: false
   strategy: ansible.builtin.linear
@@ -39,15 +38,15 @@
       parallel: "{{ __options.restore_parallel }}"
       timeout: "{{ __options.restore_timeout }}"
   tasks:
-    - name: Restore
+    - name: Run the logical restore
       ansible.builtin.import_tasks: _common/tasks/run_backup_program.yml
       vars:
         __program_command: restore
 
-- name: Close PostgreSQL to the backup host
+- name: Drop the temporary restore user
   ansible.builtin.import_playbook: _common/restorer.yml
   vars:
     __restorer: absent
 
-- name: Fail if the backup program failed
+- name: Check the holdfast-backup result
   ansible.builtin.import_playbook: _common/backup_result.yml

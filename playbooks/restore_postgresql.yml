@@ -6,7 +6,7 @@
   vars:
     __playbook: restore_postgresql
 
-- name: Take the cluster lock
+- name: Acquire the run lock
   ansible.builtin.import_playbook: _common/lock.yml
 
 - name: Restore PostgreSQL
@@ -37,14 +37,14 @@
         step: finish
       when: "'finish' in __restore_steps"
 
-    - name: Delete the data that restores have kept
+    - name: Delete the data retained by earlier restores
       holdfast.persistence._pgbackrest_restore:
         step: cleanup
       when: "'cleanup' in __restore_steps"
 
-    - name: Warn that hosts that are down still have the old data
+    - name: Warn about stale data on offline hosts
       ansible.builtin.debug:
-        msg: "{{ item }} still has the old data. Run site.yml as soon as the host is back, to clone the member again."
+        msg: "{{ item }} still has the old data. Run site.yml to reclone the member as soon as the host is back online."
       loop: "{{ cluster_plan.down.postgresql }}"
       run_once: true
       when: __options.restore_action == 'restore'

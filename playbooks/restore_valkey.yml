@@ -1,15 +1,14 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# Restores the Valkey cluster from a backup of the backup host, into as many shards as it has:
-# `-e confirm_restore=<cluster_name>`; with --check it only says what it would do. `-e restore_label=…` names a backup, by default the
-# newest good one; `-e restore_existing=` refuse, replace or flush says what becomes of keys that are there. Run it again after an
-# interruption. `-e restore_action=back` undoes it.
-- name: Know what is asked for
+# Restores Valkey from the backup host, regardless of the current shard count: `-e confirm_restore=<cluster_name>`. restore_label selects the backup
+# (default: the latest valid one), and restore_existing (refuse, replace or flush) controls how existing keys are handled.
+# Use --check for a dry run and `-e restore_action=back` to roll back. Rerun the playbook to resume after an interruption.
+- name: Validate playbook variables
   ansible.builtin.import_playbook: _common/contract.yml
   vars:
     __playbook: restore_valkey
 
-- name: One run at a time
+- name: Acquire the run lock
   ansible.builtin.import_playbook: _common/lock.yml
 
 - name: Restore Valkey
@@ -22,7 +21,7 @@
     group/holdfast.persistence.valkey: "{{ lookup('holdfast.persistence._reveal', cluster_plan.valkey.connection)
       | combine({'client_cert': cluster_plan.tls_dir ~ '/backup.pem'}) }}"
   pre_tasks:
-    - name: Refuse without a confirmation, and what is not known
+    - name: Require confirmation and validate the restore options
       ansible.builtin.assert:
         that:
           - __options.confirm_restore == cluster_plan.name or ansible_check_mode
@@ -30,13 +29,13 @@
           - __options.restore_existing in ['refuse', 'replace', 'flush']
           - cluster_plan.valkey.nodes | length > 0
         fail_msg: >-
-          Nothing was changed. This playbook writes into the Valkey cluster of '{{ cluster_plan.name }}' (confirm_restore is
-          '{{ __options.confirm_restore }}'; restore_action '{{ __options.restore_action }}', allowed are restore and back;
-          restore_existing '{{ __options.restore_existing }}', allowed are refuse, replace and flush; hosts of the group valkey
-          are {{ groups['valkey'] | default([]) | join(', ') }}). To do that, run the playbook again with: -e confirm_restore={{ cluster_plan.name }}
+          Nothing was changed. This playbook writes to the Valkey cluster '{{ cluster_plan.name }}' (hosts:
+          {{ groups['valkey'] | default([]) | join(', ') }}). restore_action must be restore or back (got '{{ __options.restore_action }}'), and
+          restore_existing must be refuse, replace or flush (got '{{ __options.restore_existing }}'). To continue, rerun the playbook with
+          -e confirm_restore={{ cluster_plan.name }} (confirm_restore is '{{ __options.confirm_restore }}').
         quiet: true
   tasks:
-    - name: Restore, continue, or go back
+    - name: Run, resume or roll back the restore
       holdfast.persistence.valkey_restore:
         nodes: "{{ cluster_plan.valkey.endpoints }}"
         cluster: "{{ cluster_plan.name }}"
@@ -47,15 +46,15 @@
         compare: "{{ __options.restore_compare }}"
       register: __restore
 
-    - name: Show what was restored
+    - name: Report the result
       ansible.builtin.debug:
         msg: >-
           {{ 'Would restore' if ansible_check_mode else 'Restored' }} {{ __restore.label or 'nothing (the cluster was empty before, and is empty again)' }}:
           {{ __restore.key_count }} of {{ __restore.keys_total }} keys in {{ __restore.seconds }} s ({{ __restore.keys_per_second }} keys/s),
           {{ __restore.compared }} compared.
-          {{ 'The data from before is kept as the backup ' ~ __restore.before ~ '.' if __restore.before else '' }}
+          {{ 'The previous data is saved as backup ' ~ __restore.before ~ '.' if __restore.before else '' }}
 
-    - name: Wait until the replicas hold the restored keys
+    - name: Wait for the replicas to catch up
       holdfast.persistence.valkey_replication_check:
         nodes: "{{ cluster_plan.valkey.nodes }}"
         replicas: "{{ cluster_plan.valkey.replicas }}"

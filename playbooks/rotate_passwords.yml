@@ -1,30 +1,30 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# New passwords in place of the generated ones, without a dropped connection: both are valid until
-# `-e rotate_passwords_finish=true`, to be run when all applications have the new ones. Safe to interrupt; run it again.
-- name: Know what is asked for
+# Rotates the generated passwords without dropping connections. Old and new passwords are both valid until you run with `-e rotate_passwords_finish=true`,
+# once all applications are updated. Rerun the playbook to resume after an interruption.
+- name: Validate playbook variables
   ansible.builtin.import_playbook: _common/contract.yml
   vars:
     __playbook: rotate_passwords
 
-- name: One run at a time
+- name: Acquire the run lock
   ansible.builtin.import_playbook: _common/lock.yml
 
-- name: Only prepare the rotation while a host is down
+- name: Prepare new passwords while a host is down
   ansible.builtin.import_playbook: _rotate_passwords/prepare.yml
 
-- name: PostgreSQL, PgBouncer and etcd
+- name: Rotate the PostgreSQL, PgBouncer and etcd passwords
   ansible.builtin.import_playbook: _rotate_passwords/postgresql.yml
   when: groups['__left_out'] is not defined
 
-- name: Valkey
+- name: Rotate the Valkey passwords
   ansible.builtin.import_playbook: _rotate_passwords/valkey.yml
   when: groups['__left_out'] is not defined
 
-- name: Metrics are read with the new passwords
+- name: Update the monitoring credentials
   ansible.builtin.import_playbook: _site/monitoring.yml
-  # Whichever engine's passwords change: metrics would be refused once the old ones end.
+  # Runs for either engine, because metrics collection would fail once the old passwords are revoked.
   tags: [postgresql, valkey]
 
-- name: Secrets that hosts keep for a lost controller
+- name: Update the recovery copies of the secrets on the hosts
   ansible.builtin.import_playbook: _site/record_state.yml

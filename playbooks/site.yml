@@ -1,55 +1,55 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
 # Deploys the cluster on bare hosts, or converges it to the inventory. A second run changes nothing.
-- name: Know what is asked for
+- name: Validate playbook variables
   ansible.builtin.import_playbook: _common/contract.yml
   vars:
     __playbook: site
 
-- name: Refuse what cannot work, before anything changes
+- name: Run preflight checks
   ansible.builtin.import_playbook: _common/preflight.yml
 
-- name: One run at a time
+- name: Acquire the run lock
   ansible.builtin.import_playbook: _common/lock.yml
 
 - name: Resolve the inventory
   ansible.builtin.import_playbook: _common/resolve.yml
 
-- name: Packages, kernel, time and certificates
+- name: Prepare the hosts
   ansible.builtin.import_playbook: _site/host.yml
 
-- name: The consensus store
+- name: Deploy etcd
   ansible.builtin.import_playbook: _site/etcd.yml
 
-- name: Where backups and WAL go
+- name: Configure pgBackRest
   ansible.builtin.import_playbook: _site/backup_host.yml
 
 - name: Protect backups and unfinished restores
   ansible.builtin.import_playbook: _site/guard.yml
 
-- name: PostgreSQL under Patroni
+- name: Deploy Patroni and PostgreSQL
   ansible.builtin.import_playbook: _site/patroni.yml
 
-- name: WAL archived and proved to arrive
+- name: Create the stanza and verify archiving
   ansible.builtin.import_playbook: _site/archiving.yml
 
-- name: Routing, pools and the virtual address
+- name: Deploy the balancers
   ansible.builtin.import_playbook: _site/balancer.yml
 
-- name: The Valkey cluster
+- name: Deploy Valkey
   ansible.builtin.import_playbook: _site/valkey.yml
 
-- name: Applications that are gone
+- name: Retire removed applications
   ansible.builtin.import_playbook: _site/retire.yml
 
-- name: Backup jobs
+- name: Schedule the backup jobs
   ansible.builtin.import_playbook: _site/schedule.yml
 
-- name: Certificates and passwords that only an upgraded cluster can demand
+- name: Enforce certificate and password authentication
   ansible.builtin.import_playbook: _site/require_certificates.yml
 
-- name: Metrics and alerts
+- name: Deploy monitoring
   ansible.builtin.import_playbook: _site/monitoring.yml
 
-- name: Secrets and addresses in use
+- name: Record the secrets and addresses in use
   ansible.builtin.import_playbook: _site/record_state.yml

@@ -1,12 +1,12 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# One screen: who leads, who follows and how far behind, where connections go. `-e status_format=json` for programs.
-- name: Know what is asked for
+# Shows member roles, replication lag and connection routing. Use `-e status_format=json` for machine-readable output.
+- name: Validate playbook variables
   ansible.builtin.import_playbook: _common/contract.yml
   vars:
     __playbook: status
 
-- name: Show the cluster
+- name: Show cluster status
   ansible.builtin.import_playbook: _common/status.yml
   vars:
     __playbook: status

@@ -1,19 +1,19 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# Another member leads; clients behind PgBouncer wait for it and see no error.
-# `-e switchover_candidate=node2` names the new leader, `-e switchover_other_zone=true` wants it in another zone.
-# Each balancer ends its pause by itself, so that pools resume whatever becomes of this playbook.
+# Promotes a replica. PgBouncer clients are paused during the switchover and receive no errors.
+# `-e switchover_candidate=node2` selects the new leader, and `-e switchover_other_zone=true` requires it to be in a different zone.
+# Each balancer resumes its pools automatically, even if the playbook is interrupted.
 # `-e switchover_engine=valkey` promotes a Valkey replica instead.
-- name: Know what is asked for
+- name: Validate playbook variables
   ansible.builtin.import_playbook: _common/contract.yml
   vars:
     __playbook: switchover
 
-- name: Refuse while etcd takes no writes
+- name: Check that etcd accepts writes
   ansible.builtin.import_playbook: _common/check_etcd_alarms.yml
   when: __options.switchover_engine == 'postgresql'
 
-- name: One run at a time
+- name: Acquire the run lock
   ansible.builtin.import_playbook: _common/lock.yml
 
 - name: Switch PostgreSQL over

@@ -1,17 +1,17 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# Packages to their newest versions and settings that wait for a restart, tier by tier, a host at a time, replicas first. Stops at the
-# first unhealthy member; run the playbook again to continue. `--tags etcd`, `patroni`, `pgbackrest`, `balancer`, `valkey` for one tier,
-# `-e update_packages=false` for restarts alone.
-- name: Know what is asked for
+# Upgrades packages and applies pending restarts, one component and one host at a time, replicas first. Stops at the first unhealthy member; rerun the
+# playbook to resume.
+# Use --tags with etcd, patroni, pgbackrest, balancer or valkey to update one component, and `-e update_packages=false` to apply only pending restarts.
+- name: Validate playbook variables
   ansible.builtin.import_playbook: _common/contract.yml
   vars:
     __playbook: update
 
-- name: One run at a time
+- name: Acquire the run lock
   ansible.builtin.import_playbook: _common/lock.yml
 
-- name: Fetch the package lists
+- name: Update the apt cache
   hosts: etcd:postgresql:balancer:backup:valkey
   gather_facts: false
   strategy: ansible.builtin.linear
@@ -19,40 +19,40 @@
   any_errors_fatal: true
   tags: [always]
   tasks:
-    - name: Warn about unlogged tables, which a switchover empties
+    - name: Warn that a switchover empties unlogged tables
       holdfast.persistence._status:
         query: member
         warn: unlogged_tables
       when: "'postgresql' in group_names and ansible_run_tags | intersect(['all', 'patroni']) | length > 0"
 
-    # A list says what there is, it changes nothing that runs.
-    - name: Fetch the package lists
+    # Refreshing the cache does not affect running services, so it does not count as a change.
+    - name: Update the apt cache
       ansible.builtin.apt:
         update_cache: true
         lock_timeout: 300
       changed_when: false
       when: __options.update_packages
 
-- name: The consensus store
+- name: Update etcd
   ansible.builtin.import_playbook: _update/etcd.yml
 
-- name: Refuse while etcd takes no writes
+- name: Check that etcd accepts writes
   ansible.builtin.import_playbook: _common/check_etcd_alarms.yml
   tags: [patroni]
 
-- name: PostgreSQL under Patroni
+- name: Update Patroni and PostgreSQL
   ansible.builtin.import_playbook: _update/postgresql.yml
 
-- name: Backups
+- name: Update pgBackRest
   ansible.builtin.import_playbook: _update/pgbackrest.yml
 
-- name: Routing, pools and the virtual address
+- name: Update the balancers
   ansible.builtin.import_playbook: _update/balancer.yml
 
-- name: Valkey
+- name: Update Valkey
   ansible.builtin.import_playbook: _update/valkey.yml
 
-- name: Reboot the hosts that need a reboot
+- name: Reboot the hosts if required
   ansible.builtin.import_playbook: reboot.yml
   tags: [always]
   when: __options.update_reboot == 'auto'

@@ -1,23 +1,24 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# Brings the cluster to the next major version of PostgreSQL: `-e confirm_upgrade=<cluster_name>`. With --check it only says what it would do,
-# what prevents it, and how long clients would wait. Run it again after an interruption: it continues there.
-# In place (pg_upgrade) where that is possible, else into a copy that follows by logical replication: `-e upgrade_way=logical` takes that way
-# anyway, and `-e upgrade_action=copy` makes the copy and leaves the rest to a later run.
-# `-e upgrade_action=rehearse` upgrades the newest backup on the backup host, and touches nothing else; an upgrade in place wants that first.
-# `-e upgrade_action=back` returns to the old version until clients write to the new one, `-e upgrade_action=cleanup` deletes the old data.
-- name: Know what is asked for
+# Upgrades the cluster to a new PostgreSQL major version: `-e confirm_upgrade=<cluster_name>`. Use --check to show the plan, any blockers and the expected
+# downtime. Rerun the playbook to resume after an interruption.
+# Uses pg_upgrade in place if possible, and logical replication otherwise or with `-e upgrade_way=logical`.
+# `-e upgrade_action=copy` builds the logical copy and leaves the cutover for a later run.
+# `-e upgrade_action=rehearse` tests the upgrade on the backup host using the latest backup. This is required before an in-place upgrade.
+# `-e upgrade_action=back` rolls back, provided that clients have not written to the new version.
+# `-e upgrade_action=cleanup` deletes the old data.
+- name: Validate playbook variables
   ansible.builtin.import_playbook: _common/contract.yml
   vars:
     __playbook: upgrade_postgresql
 
-- name: Refuse while etcd takes no writes
+- name: Check that etcd accepts writes
   ansible.builtin.import_playbook: _common/check_etcd_alarms.yml
 
-- name: One run at a time
+- name: Acquire the run lock
   ansible.builtin.import_playbook: _common/lock.yml
 
-- name: Judge before anything stops
+- name: Validate the upgrade
   ansible.builtin.import_playbook: _upgrade_postgresql/validate.yml
 
 - name: Rehearse the upgrade
@@ -31,30 +32,30 @@
     - name: Rehearse the upgrade
       when: "'rehearse' in __upgrade.steps"
       block:
-        - name: Upgrade the newest backup beside the cluster
+        - name: Restore and upgrade the latest backup
           holdfast.persistence._postgresql_upgrade_rehearsal:
             version: "{{ __upgrade.new.version }}"
             bin_dir: "{{ __upgrade.new.bin_dir }}"
             probes: "{{ __options.upgrade_probes }}"
           register: __upgrade_rehearsal
 
-        - name: Show how long clients will wait
+        - name: Show the expected downtime
           ansible.builtin.debug:
             msg: >-
-              The upgrade of {{ __upgrade_rehearsal.backup }} to PostgreSQL {{ __upgrade.new.version }} worked. Clients will wait for about
-              {{ __upgrade_rehearsal.seconds.stop | round | int }} s, {{ __upgrade_rehearsal.seconds.sort | round | int }} s of that for
-              {{ __upgrade_rehearsal.indexes }} indexes that are sorted anew.
+              Backup {{ __upgrade_rehearsal.backup }} was successfully upgraded to PostgreSQL {{ __upgrade.new.version }}. Clients will wait for about
+              {{ __upgrade_rehearsal.seconds.stop | round | int }} s, including {{ __upgrade_rehearsal.seconds.sort | round | int }} s to rebuild
+              {{ __upgrade_rehearsal.indexes }} indexes.
 
-- name: Copy the data into the new version while clients work
+- name: Replicate the data to the new version
   ansible.builtin.import_playbook: _upgrade_postgresql/copy.yml
 
-- name: Switch to the copy while the pools wait
+- name: Cut over to the copy while the pools are paused
   ansible.builtin.import_playbook: _upgrade_postgresql/switch.yml
 
-- name: Upgrade in place while the pools wait
+- name: Upgrade in place while the pools are paused
   ansible.builtin.import_playbook: _upgrade_postgresql/in_place.yml
 
-- name: Return to the old version, or delete the old data
+- name: Roll back, clean up or start the remaining replicas
   hosts: postgresql
   gather_facts: false
   strategy: ansible.builtin.linear
@@ -73,12 +74,12 @@
   vars:
     __upgrade: "{{ lookup('holdfast.persistence._decide', 'postgresql_upgrade') }}"
   tasks:
-    - name: Require an upgrade to roll back
+    - name: Fail if there is no upgrade to roll back
       ansible.builtin.fail:
-        msg: "Nothing was changed. No upgrade is unfinished on {{ groups['postgresql'] | join(', ') }}."
+        msg: "Nothing was changed. No upgrade is in progress on {{ groups['postgresql'] | join(', ') }}."
       when: "'reject_rollback' in __upgrade.steps"
 
-    - name: Return to the old version
+    - name: Roll back to the old version
       ansible.builtin.include_tasks: _upgrade_postgresql/tasks/roll_back.yml
       when: "'roll_back' in __upgrade.steps"
 
@@ -87,15 +88,15 @@
         step: cleanup
       when: "'cleanup' in __upgrade.steps"
 
-    # They have a way of their own to the new data: late ones copy it, which may take long.
-    - name: Bring the other replicas
+    # These replicas are started separately because any that lagged must be recloned, which can take a long time.
+    - name: Upgrade the remaining replicas
       when: "'finish' in __upgrade.steps"
       block:
         - name: Start the other replicas on the new data
           holdfast.persistence._postgresql_upgrade:
             step: start
 
-        - name: Wait until each replica follows
+        - name: Wait until each replica is streaming
           ansible.builtin.include_tasks: _common/tasks/start_member.yml
 
 - name: Report the old version to clients after a rollback
@@ -112,8 +113,8 @@
         renew: true
       when: "'renew_pools' in lookup('holdfast.persistence._decide', 'postgresql_upgrade').steps"
 
-# From here on the hosts know which version the cluster has, and every role writes what that needs.
-- name: Note the new version on every host
+# Once the version is recorded on the hosts, every role generates its configuration for that version.
+- name: Record the new version on every host
   hosts: "all{{ ['standalone', 'application', '__left_out'] | select('in', groups) | map('regex_replace', '^', ':!') | join }}"
   gather_facts: false
   strategy: ansible.builtin.linear
@@ -121,19 +122,19 @@
   vars:
     __upgrade: "{{ lookup('holdfast.persistence._decide', 'postgresql_upgrade') }}"
   tasks:
-    - name: Know the cluster's variables
+    - name: Load the cluster variables
       ansible.builtin.import_role:
         name: holdfast.persistence.cluster
 
-    - name: Note the new version
+    - name: Record the new version
       when: "'reconfigure' in __upgrade.steps"
       block:
-        - name: Resolve the inventory for that version
+        - name: Resolve the inventory for the active version
           holdfast.persistence._resolve:
             variables: {__postgresql_version: "{{ __upgrade.final_version | string }}"}
           register: __upgrade_resolved
 
-        - name: Note which version the cluster has
+        - name: Record the PostgreSQL version
           ansible.builtin.include_role:
             name: holdfast.persistence.cluster
             tasks_from: remember.yml
@@ -141,30 +142,30 @@
             cluster_plan: "{{ __upgrade_resolved.plans[inventory_hostname] }}"
           when: group_names | intersect(['etcd', 'postgresql', 'balancer', 'valkey', 'backup', 'monitoring']) | length > 0
 
-        - name: Read the note
+        - name: Refresh the host facts
           ansible.builtin.include_role:
             name: holdfast.persistence.cluster
             tasks_from: refresh.yml
 
-- name: Configure pgBackRest for the new data
+- name: Configure pgBackRest for the new data directory
   ansible.builtin.import_playbook: _site/backup_host.yml
   when: "'reconfigure_backups' in lookup('holdfast.persistence._decide', 'postgresql_upgrade').steps"
 
-- name: Declare what the inventory says
+- name: Apply the inventory to the cluster
   ansible.builtin.import_playbook: _site/patroni.yml
   when: "'reconfigure' in lookup('holdfast.persistence._decide', 'postgresql_upgrade').steps"
 
-- name: Prove that WAL of the new version is archived
+- name: Verify WAL archiving on the new version
   ansible.builtin.import_playbook: _site/archiving.yml
   when: "'reconfigure_backups' in lookup('holdfast.persistence._decide', 'postgresql_upgrade').steps"
 
-- name: Begin a new chain of backups
+- name: Start a new backup chain
   hosts: backup:postgresql
   gather_facts: false
   strategy: ansible.builtin.linear
   become: true
   tasks:
-    - name: Make full backups where that is done
+    - name: Take a full backup
       ansible.builtin.import_role:
         name: holdfast.persistence.pgbackrest
         tasks_from: full_backup.yml
@@ -174,7 +175,7 @@
   ansible.builtin.import_playbook: _site/schedule.yml
   when: "'reconfigure_backups' in lookup('holdfast.persistence._decide', 'postgresql_upgrade').steps"
 
-- name: End the upgrade
+- name: Finish the upgrade
   hosts: postgresql
   gather_facts: false
   strategy: ansible.builtin.linear
@@ -190,10 +191,10 @@
         accept: "{{ __options.upgrade_accept }}"
       when: "'finish_rollback' in __upgrade.steps"
 
-    - name: End the upgrade
+    - name: Finish the upgrade
       when: "'finish' in __upgrade.steps"
       block:
-        - name: Make the statistics that pg_upgrade leaves out
+        - name: Collect the statistics that pg_upgrade does not transfer
           holdfast.persistence._postgresql_upgrade:
             step: statistics
           register: __upgrade_statistics
@@ -203,11 +204,11 @@
           holdfast.persistence._postgresql_upgrade:
             step: done
 
-        - name: Tell what was done
+        - name: Report the result
           ansible.builtin.debug:
             msg: >-
-              The cluster {{ cluster_plan.name }} has PostgreSQL {{ __upgrade_new.version }}. The old data is kept in {{ __upgrade_old.data_dir }} on each
-              host until you delete it (-e upgrade_action=cleanup).
-              {{ 'Extensions with a newer release than their databases have, for ALTER EXTENSION NAME UPDATE: ' ~ __upgrade_statistics.extensions
+              The cluster {{ cluster_plan.name }} is now running PostgreSQL {{ __upgrade_new.version }}. The old data is kept in
+              {{ __upgrade_old.data_dir }} on each host until you delete it (-e upgrade_action=cleanup).
+              {{ 'Run ALTER EXTENSION NAME UPDATE for these outdated extensions: ' ~ __upgrade_statistics.extensions
                  if __upgrade_statistics.extensions | default({}) else '' }}
           when: __upgrade.is_primary

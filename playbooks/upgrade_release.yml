@@ -1,40 +1,40 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# All hosts to the next Debian release, `-e upgrade_to=trixie`: one after the other leaves the routes, upgrades, boots and comes back.
-# PostgreSQL keeps its major version, which upgrade_postgresql.yml changes later. With --check it only says what it would do.
-# Run it again after an interruption.
-- name: Know what is asked for
+# Upgrades all hosts to the next Debian release: `-e upgrade_to=trixie`. Each host in turn is drained, upgraded, rebooted and returned to service. The
+# PostgreSQL major version does not change; upgrade it afterward with upgrade_postgresql.yml.
+# Use --check for a dry run. Rerun the playbook to resume after an interruption.
+- name: Validate playbook variables
   ansible.builtin.import_playbook: _common/contract.yml
   vars:
     __playbook: upgrade_release
 
-- name: One run at a time
+- name: Acquire the run lock
   ansible.builtin.import_playbook: _common/lock.yml
 
-- name: Finish the packages of an interrupted upgrade
+- name: Repair packages after an interrupted upgrade
   ansible.builtin.import_playbook: _upgrade_release/repair_packages.yml
 
-- name: Refuse what cannot work, before anything changes
+- name: Run preflight checks
   ansible.builtin.import_playbook: _common/preflight.yml
   vars:
     __mended_rules: [postgresql_release_mixed, pgbackrest_release]
 
-- name: Refuse while etcd takes no writes
+- name: Check that etcd accepts writes
   ansible.builtin.import_playbook: _common/check_etcd_alarms.yml
 
-- name: Plan the order, and refuse what the next release could not carry on
+- name: Plan and validate the OS upgrade
   ansible.builtin.import_playbook: _upgrade_release/plan.yml
 
-- name: Upgrade all hosts but the one that leads PostgreSQL
+- name: Upgrade all hosts except the PostgreSQL primary
   ansible.builtin.import_playbook: _upgrade_release/hosts.yml
   vars:
     __release_hosts: "{{ __release.first }}"
 
-- name: Switch to an upgraded member while the pools wait
+- name: Switch over to an upgraded member
   ansible.builtin.import_playbook: switchover.yml
   when: __release.last | default([]) | length > 0
 
-# The primary now sorts with the libraries of the new release.
+# The primary now uses the new release's collation libraries.
 - name: Rebuild the indexes whose collation has changed
   hosts: postgresql
   gather_facts: false
@@ -46,7 +46,7 @@
       holdfast.persistence._postgresql_collations:
         login_port: "{{ cluster_plan.ports.postgresql }}"
 
-- name: Upgrade the host that led
+- name: Upgrade the former primary
   ansible.builtin.import_playbook: _upgrade_release/hosts.yml
   vars:
     __release_hosts: "{{ __release.last }}"
@@ -58,13 +58,13 @@
   become: true
   any_errors_fatal: true
   tasks:
-    - name: Release pgBackRest's version
+    - name: Release the pgBackRest package hold
       ansible.builtin.dpkg_selections:
         name: pgbackrest
         selection: install
       when: cluster_plan.archiving and not ansible_check_mode
 
-    - name: Upgrade pgBackRest on all hosts at once
+    - name: Upgrade pgBackRest on all hosts simultaneously
       ansible.builtin.import_role:
         name: holdfast.persistence.pgbackrest
         tasks_from: update.yml
@@ -72,6 +72,6 @@
         __pgbackrest_upgrades: true
       when: cluster_plan.archiving
 
-- name: Write the configuration that the new release takes
+- name: Apply the configuration for the new release
   ansible.builtin.import_playbook: site.yml
   when: not ansible_check_mode

@@ -90,7 +90,7 @@ def install() -> None:
 
 @contextlib.contextmanager
 def running(address: str, folder: Path, s3_port: int = S3_PORT, azure_port: int = AZURE_PORT) -> Iterator[Stores]:
-    """Give both stores, empty, in the block. Parameters: address to listen on; folder for data and certificates."""
+    """Run both object stores, initially empty, on `address`. Data and certificates are stored in `folder`."""
     install()
     ca = _certificates(address, folder)
     binaries = FOLDER / "node_modules/.bin"
@@ -178,7 +178,7 @@ def _certificates(address: str, folder: Path) -> str:
 
 
 def wait(address: str, port: int, folder: Path) -> None:
-    """Wait until a store listens. folder: where it writes its logs."""
+    """Wait until a store accepts connections. `folder` is its log directory."""
     deadline = time.monotonic() + START_SECONDS
     while True:
         try:

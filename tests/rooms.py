@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The rooms of the code in numbers, read from the source: files and lines, who imports whom, exceptions, classes, purity.
+"""Compute package statistics from the source: files, lines, imports, exceptions, classes and purity.
 
-A room is a folder of `plugins/module_utils`, or one of the folders beside it. `python tests/rooms.py` prints the tables.
+A package is a subdirectory or sibling of `plugins/module_utils`. Run `python tests/rooms.py` to print the tables.
 """
 
 from __future__ import annotations
@@ -88,7 +88,7 @@ class Source:
 
     @property
     def room(self) -> str:
-        """Return the folder that it stands in, such as module_utils/valkey."""
+        """Return the file's package, such as module_utils/valkey."""
         return self.name.rpartition("/")[0]
 
     @property
@@ -152,16 +152,16 @@ def closure(name: str, files: Mapping[str, Source]) -> set[str]:
 
 
 def arrows(files: Mapping[str, Source]) -> Counter[tuple[str, str]]:
-    """Return how many imports lead from one room to another."""
+    """Return the number of imports for each pair of packages."""
     pairs = ((source.room, files[name].room) for source in files.values() for name in source.imported(files))
     return Counter(pair for pair in pairs if pair[0] != pair[1])
 
 
 def upward(files: Mapping[str, Source]) -> list[tuple[str, str]]:
-    """Return the imports that lead up: from module_utils to who uses it, or on a way that leads back to the first room.
+    """Return the imports that violate layering: those from module_utils to its consumers, and those that form a cycle.
 
-    Of two rooms that import each other, the direction with fewer imports is the wrong one. A folder inside a room is a room of
-    its own, of the same engine.
+    If two packages import each other, the direction with fewer imports is reported. A subdirectory counts as a separate package
+    of the same engine.
     """
     count = arrows(files)
     below: dict[str, set[str]] = defaultdict(set)
@@ -221,7 +221,7 @@ def lines_of(node: ast.ClassDef) -> int:
 
 
 def described(files: Mapping[str, Source]) -> dict[str, str]:
-    """Return the rooms of shared code, each with the first line of its `__init__.py`."""
+    """Map each shared package to the first line of its `__init__.py`."""
     inits = (source for source in files.values() if source.path.name == "__init__.py")
     return {
         source.room: (ast.get_docstring(source.tree) or "").partition("\n")[0]
@@ -231,7 +231,7 @@ def described(files: Mapping[str, Source]) -> dict[str, str]:
 
 
 def room_table(files: Mapping[str, Source]) -> list[str]:
-    """Return the rows of docs/development.md about the rooms of shared code."""
+    """Return the rows of the shared package table in docs/development.md."""
     return [f"| `plugins/{room}/` | {text} |" for room, text in sorted(described(files).items())]
 
 
@@ -241,13 +241,13 @@ def main() -> None:
     print("\n".join(room_table(files)) + "\n")
     count = arrows(files)
     rooms = sorted({source.room for source in files.values()})
-    print("room | files | lines | imports of other rooms")
+    print("package | files | lines | imports of other packages")
     for room in rooms:
         own = [source for source in files.values() if source.room == room]
         to = ", ".join(f"{right} {number}" for (left, right), number in sorted(count.items()) if left == room)
         print(f"{room} | {len(own)} | {sum(source.text.count(chr(10)) for source in own)} | {to}")
     within = sum(files[name].room == source.room for source in files.values() for name in source.imported(files))
-    print(f"\nimports between rooms: {sum(count.values())}, within rooms: {within}, upward: {len(upward(files))}")
+    print(f"\nimports between packages: {sum(count.values())}, within packages: {within}, upward: {len(upward(files))}")
     for left, right in upward(files):
         print(f"  {left} -> {right}")
     found = exceptions([*files.values(), *programs()])

@@ -28,7 +28,7 @@ jobs:
     needs: list
     runs-on: ubuntu-24.04
     timeout-minutes: 360
-    # The lab needs Debian, and starts a Docker engine of its own.
+    # The lab requires Debian and starts its own Docker daemon.
     container:
       image: debian:trixie
       options: --privileged --init --volume /var/lib/docker

@@ -1,6 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# The two commands of .ci/run, as separate jobs.
+# Runs the two commands in .ci/run as separate jobs.
 name: Test
 "on":
   push:
@@ -12,7 +12,7 @@ jobs:
     name: make ${{ matrix.target }}
     runs-on: ubuntu-24.04
     timeout-minutes: 60
-    # The lab needs Debian, and starts a Docker engine of its own.
+    # The lab requires Debian and starts its own Docker daemon.
     container:
       image: debian:trixie
       options: --privileged --init --volume /var/lib/docker

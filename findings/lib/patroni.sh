@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # shellcheck shell=bash
-# One Patroni member in a temporary directory, with the PostgreSQL of pool.sh. Source it, and call start_patroni.
+# Runs one Patroni member in a temporary directory, using PostgreSQL from pool.sh. Source this file and call start_patroni.
 # shellcheck source=pool.sh
 . "$(dirname "${BASH_SOURCE[0]}")/pool.sh"
 export PGPORT=$server PGDATABASE=postgres LD_LIBRARY_PATH=$libraries

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # shellcheck shell=bash
-# For findings about pools: PostgreSQL of this machine or Debian release and PgBouncer 1.24.1 of trixie in a temporary folder, nothing installed.
-# Source it; then start_postgresql and start_pgbouncer [LINE...], the lines of its section [pgbouncer] after the usual ones.
+# Runs PostgreSQL and PgBouncer 1.24.1 (trixie) in a temporary directory without installing them. Source this file, then call
+# start_postgresql and start_pgbouncer [LINE...]. Each LINE is appended to the [pgbouncer] section.
 set -euo pipefail
 
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
@@ -23,7 +23,7 @@ if [[ $(id -u) -eq 0 ]]; then
 fi
 
 cache=${XDG_CACHE_HOME:-/var/tmp}
-# The newest PostgreSQL that is installed, else that of this release, unpacked.
+# Use the newest installed PostgreSQL, or unpack the version from the local Debian release.
 programs=$(printf '%s\n' /usr/lib/postgresql/*/bin | sort -V | tail -1) libraries=
 if [[ ! -x $programs/initdb ]]; then
   unpacked=$(XDG_CACHE_HOME=$cache "$here/tools/servers" "$(. /etc/os-release && echo "$VERSION_CODENAME")" postgresql)
@@ -45,13 +45,13 @@ start_postgresql() {
   sql -p $server -d postgres -c 'SELECT version()'
 }
 
-# databases may hold lines of that section; any other database is covered by the star.
+# $databases can contain entries for the [databases] section. The wildcard entry covers all other databases.
 databases=
 start_pgbouncer() {
   printf '%s\n' '[databases]' "$databases" "* = host=127.0.0.1 port=$server" '[pgbouncer]' 'listen_addr = 127.0.0.1' "listen_port = $pool" \
     'unix_socket_dir =' 'auth_type = any' 'admin_users = postgres' 'pool_mode = transaction' 'max_prepared_statements = 200' "$@" \
     > "$work/pgbouncer.ini"
-  # With auth_type any PgBouncer logs in as the user of the line.
+  # With auth_type = any, PgBouncer logs in as the user in the database entry.
   sed -i "s/port=$server/& user=postgres/" "$work/pgbouncer.ini"
   "$bouncer" --version | head -1
   "${nobody[@]}" "$bouncer" "$work/pgbouncer.ini" 2> "$work/pgbouncer.log" &

@@ -1,10 +1,10 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# Three machines that run everything, and one that keeps the backups. The smallest inventory that survives the loss of a machine.
+# Three hosts run all services, and a fourth stores the backups. This is the smallest inventory that tolerates a host failure.
 #
-# The addresses are from the ranges for documentation (RFC 5737): put your own. `ansible_host` is where Ansible connects to;
-# where the machines reach each other in another network, set `cluster_address` to each machine's address there, too.
-# `zone` is what may fail as a whole: a rack, a room, a region. Replicas are kept in another zone than their primary.
+# Replace the example addresses (RFC 5737) with your own. Ansible connects to `ansible_host`.
+# If cluster traffic uses a separate network, also set `cluster_address` to each host's address on that network.
+# `zone` is the failure domain, such as a rack, data center or region. Replicas are placed in a different zone from their primary.
 all:
   children:
     etcd:

@@ -1,7 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# The lab: three converged machines and a backup host, in truth containers with systemd on this machine.
-# `make lab` makes them; HOLDFAST_LAB (default: holdfast) is the prefix of their names on the engine.
+# The lab consists of three converged hosts and a backup host, running as local systemd containers.
+# `make lab` creates them. HOLDFAST_LAB (default: holdfast) sets the container name prefix.
 all:
   children:
     etcd:

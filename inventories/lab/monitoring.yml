@@ -1,6 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# The backup host watches the others where HOLDFAST_MONITORING=1 is set.
+# With HOLDFAST_MONITORING=1, the backup host is also the monitoring host.
 plugin: ansible.builtin.constructed
 strict: true
 groups:

@@ -1,10 +1,10 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# A machine for each job, over three zones: 3 for etcd, 3 for PostgreSQL, 2 balancers, 6 for Valkey, 1 for backups.
+# Dedicated hosts across three zones: 3 for etcd, 3 for PostgreSQL, 2 balancers, 6 for Valkey and 1 for backups.
 #
-# The addresses are from the ranges for documentation (RFC 5737): put your own. `ansible_host` is where Ansible connects to;
-# `cluster_address` is the address in the network in which the machines reach each other, needed only where it differs.
-# `zone` is what may fail as a whole: a rack, a room, a region. Replicas are kept in another zone than their primary.
+# Replace the example addresses (RFC 5737) with your own. Ansible connects to `ansible_host`.
+# `cluster_address` is used for cluster traffic, and is required only if it differs from `ansible_host`.
+# `zone` is the failure domain, such as a rack, data center or region. Replicas are placed in a different zone from their primary.
 all:
   children:
     etcd:

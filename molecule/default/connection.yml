@@ -1,7 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# Tells this machine's psql and valkey-cli how to reach the lab, through the virtual address.
-- name: Tell how to connect
+# Writes the environment variables that local psql and valkey-cli clients need to connect to the lab through the virtual IP.
+- name: Write the connection settings
   hosts: localhost
   gather_facts: false
   vars:

@@ -1,7 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-- name: The whole stack
+- name: Deploy the cluster
   ansible.builtin.import_playbook: ../../playbooks/site.yml
 
-- name: How to connect
+- name: Write the connection settings
   ansible.builtin.import_playbook: connection.yml

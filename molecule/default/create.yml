@@ -1,6 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-- name: Create the lab's hosts
+- name: Create the lab hosts
   hosts: localhost
   gather_facts: false
   vars:
@@ -8,27 +8,27 @@
     ansible_python_interpreter: "{{ ansible_playbook_python }}"
     lab_hosts: "{{ groups['all'] | sort }}"
     lab_tools: "{{ playbook_dir }}/../../tools"
-    # On this machine nobody becomes anybody, whatever the hosts need.
+    # Never escalate privileges on the controller, even if the inventory enables become.
     ansible_become: false
   tasks:
-    - name: Make the base image
+    - name: Build the base image
       ansible.builtin.command:
         argv: ["{{ lab_tools }}/image", "{{ lab_suite }}", "{{ lab_connection }}"]
       register: lab_image
-      changed_when: "'making the base image' in lab_image.stderr"
+      changed_when: "'Building the base image' in lab_image.stderr"
 
     - name: Create the network
       community.docker.docker_network:
         name: "{{ lab_name }}"
         ipam_config:
           - subnet: "{{ lab_network }}.0/24"
-            # This machine's address, which firewalls and pg_hba.conf may name.
+            # The controller's address, which firewall rules and pg_hba.conf may refer to.
             gateway: "{{ lab_network }}.1"
-            # The engine hands out no address by itself.
+            # Keep dynamic allocation away from the static addresses.
             iprange: "{{ lab_network }}.240/28"
         labels: {holdfast.lab: "{{ lab_name }}"}
 
-    - name: Lay out the package caches
+    - name: Populate the package caches
       ansible.builtin.command:
         argv: ["{{ lab_tools }}/apt-cache", fill, "{{ lab_suite }}", "{{ lab_name }}-{{ item }}"]
       loop: "{{ lab_hosts }}"
@@ -61,34 +61,34 @@
       loop_control:
         label: "{{ item.item }}"
 
-    - name: Wait until systemd has started them
+    - name: Wait for the hosts to boot
       community.docker.docker_container_exec:
         container: "{{ lab_name }}-{{ item }}"
         argv: [systemctl, is-system-running, --wait]
       loop: "{{ lab_hosts }}"
       register: lab_boot
       changed_when: false
-      # `starting` may still find no bus to wait on; a degraded host is up, and the roles' own checks judge what matters.
+      # Retry because D-Bus may be unavailable early in the boot. A degraded host is acceptable, since the roles run their own checks.
       until: lab_boot.stdout | trim in ['running', 'degraded']
       retries: 60
       delay: 1
       failed_when: lab_boot.stdout | trim not in ['running', 'degraded']
 
-    - name: Let people in by SSH
+    - name: Set up SSH access
       when: lab_connection == 'ssh'
       block:
-        - name: Make a folder for the login
+        - name: Create the SSH key directory
           ansible.builtin.file:
             path: "{{ lab_login_dir }}"
             state: directory
             mode: "0700"
 
-        - name: Make the key
+        - name: Generate the SSH key
           ansible.builtin.command:
             argv: [ssh-keygen, -q, -t, ed25519, -N, "", -f, "{{ lab_login_dir }}/key"]
             creates: "{{ lab_login_dir }}/key"
 
-        - name: Make the hosts those of a stranger
+        - name: Configure the login user and non-default host settings
           community.docker.docker_container_exec:
             container: "{{ lab_name }}-{{ item }}"
             argv:

@@ -1,6 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-- name: Remove every trace of the lab
+- name: Destroy the lab
   hosts: localhost
   gather_facts: false
   vars:
@@ -23,7 +23,7 @@
         name: "{{ lab_name }}"
         state: absent
 
-    - name: Keep the downloads for the next lab
+    - name: Cache the downloaded packages for the next lab
       ansible.builtin.command:
         argv: ["{{ lab_tools }}/apt-cache", keep, "{{ lab_suite }}", "{{ lab_name }}-{{ item }}"]
       loop: "{{ lab_hosts }}"

@@ -1,10 +1,10 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# This scenario IS the lab: inventories/lab on containers with systemd. `make lab` uses it too.
+# Deploys inventories/lab on systemd containers. `make lab` also uses this scenario.
 driver:
   name: docker
 platforms:
-  # As in inventories/lab; on the engine their names begin with HOLDFAST_LAB (default: holdfast).
+  # Must match inventories/lab. Container names are prefixed with HOLDFAST_LAB (default: holdfast).
   - name: node1
   - name: node2
   - name: node3

@@ -1,12 +1,12 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# Follows the removal of `restorer`, and ends the playbook with the failure that _common/tasks/run_backup_program.yml has kept until then.
-- name: Fail if the backup program failed
+# Runs after the `restorer` user is dropped, and raises any failure that _common/tasks/run_backup_program.yml deferred.
+- name: Check the holdfast-backup result
   hosts: backup[0]
   gather_facts: false
   strategy: ansible.builtin.linear
   tasks:
-    - name: Fail with the reason of the backup program
+    - name: Fail with the holdfast-backup error
       ansible.builtin.fail:
         msg: "{{ __program_failure }}"
       when: __program_failure is defined

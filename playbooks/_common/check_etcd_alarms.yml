@@ -1,6 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-- name: Refuse while etcd takes no writes
+- name: Check that etcd accepts writes
   hosts: "etcd{{ ':!__left_out' if '__left_out' in groups else '' }}"
   gather_facts: false
   strategy: ansible.builtin.linear
@@ -12,7 +12,7 @@
         name: holdfast.persistence.cluster
         rolespec_validate: false
 
-    - name: Refuse while etcd takes no writes
+    - name: Check that etcd accepts writes
       ansible.builtin.import_role:
         name: holdfast.persistence.etcd
         tasks_from: refuse_full.yml

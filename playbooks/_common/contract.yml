@@ -1,7 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# The first step of every playbook. What was asked for is in __options from then on: extra variables are text, and nothing overrides them.
-- name: Know what is asked for
+# First play of every playbook. Typed values are stored in __options, because extra variables arrive as strings and cannot be overridden.
+- name: Validate playbook variables
   hosts: all
   gather_facts: false
   strategy: ansible.builtin.linear
@@ -9,18 +9,18 @@
   any_errors_fatal: true
   tags: [always]
   tasks:
-    - name: Refuse variables that are not known, and give the others their types
+    - name: Validate variable names and types
       holdfast.persistence._contract:
         playbook: "{{ __playbook }}"
       register: __contract
       run_once: true
 
-    - name: Keep the options for the plays
+    - name: Store the validated options
       ansible.builtin.set_fact:
         __options: "{{ __contract.options }}"
       run_once: true
 
-    - name: Leave out the hosts that are down
+    - name: Exclude the hosts that are down
       ansible.builtin.add_host:
         name: "{{ item }}"
         groups: __left_out
@@ -33,7 +33,8 @@
         peers: "{{ __contract.peers }}"
       when: inventory_hostname in __contract.used and __identify | default(true)
 
-    # The preflight must see a malformed inventory first, and export_inventory.yml has none yet. A restore resolves it with the facts.
+    # Preflight checks must run first to catch a malformed inventory, and export_inventory.yml has no cluster inventory yet. A restore resolves the
+    # inventory after gathering facts.
     - name: Resolve the inventory
       ansible.builtin.import_role:
         name: holdfast.persistence.cluster

@@ -1,7 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
 # Three hosts hold the lock, so it survives the loss or reboot of one. Delegation reaches those that --limit excludes.
-- name: Refuse while another run changes the cluster
+- name: Acquire the run lock
   hosts: "all{{ ['standalone', 'application', '__left_out'] | select('in', groups) | map('regex_replace', '^', ':!') | join }}"
   gather_facts: false
   become: true
@@ -9,12 +9,12 @@
   any_errors_fatal: true
   tags: [always]
   tasks:
-    - name: Prepare the delegation to lock hosts that --limit excludes
+    - name: Prepare delegation to lock hosts excluded by --limit
       ansible.builtin.import_tasks: tasks/prepare_delegation.yml
       vars:
         __find_among: "{{ __contract.lock_hosts | default([]) | difference(ansible_play_hosts) }}"
 
-    # One host decides between runs that start together. Otherwise each could get a part of the lock, and both would fail.
+    # The first host acts as a tiebreaker. Otherwise, two concurrent runs could each lock some of the hosts, and both would fail.
     - name: Acquire the run lock on the first host
       holdfast.persistence._run_lock:
       delegate_to: "{{ item }}"

@@ -1,7 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# Reads everything and changes nothing. It runs on all hosts, so that a misspelled group cannot hide any.
-- name: Refuse what cannot work, before anything changes
+# Read-only. Targets all hosts so that a host in a misspelled group is still checked.
+- name: Run preflight checks
   hosts: "all{{ ['standalone', 'application', '__left_out'] | select('in', groups) | map('regex_replace', '^', ':!') | join }}"
   gather_facts: false
   strategy: ansible.builtin.linear

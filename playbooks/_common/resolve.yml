@@ -1,6 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-- name: Resolve the inventory with the facts of the preflight
+- name: Resolve the inventory using the preflight facts
   hosts: "all{{ ['standalone', 'application', '__left_out'] | select('in', groups) | map('regex_replace', '^', ':!') | join }}"
   gather_facts: false
   strategy: ansible.builtin.linear
@@ -12,7 +12,7 @@
         name: holdfast.persistence.cluster
         tasks_from: resolve.yml
 
-    # Validating this role's variables reads every secret of the cluster, which generates those that are missing.
+    # Argument validation for this role reads every cluster secret, which generates any missing ones.
     - name: Generate the cluster's secrets
       ansible.builtin.import_role:
         name: holdfast.persistence.cluster

@@ -1,7 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# The primary restarts in place while the pools wait. Each balancer ends its pause by itself, whatever becomes of this playbook.
-- name: Restart the primary while the pools wait
+# Restarts the primary in place while the pools are paused. Each balancer resumes automatically, even if the playbook is interrupted.
+- name: Restart the primary while the pools are paused
   hosts: postgresql:balancer
   gather_facts: false
   strategy: ansible.builtin.linear
@@ -12,7 +12,7 @@
   vars:
     __restart: "{{ lookup('holdfast.persistence._decide', 'primary_restart') }}"
   tasks:
-    - name: Restart the primary behind paused pools
+    - name: Pause the pools and restart the primary
       block:
         - name: Pause the pools
           holdfast.persistence.pgbouncer_pool:
@@ -36,7 +36,7 @@
             state: resumed
           when: "'resume' in __restart.steps"
 
-    - name: Show that nothing was restarted
+    - name: Report a failed restart
       ansible.builtin.fail:
         msg: "{{ __restart.failure }}"
       when: "'fail' in __restart.steps"

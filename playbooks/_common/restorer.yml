@@ -1,7 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# `restorer` is a superuser that only a restore or an import has, on the primary for as long as that takes. __restorer: present, or absent.
-- name: Open or close PostgreSQL to the backup host
+# `restorer` is a temporary superuser that exists only during a restore or import. Set __restorer to present or absent.
+- name: Manage the temporary restore user
   hosts: "postgresql{{ ':!__left_out' if '__left_out' in groups else '' }}"
   gather_facts: false
   strategy: ansible.builtin.linear
@@ -13,25 +13,25 @@
       login_user: postgres
       login_db: postgres
   tasks:
-    - name: Refuse without a host that keeps backups
+    - name: Require a backup host
       ansible.builtin.assert:
         that: groups['backup'] | default([]) | length > 0
-        fail_msg: "The first host of the group backup keeps dumps and archives, but the group is empty. Nothing was changed."
+        fail_msg: The backup group is empty. Add a host to store dumps and archives. Nothing was changed.
         quiet: true
       run_once: true
 
-    # Again at the end: another member may lead by then.
-    - name: Ask Patroni who leads
+    # Look up the leader again before dropping the user, because a failover may have occurred.
+    - name: Find the Patroni leader
       ansible.builtin.import_tasks: tasks/find_leader.yml
 
-    - name: Make a password for this run
+    - name: Generate a temporary password
       ansible.builtin.set_fact:
         __restorer_password: "{{ lookup('ansible.builtin.password', '/dev/null', length=40, chars=['ascii_letters', 'digits']) }}"
       no_log: true
       run_once: true
       when: __restorer == 'present' and not ansible_check_mode
 
-    # The password expires, so that a killed run leaves no way in.
+    # The password expires so that an interrupted run does not leave a permanent superuser login.
     - name: Create the temporary user
       community.postgresql.postgresql_user:
         name: restorer

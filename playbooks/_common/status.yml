@@ -1,7 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# The body of status.yml, check.yml and report.yml, which __playbook names. __report holds the options of the output.
-- name: Query hosts and engines
+# Shared by status.yml, check.yml and report.yml. __playbook identifies the caller, and __report contains the output options.
+- name: Gather the cluster status
   hosts: "all{{ ['standalone', 'application', '__left_out'] | select('in', groups) | map('regex_replace', '^', ':!') | join }}"
   gather_facts: false
   strategy: ansible.builtin.linear
@@ -11,16 +11,16 @@
       rules: "{{ __playbook != 'status' }}"
     holdfast.persistence._report: "{{ __report }}"
   tasks:
-    - name: Query every host, and each engine through one member
+    - name: Query the hosts and services
       holdfast.persistence._status:
       register: __status
 
-    - name: Query an engine through another host if the first is unreachable
+    - name: Retry queries from unreachable hosts on another host
       holdfast.persistence._status:
         retry: true
       register: __status_again
 
-    - name: Report the state of the cluster
+    - name: Report the cluster status
       holdfast.persistence._report:
         view: "{{ __playbook }}"
       run_once: true

@@ -1,13 +1,13 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-- name: Record the progress of the recovery
+- name: Record the recovery progress
   hosts: postgresql:valkey
   gather_facts: false
   strategy: ansible.builtin.linear
   become: true
   any_errors_fatal: true
   tasks:
-    - name: Record the progress of the recovery
+    - name: Record the recovery progress
       holdfast.persistence._service:
         files:
           - path: /etc/holdfast/recovery.json

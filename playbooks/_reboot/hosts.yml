@@ -12,5 +12,5 @@
       loop: "{{ __hosts_to_reboot }}"
       loop_control:
         loop_var: __rebooting
-      # A failed switchover leaves only some hosts out of later plays.
+      # A failed switchover removes only some hosts from later plays, so check that all hosts are still present.
       when: not ansible_check_mode and ansible_play_hosts | length == ansible_play_hosts_all | length

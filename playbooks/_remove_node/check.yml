@@ -1,6 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-- name: Refuse to break etcd's quorum
+- name: Check that etcd would retain quorum
   hosts: "etcd:!{{ remove_node_host | default('nobody', true) }}"
   gather_facts: false
   strategy: ansible.builtin.linear
@@ -8,17 +8,17 @@
   any_errors_fatal: true
   tags: [etcd]
   tasks:
-    - name: See whether etcd can do without the host
+    - name: Check that the etcd member can be removed
       ansible.builtin.include_role:
         name: holdfast.persistence.etcd
         tasks_from: remove_member.yml
         apply:
-          # The module refuses in check mode what it would refuse for real.
+          # The module performs the same safety checks in check mode.
           check_mode: true
           run_once: true
       when: remove_node_host in groups['etcd']
 
-- name: Refuse to break PostgreSQL's synchronous rule
+- name: Check the synchronous replication requirements
   hosts: "postgresql:!{{ remove_node_host | default('nobody', true) }}"
   gather_facts: false
   strategy: ansible.builtin.linear
@@ -26,7 +26,7 @@
   any_errors_fatal: true
   tags: [patroni]
   tasks:
-    - name: See whether PostgreSQL can do without the host
+    - name: Check that the Patroni member can be removed
       ansible.builtin.include_role:
         name: holdfast.persistence.patroni
         tasks_from: remove_member_check.yml

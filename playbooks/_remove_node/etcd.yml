@@ -1,6 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-- name: Etcd continues without the member
+- name: Remove the member from the etcd cluster
   hosts: "etcd:!{{ remove_node_host | default('nobody', true) }}"
   gather_facts: false
   strategy: ansible.builtin.linear
@@ -16,7 +16,7 @@
           run_once: true
       when: remove_node_host in groups['etcd']
 
-- name: Etcd leaves the host
+- name: Remove etcd from the host
   hosts: "etcd:&{{ remove_node_host | default('nobody', true) }}"
   gather_facts: false
   strategy: ansible.builtin.linear
@@ -24,7 +24,7 @@
   any_errors_fatal: true
   tags: [etcd]
   tasks:
-    - name: Stop etcd, delete configuration and data
+    - name: Stop etcd and delete the configuration and data
       ansible.builtin.include_role:
         name: holdfast.persistence.etcd
         tasks_from: remove.yml

@@ -1,49 +1,49 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# Looks at the inventory alone, no host is asked.
-- name: Refuse to empty a tier, or to leave an inventory that site.yml refuses
+# Checks only the inventory. No hosts are contacted.
+- name: Check that the inventory remains valid without the host
   hosts: all
   gather_facts: false
   strategy: ansible.builtin.linear
   run_once: true
   tasks:
-    - name: Refuse to remove the last host of etcd
+    - name: Prevent removal of the last etcd host
       ansible.builtin.assert:
         that: groups['etcd'] | default([]) != [remove_node_host]
         fail_msg: >-
-          Nothing was changed. {{ remove_node_host }} is the last host of the group etcd.
-          Add another one first, or take the whole cluster down (destroy.yml).
+          Nothing was changed. {{ remove_node_host }} is the last host in the etcd group. Add another host first, or remove the entire cluster with
+          destroy.yml.
         quiet: true
       tags: [etcd]
 
-    - name: Refuse to remove the last host of postgresql
+    - name: Prevent removal of the last PostgreSQL host
       ansible.builtin.assert:
         that: groups['postgresql'] | default([]) != [remove_node_host]
         fail_msg: >-
-          Nothing was changed. {{ remove_node_host }} is the last host of the group postgresql.
-          Add another one first, or take the whole cluster down (destroy.yml).
+          Nothing was changed. {{ remove_node_host }} is the last host in the postgresql group. Add another host first, or remove the entire cluster with
+          destroy.yml.
         quiet: true
       tags: [patroni]
 
-    - name: Refuse to remove the last host of balancer
+    - name: Prevent removal of the last balancer
       ansible.builtin.assert:
         that: groups['balancer'] | default([]) != [remove_node_host]
         fail_msg: >-
-          Nothing was changed. {{ remove_node_host }} is the last host of the group balancer.
-          Add another one first, or take the whole cluster down (destroy.yml).
+          Nothing was changed. {{ remove_node_host }} is the last host in the balancer group. Add another host first, or remove the entire cluster with
+          destroy.yml.
         quiet: true
       tags: [balancer]
 
-    - name: Refuse to remove the last host of backup
+    - name: Prevent removal of the last backup host
       ansible.builtin.assert:
         that: groups['backup'] | default([]) != [remove_node_host]
         fail_msg: >-
-          Nothing was changed. {{ remove_node_host }} is the last host of the group backup.
-          That host holds the repositories: declare others (pgbackrest_repositories) first.
+          Nothing was changed. {{ remove_node_host }} is the last host in the backup group and stores the repositories. Configure other repositories in
+          pgbackrest_repositories first.
         quiet: true
       tags: [host]
 
-    - name: Judge the inventory that would be left
+    - name: Validate the remaining inventory
       holdfast.persistence._preflight:
         skip_rules: "{{ preflight_skip_rules | default([]) }}"
         details: false

@@ -1,6 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-- name: Switch to another member while the pools wait
+- name: Switch over to another member
   ansible.builtin.import_playbook: ../switchover.yml
   tags: [patroni]
   when:
@@ -8,7 +8,7 @@
     - not __options.remove_node_dead
     - hostvars[groups['postgresql'] | difference([remove_node_host]) | first].__patroni_left.leader | default('') == remove_node_host
 
-- name: PostgreSQL leaves the host
+- name: Remove PostgreSQL from the host
   hosts: "postgresql:&{{ remove_node_host | default('nobody', true) }}"
   gather_facts: false
   strategy: ansible.builtin.linear
@@ -16,14 +16,14 @@
   any_errors_fatal: true
   tags: [patroni]
   tasks:
-    - name: Stop PostgreSQL, delete configuration and data
+    - name: Stop PostgreSQL and delete the configuration and data
       ansible.builtin.include_role:
         name: holdfast.persistence.patroni
         tasks_from: remove.yml
       when: not __options.remove_node_dead
 
-# Afterwards, because a member that still runs would register itself again.
-- name: Patroni forgets the member
+# This must come last, because a running member would register itself again.
+- name: Remove the member from the Patroni cluster
   hosts: "postgresql:!{{ remove_node_host | default('nobody', true) }}"
   gather_facts: false
   strategy: ansible.builtin.linear
@@ -31,7 +31,7 @@
   any_errors_fatal: true
   tags: [patroni]
   tasks:
-    - name: Forget the member
+    - name: Deregister the member
       ansible.builtin.include_role:
         name: holdfast.persistence.patroni
         tasks_from: remove_member.yml

@@ -1,6 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-- name: Valkey's cluster continues without the host
+- name: Remove the host from the Valkey cluster
   hosts: "valkey:!{{ remove_node_host | default('nobody', true) }}"
   gather_facts: false
   strategy: ansible.builtin.linear
@@ -10,20 +10,20 @@
   module_defaults:
     group/holdfast.persistence.valkey: "{{ lookup('holdfast.persistence._reveal', cluster_plan.valkey.connection) }}"
   tasks:
-    - name: Forget the lost instances
+    - name: Remove the failed nodes from the cluster
       holdfast.persistence.valkey_forget:
         nodes: "{{ cluster_plan.valkey.surviving_nodes }}"
         gone: "{{ cluster_plan.valkey.lost_nodes }}"
       run_once: true
       when: cluster_plan.valkey.mode == 'cluster' and remove_node_host in groups['valkey'] and __options.remove_node_dead
 
-    - name: Move slots and replicas to the others, and forget the host
+    - name: Move slots and replicas to the remaining hosts and remove the nodes
       ansible.builtin.include_role:
         name: holdfast.persistence.valkey
         rolespec_validate: false
       when: cluster_plan.valkey.mode == 'cluster' and remove_node_host in groups['valkey']
 
-- name: Valkey leaves the host
+- name: Remove Valkey from the host
   hosts: "valkey:&{{ remove_node_host | default('nobody', true) }}"
   gather_facts: false
   strategy: ansible.builtin.linear
@@ -42,7 +42,7 @@
         __valkey_patience: 60
       when: not __options.remove_node_dead and cluster_plan.valkey.mode == 'replication' and not ansible_check_mode
 
-    - name: Stop the instances, delete configuration and data
+    - name: Stop the instances and delete the configuration and data
       ansible.builtin.include_role:
         name: holdfast.persistence.valkey
         tasks_from: remove.yml

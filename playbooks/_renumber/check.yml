@@ -6,19 +6,19 @@
   strategy: ansible.builtin.linear
   any_errors_fatal: true
   tasks:
-    # The cluster model takes the former addresses from this variable.
+    # The cluster model reads the previous addresses from this variable.
     - name: Compare the recorded addresses with the inventory
       ansible.builtin.set_fact:
         __renumber: "{{ lookup('holdfast.persistence._decide', 'renumber') }}"
 
-    - name: Check that all hosts take part, and that no address is reused
+    - name: Check that all hosts are included and no address is reused
       ansible.builtin.assert:
         that: __renumber.problem == ''
         fail_msg: "Nothing was changed. {{ __renumber.problem }}"
         quiet: true
       run_once: true
 
-    - name: Reject Valkey's replication mode
+    - name: Require Valkey cluster mode
       ansible.builtin.assert:
         that: cluster_plan.valkey.mode == 'cluster'
         fail_msg: Nothing was changed. renumber.yml does not support valkey_mode replication. Add a new host, then remove the old one.

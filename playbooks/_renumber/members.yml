@@ -1,54 +1,54 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# What knows the other members by their addresses and keeps them in its own data: settings alone don't reach it.
-- name: Carry etcd
+# These services store peer addresses in their own state, so updating the configuration is not enough.
+- name: Move etcd to the new addresses
   hosts: etcd
   gather_facts: false
   strategy: ansible.builtin.linear
   become: true
   any_errors_fatal: true
   tasks:
-    - name: Carry etcd's members
+    - name: Update the etcd member addresses
       ansible.builtin.include_role:
         name: holdfast.persistence.etcd
         tasks_from: renumber.yml
 
-# If all members have moved, etcd could not be asked until now.
-- name: Refuse beside an alarm of etcd
+# If every member's address changed, etcd was unreachable until now.
+- name: Check that etcd accepts writes
   ansible.builtin.import_playbook: ../_common/check_etcd_alarms.yml
 
-- name: Carry Patroni
+- name: Move Patroni to the new addresses
   hosts: postgresql
   gather_facts: false
   strategy: ansible.builtin.linear
   become: true
   any_errors_fatal: true
   tasks:
-    - name: Carry Patroni's members
+    - name: Update the Patroni member addresses
       ansible.builtin.include_role:
         name: holdfast.persistence.patroni
         tasks_from: renumber.yml
 
-- name: Carry Valkey
+- name: Move Valkey to the new addresses
   hosts: valkey
   gather_facts: false
   strategy: ansible.builtin.linear
   become: true
   any_errors_fatal: true
   tasks:
-    - name: Carry Valkey's nodes
+    - name: Update the Valkey node addresses
       ansible.builtin.include_role:
         name: holdfast.persistence.valkey
         tasks_from: renumber.yml
 
-- name: Carry pgBackRest
+- name: Move pgBackRest to the new addresses
   hosts: postgresql:backup
   gather_facts: false
   strategy: ansible.builtin.linear
   become: true
   any_errors_fatal: true
   tasks:
-    - name: Carry pgBackRest's servers
+    - name: Update the pgBackRest server addresses
       ansible.builtin.include_role:
         name: holdfast.persistence.pgbackrest
         tasks_from: renumber.yml

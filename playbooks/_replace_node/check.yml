@@ -1,6 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-- name: Refuse while the others of etcd can't decide, or the host's member answers
+- name: Check that the etcd member can be replaced
   hosts: "etcd:!{{ replace_node_host | default('nobody', true) }}"
   gather_facts: false
   strategy: ansible.builtin.linear
@@ -8,13 +8,13 @@
   any_errors_fatal: true
   tags: [etcd]
   tasks:
-    - name: See whether etcd's member is lost
+    - name: Check that the member is down and etcd has quorum
       ansible.builtin.include_role:
         name: holdfast.persistence.etcd
         tasks_from: replace_check.yml
       when: replace_node_host in groups['etcd']
 
-- name: Refuse while the other members lack a primary, or the host's member answers
+- name: Check that the Patroni member can be replaced
   hosts: "postgresql:!{{ replace_node_host | default('nobody', true) }}"
   gather_facts: false
   strategy: ansible.builtin.linear
@@ -22,7 +22,7 @@
   any_errors_fatal: true
   tags: [patroni]
   tasks:
-    - name: See whether PostgreSQL's member is lost
+    - name: Check that the member is down and the cluster has a primary
       ansible.builtin.include_role:
         name: holdfast.persistence.patroni
         tasks_from: replace_check.yml

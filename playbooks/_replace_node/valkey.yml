@@ -1,6 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-- name: Valkey forgets the lost instances
+- name: Remove the failed Valkey nodes
   hosts: "valkey:!{{ replace_node_host | default('nobody', true) }}"
   gather_facts: false
   strategy: ansible.builtin.linear
@@ -10,7 +10,7 @@
   module_defaults:
     group/holdfast.persistence.valkey: "{{ lookup('holdfast.persistence._reveal', cluster_plan.valkey.connection) }}"
   tasks:
-    - name: Forget the lost instances
+    - name: Remove the failed nodes from the cluster
       holdfast.persistence.valkey_forget:
         nodes: "{{ cluster_plan.valkey.surviving_nodes }}"
         gone: "{{ cluster_plan.valkey.lost_nodes }}"

@@ -1,7 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
 # The state machine in pgbackrest/steps.py decides which host runs which step. The tasks below follow its order.
-# __restore_clone: the options of the module that make the restore a clone.
+# __restore_clone contains the additional module options for a clone.
 - name: Restore PostgreSQL
   hosts: "postgresql{{ ':!__left_out' if '__left_out' in groups else '' }}"
   gather_facts: false
@@ -30,15 +30,15 @@
       vars:
         __restore_checks:
           - valid: "{{ cluster_plan.archiving or __restore_clone is defined or __options.restore_action != 'restore' }}"
-            message: The cluster has no backup repository. Set pgbackrest_repositories, or add a host to the group backup.
+            message: The cluster has no backup repository. Set pgbackrest_repositories, or add a host to the backup group.
           - valid: "{{ __options.confirm_restore == cluster_plan.name or ansible_check_mode }}"
-            message: "This playbook replaces all PostgreSQL data of the cluster. To continue, add -e confirm_restore={{ cluster_plan.name }}."
+            message: "This playbook replaces all PostgreSQL data in the cluster. To continue, add -e confirm_restore={{ cluster_plan.name }}."
           - valid: "{{ not __options.restore_delta or __options.confirm_no_rollback == cluster_plan.name or ansible_check_mode }}"
             message: "A delta restore overwrites the data, so there is no rollback. To continue, add -e confirm_no_rollback={{ cluster_plan.name }}."
           - valid: "{{ not cluster_plan.pgbackrest.all_down or __options.restore_action != 'restore' }}"
             message: Every backup repository is on a host in cluster_hosts_down. Start the backup host first.
           - valid: "{{ not __options.restore_flush_valkey or cluster_plan.valkey.nodes | length > 0 }}"
-            message: restore_flush_valkey is true, but the group valkey has no host. Remove the option.
+            message: restore_flush_valkey is true, but the valkey group is empty. Remove the option.
 
     - name: Check that the cache can be flushed
       when: __options.restore_flush_valkey and __options.restore_action == 'restore'
@@ -49,7 +49,7 @@
             __find_among: "{{ groups['valkey'] | reject('in', cluster_plan.hosts_down) }}"
 
         # Ansible also evaluates delegate_to for a skipped task.
-        - name: Check that every Valkey primary answers
+        - name: Check that every Valkey primary is reachable
           holdfast.persistence._valkey_flush:
             nodes: "{{ cluster_plan.valkey.endpoints }}"
           delegate_to: "{{ __found_host | default(inventory_hostname) }}"
@@ -79,7 +79,7 @@
           system_identifier: "{{ __options.restore_system_identifier }}"
       register: __restore_plan
 
-    - name: Take the plan from the restore host
+    - name: Load the plan from the restore host
       ansible.builtin.set_fact:
         __restore_state: "{{ (hostvars[__restore_plan.restore.host].__restore_plan | default(__restore_plan)).restore }}"
         __restore_steps: "{{ __restore_plan.steps }}"
@@ -122,12 +122,12 @@
             users: "{{ lookup('holdfast.persistence._reveal', cluster_plan.patroni.user_passwords) }}"
           when: "'restore' in __restore_steps and 'verify' in __restore_steps and 'reset_dcs' in __restore_steps"
 
-        - name: Put the original data back
+        - name: Roll back to the original data
           holdfast.persistence._pgbackrest_restore:
             step: roll_back
           when: "'roll_back' in __restore_steps"
 
-        # Nobody can read the database now, so nothing newer than it can enter the cache again.
+        # The database is offline at this point, so clients cannot repopulate the cache with pre-restore data.
         - name: Flush the cache
           when: "'flush_cache' in __restore_steps and __options.restore_flush_valkey"
           holdfast.persistence._valkey_flush:
@@ -158,7 +158,7 @@
             ansible_become: false
           run_once: true
 
-        - name: Set the data of the replicas aside
+        - name: Move the replica data directories aside
           holdfast.persistence._pgbackrest_restore:
             step: set_aside
           when: "'set_aside' in __restore_steps"
@@ -167,7 +167,7 @@
           ansible.builtin.include_tasks: ../_common/tasks/start_member.yml
           when: "'start_replica' in __restore_steps"
 
-        - name: Record that all members run
+        - name: Record that all members are running
           holdfast.persistence._pgbackrest_restore:
             step: serve
           register: __restore_served

@@ -1,14 +1,14 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# After the servers of an engine have changed them: backup hosts keep the passwords of both in one file.
-- name: Backups log in with the new passwords
+# Runs after each engine's passwords change, because backup hosts store the PostgreSQL and Valkey passwords in a single file.
+- name: Update the backup credentials
   hosts: backup:postgresql
   gather_facts: false
   strategy: ansible.builtin.linear
   become: true
   any_errors_fatal: true
   tasks:
-    - name: Give the backup jobs the new passwords
+    - name: Configure the backup jobs with the new passwords
       ansible.builtin.include_role:
         name: holdfast.persistence.backup
         rolespec_validate: false

@@ -1,11 +1,12 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# Files on the controller as for Valkey. PostgreSQL and etcd have one password a user, so what overlaps is told in docs/rotate_passwords.md.
-- name: Refuse while etcd takes no writes
+# Uses the same controller files as valkey.yml. PostgreSQL and etcd allow only one password per user; see docs/rotate_passwords.md for how old and new
+# credentials overlap.
+- name: Check that etcd accepts writes
   ansible.builtin.import_playbook: ../_common/check_etcd_alarms.yml
   tags: [postgresql]
 
-- name: Make new passwords, unless a rotation is under way
+- name: Prepare the new PostgreSQL and etcd passwords
   hosts: postgresql
   gather_facts: false
   strategy: ansible.builtin.linear
@@ -18,14 +19,14 @@
         name: holdfast.persistence.cluster
         rolespec_validate: false
 
-    - name: Validate the given passwords and generate the others
+    - name: Validate supplied passwords and generate the rest
       holdfast.persistence._password_rotation:
         engine: patroni
         step: begin
       run_once: true
       when: not __options.rotate_passwords_finish
 
-- name: A user of etcd with the new password
+- name: Add an etcd user with the new password
   hosts: etcd
   gather_facts: false
   strategy: ansible.builtin.linear
@@ -33,13 +34,13 @@
   any_errors_fatal: true
   tags: [postgresql]
   tasks:
-    - name: Keep a temporary etcd user for Patroni
+    - name: Create a temporary etcd user for Patroni
       ansible.builtin.include_role:
         name: holdfast.persistence.etcd
         tasks_from: access.yml
       when: not __options.rotate_passwords_finish
 
-- name: Patroni logs in to etcd as that user
+- name: Switch Patroni to the temporary etcd user
   hosts: postgresql
   gather_facts: false
   strategy: ansible.builtin.linear
@@ -47,20 +48,20 @@
   any_errors_fatal: true
   tags: [postgresql]
   tasks:
-    - name: Tell Patroni
+    - name: Reconfigure Patroni
       ansible.builtin.include_role:
         name: holdfast.persistence.patroni
         tasks_from: configure.yml
       when: not __options.rotate_passwords_finish and not ansible_check_mode
 
-    - name: Make the new passwords current on the controller
+    - name: Activate the new passwords on the controller
       holdfast.persistence._password_rotation:
         engine: patroni
         step: switch
       run_once: true
       when: not __options.rotate_passwords_finish
 
-- name: Etcd takes the new passwords
+- name: Rotate the etcd passwords
   hosts: etcd
   gather_facts: false
   strategy: ansible.builtin.linear
@@ -68,13 +69,13 @@
   any_errors_fatal: true
   tags: [postgresql]
   tasks:
-    - name: Change the passwords of etcd's users
+    - name: Change the etcd user passwords
       ansible.builtin.include_role:
         name: holdfast.persistence.etcd
         tasks_from: access.yml
       when: not __options.rotate_passwords_finish
 
-- name: Change the passwords of PostgreSQL
+- name: Rotate the PostgreSQL passwords
   hosts: postgresql:balancer
   gather_facts: false
   strategy: ansible.builtin.linear
@@ -82,7 +83,7 @@
   any_errors_fatal: true
   tags: [postgresql]
   tasks:
-    - name: Write the files of Patroni
+    - name: Write the Patroni configuration
       ansible.builtin.include_role:
         name: holdfast.persistence.patroni
         tasks_from: configure.yml
@@ -90,7 +91,7 @@
         __patroni_start: false
       when: "'postgresql' in group_names and not __options.rotate_passwords_finish"
 
-    - name: Write the files of PgBouncer
+    - name: Write the PgBouncer configuration
       ansible.builtin.include_role:
         name: holdfast.persistence.pgbouncer
         rolespec_validate: false
@@ -98,7 +99,7 @@
         __pgbouncer_start: false
       when: "'balancer' in group_names and not __options.rotate_passwords_finish"
 
-    - name: Change the passwords in PostgreSQL and reload the pools at once
+    - name: Change the PostgreSQL passwords and immediately reload PgBouncer
       ansible.builtin.include_role:
         name: holdfast.persistence.patroni
         tasks_from: passwords.yml
@@ -110,17 +111,17 @@
         tasks_from: configure.yml
       when: "'postgresql' in group_names and not __options.rotate_passwords_finish"
 
-    - name: Switch PgBouncer's lookups to the new passwords
+    - name: Switch PgBouncer authentication queries to the new passwords
       ansible.builtin.include_role:
         name: holdfast.persistence.pgbouncer
         rolespec_validate: false
       when: "'balancer' in group_names and not __options.rotate_passwords_finish"
 
-- name: Backups log in with the new passwords
+- name: Update the backup credentials
   ansible.builtin.import_playbook: backup.yml
   tags: [postgresql]
 
-- name: Prove that the new passwords work
+- name: Verify the new passwords
   hosts: postgresql
   gather_facts: false
   strategy: ansible.builtin.linear
@@ -128,7 +129,7 @@
   any_errors_fatal: true
   tags: [postgresql]
   tasks:
-    - name: See every member stream
+    - name: Verify that every replica is streaming
       ansible.builtin.include_role:
         name: holdfast.persistence.patroni
         tasks_from: rotate_prove.yml
@@ -141,7 +142,7 @@
       run_once: true
       when: __options.rotate_passwords_finish
 
-- name: The user of etcd that stood in goes
+- name: Clean up the temporary etcd user
   hosts: etcd
   gather_facts: false
   strategy: ansible.builtin.linear

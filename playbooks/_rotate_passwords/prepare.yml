@@ -1,6 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# A host that returns must be able to log in with the old passwords, and PostgreSQL has only one for each user.
+# A host that comes back online still uses the old passwords, and PostgreSQL allows only one password per user.
 - name: Prepare new passwords while a host is down
   hosts: "{{ 'etcd:postgresql:valkey:!__left_out' if '__left_out' in groups else '!all' }}"
   gather_facts: false
@@ -8,7 +8,7 @@
   become: true
   any_errors_fatal: true
   tasks:
-    - name: Require all hosts to finish a rotation
+    - name: Require all hosts to be up before finishing a rotation
       ansible.builtin.assert:
         that: not __options.rotate_passwords_finish
         fail_msg: >-
@@ -23,7 +23,7 @@
         name: holdfast.persistence.cluster
         rolespec_validate: false
 
-    - name: Generate the new passwords of PostgreSQL and etcd
+    - name: Generate new PostgreSQL and etcd passwords
       holdfast.persistence._password_rotation:
         engine: patroni
         step: begin
@@ -31,7 +31,7 @@
       when: "'postgresql' in group_names"
       tags: [postgresql]
 
-    - name: Generate the new passwords of Valkey
+    - name: Generate new Valkey passwords
       holdfast.persistence._password_rotation:
         engine: valkey
         step: begin
@@ -58,7 +58,7 @@
     - name: Explain how to complete the rotation
       ansible.builtin.debug:
         msg: >-
-          WARNING: the new passwords are prepared, but the old ones are still in use. To complete the rotation, run this playbook again when
-          {{ cluster_plan.hosts_down | join(', ') }} is back.
+          WARNING: The new passwords are prepared, but the old ones are still in use. To complete the rotation, rerun the playbook when
+          {{ cluster_plan.hosts_down | join(', ') }} is back online.
       run_once: true
       tags: [always]

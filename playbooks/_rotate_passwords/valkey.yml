@@ -1,8 +1,8 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# On the controller NAME is the current password, NAME.next the coming one, NAME.previous the one before. The servers take all
-# that exist, so every moment between two steps is sound, and the next run continues from there.
-- name: Servers learn the new passwords
+# On the controller, NAME is the current password, NAME.next the new one and NAME.previous the old one. The servers accept all of them, so the rotation can
+# be interrupted between any two steps and resumed later.
+- name: Add the new Valkey passwords
   hosts: valkey
   gather_facts: false
   strategy: ansible.builtin.linear
@@ -17,13 +17,13 @@
       run_once: true
       when: not __options.rotate_passwords_finish
 
-    - name: Make the servers accept both passwords
+    - name: Configure Valkey to accept both passwords
       ansible.builtin.include_role:
         name: holdfast.persistence.valkey
         tasks_from: configure.yml
       when: not __options.rotate_passwords_finish
 
-- name: Replicas, timers and the controller use the new passwords
+- name: Switch replicas, timers and the controller to the new passwords
   hosts: valkey
   gather_facts: false
   strategy: ansible.builtin.linear
@@ -31,13 +31,13 @@
   any_errors_fatal: true
   tags: [valkey]
   tasks:
-    - name: Switch
+    - name: Activate the new Valkey passwords
       ansible.builtin.include_role:
         name: holdfast.persistence.valkey
         tasks_from: rotate_switch.yml
       when: not __options.rotate_passwords_finish
 
-- name: Give the balancers the new Sentinel password
+- name: Update the Sentinel password on the balancers
   hosts: balancer
   gather_facts: false
   strategy: ansible.builtin.linear
@@ -51,11 +51,11 @@
         rolespec_validate: false
       when: cluster_plan.valkey.mode == 'replication'
 
-- name: Backups log in with the new passwords
+- name: Update the backup credentials
   ansible.builtin.import_playbook: backup.yml
   tags: [valkey]
 
-- name: The old passwords end
+- name: Finish the Valkey password rotation
   hosts: valkey
   gather_facts: false
   strategy: ansible.builtin.linear
@@ -63,7 +63,7 @@
   any_errors_fatal: true
   tags: [valkey]
   tasks:
-    - name: End the old passwords
+    - name: Revoke the old passwords
       ansible.builtin.include_role:
         name: holdfast.persistence.valkey
         tasks_from: rotate_finish.yml

@@ -1,6 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# The stanza in every repository, and the proof that WAL arrives there. PostgreSQL runs.
+# Creates the stanza in every repository and verifies WAL archiving. PostgreSQL must be running.
 - name: Create the stanza and verify archiving
   hosts: "backup:postgresql{{ ':!__left_out' if '__left_out' in groups else '' }}"
   gather_facts: false

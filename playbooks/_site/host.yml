@@ -1,27 +1,27 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-- name: Packages, kernel, time and certificates
+- name: Prepare the hosts
   hosts: "all{{ ['standalone', 'application', '__left_out'] | select('in', groups) | map('regex_replace', '^', ':!') | join }}"
   gather_facts: false
   strategy: ansible.builtin.linear
   become: true
-  # Without one of its hosts a tier is not what was asked for, and whoever looks for the reason does not wait for the others.
+  # Fail fast. The cluster cannot match the inventory without every host, so there is no point in waiting for the others.
   any_errors_fatal: true
   tasks:
-    - name: Note what applications are about to get
+    - name: Record the application resources to be created
       ansible.builtin.include_role:
         name: holdfast.persistence.cluster
         tasks_from: applications_note.yml
       when: cluster_plan.applications.unrecorded | length > 0
       tags: [always]
 
-    - name: Apply the role host
+    - name: Apply the host role
       ansible.builtin.import_role:
         name: holdfast.persistence.host
         rolespec_validate: false
       tags: [host]
 
-    - name: Apply the role tls
+    - name: Apply the tls role
       ansible.builtin.import_role:
         name: holdfast.persistence.tls
         rolespec_validate: false

@@ -1,15 +1,15 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# The hosts know with which secrets and at which addresses the cluster was set up, so that preflight refuses a controller without one of
-# the secrets, and an inventory with another address.
-- name: Remember secrets and addresses
+# Each host records which secrets and address it was deployed with, so that preflight checks can detect a secret missing from the controller or an address
+# change in the inventory.
+- name: Record the secrets and addresses in use
   hosts: "all{{ ['standalone', 'application', '__left_out'] | select('in', groups) | map('regex_replace', '^', ':!') | join }}"
   gather_facts: false
   become: true
   strategy: ansible.builtin.linear
   tags: [always]
   tasks:
-    - name: Note which secrets the cluster uses, and where the cluster knows the host
+    - name: Record the cluster secrets and host address
       ansible.builtin.import_role:
         name: holdfast.persistence.cluster
         tasks_from: remember.yml

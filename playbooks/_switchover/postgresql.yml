@@ -1,6 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-- name: Check, choose, and shorten the stop
+- name: Prepare the switchover
   hosts: "postgresql{{ ':!__left_out' if '__left_out' in groups else '' }}"
   gather_facts: false
   strategy: ansible.builtin.linear
@@ -10,25 +10,25 @@
   vars:
     __switchover: "{{ lookup('holdfast.persistence._decide', 'switchover') }}"
   tasks:
-    - name: Ask Patroni who leads
+    - name: Find the Patroni leader
       ansible.builtin.import_tasks: ../_common/tasks/find_leader.yml
 
-    - name: Refuse a cluster without a leader that can be reached
+    - name: Require a reachable leader
       ansible.builtin.assert:
         that: __asked_patroni.result.leader | default('') in ansible_play_hosts
         fail_msg: >-
-          The leader is '{{ __asked_patroni.result.leader | default('') }}'; the hosts that answer are {{ ansible_play_hosts | join(', ') }}.
-          {{ __asked_patroni.errors | join('; ') }} Nothing was changed; Patroni itself replaces a lost leader.
+          Nothing was changed. The cluster has no reachable leader (leader: '{{ __asked_patroni.result.leader | default('') }}'; reachable hosts:
+          {{ ansible_play_hosts | join(', ') }}). If the leader is down, Patroni fails over automatically. {{ __asked_patroni.errors | join('; ') }}
         quiet: true
       run_once: true
 
-    - name: Warn about unlogged tables, which a switchover empties
+    - name: Warn that a switchover empties unlogged tables
       holdfast.persistence._status:
         query: member
         warn: unlogged_tables
       when: inventory_hostname == __asked_patroni.result.leader
 
-    - name: Check, choose, and shorten the stop by a checkpoint
+    - name: Select a candidate and run a checkpoint
       holdfast.persistence.patroni_switchover:
         candidate: "{{ __options.switchover_candidate }}"
         maximum_lag: "{{ __options.switchover_maximum_lag }}"
@@ -45,7 +45,7 @@
         msg: "{{ __switchover.announcement }}"
       when: "'announce' in __switchover.steps"
 
-    - name: Hold advisory locks on the new leader until their holders have stopped
+    - name: Reserve advisory locks on the new leader until the previous holders stop
       holdfast.persistence._postgresql_lock_delay:
         locks: "{{ __switchover.locks }}"
         seconds: "{{ __options.switchover_lock_delay }}"
@@ -71,7 +71,7 @@
 
     - name: Switch over
       block:
-        - name: Arm a timer on each balancer that resumes the pools
+        - name: Arm the automatic resume timer on each balancer
           holdfast.persistence.pgbouncer_pool:
             socket: "{{ cluster_plan.pgbouncer.socket }}"
             state: armed
@@ -133,8 +133,8 @@
     - name: Warn about WAL that was not archived
       ansible.builtin.debug:
         msg: >-
-          WARNING: a backup host is down, so its WAL archive may lack the old primary's last segments.
-          When the host is back, run backup.yml to make PITR possible again.
+          WARNING: A backup host is down, so its WAL archive may be missing the old primary's last segments. When the host is back online, run backup.yml
+          to make PITR possible again.
       when: "'verify' in __switchover.steps and groups.backup | default([]) | intersect(cluster_plan.hosts_down) | length > 0"
 
     - name: Report the result

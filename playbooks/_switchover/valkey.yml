@@ -14,7 +14,7 @@
         fail_msg: Nothing was changed. valkey_mode is cluster. To fail over one shard, use the module holdfast.persistence.valkey_failover.
         quiet: true
 
-    - name: Reject a candidate
+    - name: Reject PostgreSQL-only options
       ansible.builtin.assert:
         that: not (__options.switchover_candidate or __options.switchover_other_zone)
         fail_msg: >-

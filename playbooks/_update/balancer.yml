@@ -1,6 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-- name: Update the balancers, the one with the virtual address last
+- name: Update the balancers
   hosts: balancer
   gather_facts: false
   strategy: ansible.builtin.linear
@@ -19,25 +19,25 @@
         packages: [keepalived]
     __balancer_update: "{{ lookup('holdfast.persistence._decide', 'balancer_update') }}"
   tasks:
-    - name: Look at the packages, and at the programs that run
+    - name: Check for package updates and outdated services
       holdfast.persistence._package_status:
         programs: "{{ __balancer_programs }}"
         upgrades: "{{ __options.update_packages }}"
       register: __balancer_status
 
-    - name: See who has the virtual address
+    - name: Find the virtual IP holder
       holdfast.persistence._status:
         query: host
       register: __balancer_host
 
-    - name: Show which balancers are updated, in this order, and why
+    - name: Show the balancer update plan
       ansible.builtin.debug:
         msg: "{{ item }}: {{ hostvars[item].__balancer_status.reasons | join(', ') }}"
       loop: "{{ __balancer_update.order }}"
       changed_when: ansible_check_mode
       run_once: true
 
-    - name: Update one after the other, and stop at the first that does not come back
+    - name: Update one balancer at a time
       ansible.builtin.include_tasks: tasks/balancer.yml
       loop: "{{ __balancer_update.order }}"
       loop_control:

@@ -1,6 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-- name: Update etcd's members, the leader last
+- name: Update etcd
   hosts: etcd
   gather_facts: false
   strategy: ansible.builtin.linear
@@ -8,7 +8,7 @@
   any_errors_fatal: true
   tags: [etcd]
   tasks:
-    - name: Update etcd's members
+    - name: Update the etcd members
       ansible.builtin.import_role:
         name: holdfast.persistence.etcd
         tasks_from: update.yml

@@ -1,6 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# pgBackRest wants the same version on all hosts, so they change together; a WAL segment that cannot be archived meanwhile is tried again.
+# pgBackRest requires the same version on all hosts, so they are updated together. PostgreSQL retries any WAL archiving that fails in the meantime.
 - name: Update pgBackRest
   hosts: postgresql:backup
   gather_facts: false

@@ -1,6 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-- name: Update PostgreSQL's replicas
+- name: Update the PostgreSQL replicas
   hosts: postgresql
   gather_facts: false
   strategy: ansible.builtin.linear
@@ -13,7 +13,7 @@
         name: holdfast.persistence.patroni
         tasks_from: update.yml
 
-- name: Switch to an updated replica while the pools wait
+- name: Switch over to an updated replica
   ansible.builtin.import_playbook: ../switchover.yml
   tags: [patroni]
   when:
@@ -33,7 +33,7 @@
         name: holdfast.persistence.patroni
         tasks_from: update_old_primary.yml
 
-- name: Look for settings that the primary must take first
+- name: Check for settings that must be applied to the primary first
   hosts: postgresql
   gather_facts: false
   strategy: ansible.builtin.linear
@@ -41,7 +41,7 @@
   any_errors_fatal: true
   tags: [patroni]
   tasks:
-    - name: Look at what still waits
+    - name: Check for pending restarts
       ansible.builtin.import_role:
         name: holdfast.persistence.patroni
         tasks_from: update_pending.yml
@@ -49,7 +49,7 @@
 - name: Restart the primary in place
   ansible.builtin.import_playbook: ../_common/restart_primary.yml
 
-- name: Update the replicas that could not take those settings before
+- name: Apply the remaining settings to the replicas
   hosts: postgresql
   gather_facts: false
   strategy: ansible.builtin.linear

@@ -1,6 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-- name: Upgrade Valkey's packages, the servers run on
+- name: Upgrade the Valkey packages without restarting the servers
   hosts: valkey
   gather_facts: false
   strategy: ansible.builtin.linear
@@ -10,7 +10,7 @@
   roles:
     - role: holdfast.persistence.cluster
   tasks:
-    - name: Know where packages come from
+    - name: Configure the package sources
       ansible.builtin.include_role:
         name: holdfast.persistence.host
         tasks_from: sources.yml
@@ -19,12 +19,12 @@
       ansible.builtin.apt:
         name: "{{ cluster_plan.platform.packages.valkey }}"
         state: latest # noqa: package-latest
-        # The suite may have been added a moment ago.
+        # The suite may have just been added.
         update_cache: true
         lock_timeout: 300
-        # The package would restart all servers of the host at once.
+        # Otherwise the package would restart every instance on the host simultaneously.
         policy_rc_d: 101
       when: __options.update_packages
 
-- name: Restart what runs an old program, replicas first
+- name: Perform a rolling restart of outdated Valkey instances
   ansible.builtin.import_playbook: ../_site/valkey.yml

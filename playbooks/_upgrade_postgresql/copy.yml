@@ -1,8 +1,8 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# A copy of the cluster in the new version, which follows the present one by logical replication while clients work. Safe to run again: what
-# stands is kept, and what is missing is made.
-- name: Raise the WAL level if a copy is to follow
+# Builds a copy of the cluster on the new version and keeps it in sync through logical replication while the cluster stays online. Safe to rerun, because
+# completed steps are skipped.
+- name: Enable logical replication
   hosts: postgresql
   gather_facts: false
   strategy: ansible.builtin.linear
@@ -13,15 +13,15 @@
   vars:
     __upgrade: "{{ lookup('holdfast.persistence._decide', 'postgresql_upgrade') }}"
   tasks:
-    # Patroni drops slots that it does not know. The module leaves this alone until the copy takes over or is given up.
-    - name: Keep the slots of the copy, and raise the WAL level
+    # Patroni drops unmanaged slots. The module preserves this setting until the cutover or until the copy is discarded.
+    - name: Protect the upgrade slots and set wal_level to logical
       holdfast.persistence.patroni_config:
         config:
           ignore_slots: "{{ cluster_plan.patroni.dynamic.ignore_slots | default([]) + [{'type': 'logical', 'plugin': 'pgoutput'}] }}"
           postgresql: {parameters: {wal_level: logical}}
       when: "'copy' in __upgrade.steps and __upgrade.is_primary"
 
-    - name: Wait until Patroni knows that the primary has to restart
+    - name: Wait for Patroni to report a pending restart on the primary
       holdfast.persistence.patroni_cluster_info:
       register: __patroni_now
       until: __upgrade.primary in __patroni_now.pending_restart
@@ -30,10 +30,10 @@
       run_once: true
       when: "'await_restart' in __upgrade.steps"
 
-- name: Restart the primary if the WAL level is new
+- name: Restart the primary if wal_level changed
   ansible.builtin.import_playbook: ../_common/restart_primary.yml
 
-- name: Copy the data while clients work
+- name: Replicate the data to the new version
   hosts: postgresql
   gather_facts: false
   strategy: ansible.builtin.linear
@@ -49,24 +49,24 @@
   vars:
     __upgrade: "{{ lookup('holdfast.persistence._decide', 'postgresql_upgrade') }}"
   tasks:
-    - name: Copy
+    - name: Build the logical copy
       when: "'copy' in __upgrade.steps"
       block:
-        - name: Write Patroni's configuration for the new version beside the present one
+        - name: Stage the Patroni configuration for the new version
           ansible.builtin.include_role:
             name: holdfast.persistence.patroni
             tasks_from: coming.yml
           vars:
             __patroni_version: "{{ __upgrade_new.version }}"
 
-        - name: Run an empty cluster of the new version beside the primary
+        - name: Initialize the new cluster on the primary host
           holdfast.persistence._postgresql_upgrade_copy:
             step: make
             plan: "{{ __upgrade.plan }}"
           register: __upgrade_created
           when: __upgrade.is_primary
 
-        - name: Run a standby of the new cluster on each other host
+        - name: Create standbys for the new cluster on the other hosts
           holdfast.persistence._postgresql_upgrade_copy:
             step: make
             plan: "{{ __upgrade.plan }}"
@@ -82,23 +82,23 @@
             step: copy
           when: __upgrade.is_primary
 
-        # A copy takes long: one that was away for more WAL than is kept begins anew.
-        - name: See that each standby follows
+        # The initial copy can take a long time. A standby that has fallen behind the retained WAL is rebuilt.
+        - name: Ensure that each standby is streaming
           holdfast.persistence._postgresql_upgrade_copy:
             step: make
             plan: "{{ __upgrade.plan }}"
             source: *source
           when: not __upgrade.is_primary
 
-        - name: Compare both versions while clients work
+        - name: Compare the data in the old and new clusters
           holdfast.persistence._postgresql_upgrade_copy:
             step: prove
             compare_seconds: "{{ __options.upgrade_compare_seconds }}"
           when: "'compare' in __upgrade.steps"
 
-        - name: Show that the copy follows
+        - name: Report that the copy is in sync
           ansible.builtin.debug:
             msg: >-
-              The copy in PostgreSQL {{ __upgrade_new.version }} has everything and follows. Clients change to it when you run the playbook without
-              upgrade_action; upgrade_action=back takes it away.
+              The PostgreSQL {{ __upgrade_new.version }} copy is complete and replicating. To cut over, rerun the playbook without upgrade_action. To
+              discard the copy, use upgrade_action=back.
           when: __upgrade.is_primary and __options.upgrade_action == 'copy'

@@ -1,8 +1,8 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# From the last checkpoint of the old version to the first write in the new one, while the pools wait. If a step fails, the old
-# version serves again. Each balancer ends its pause by itself, and no client gets into the new version before it is open.
-- name: Upgrade while the pools wait
+# The pools stay paused from the old version's last checkpoint until the new version accepts writes. Any failure triggers a rollback. Each balancer resumes
+# automatically, and the new version rejects clients until the `open` step.
+- name: Upgrade in place while the pools are paused
   hosts: postgresql:balancer
   gather_facts: false
   strategy: ansible.builtin.linear
@@ -19,12 +19,12 @@
   vars:
     __upgrade: "{{ lookup('holdfast.persistence._decide', 'postgresql_upgrade') }}"
   tasks:
-    # No task in here runs once for all hosts: if that one failed, the others would skip what follows.
-    - name: Upgrade
+    # Do not use run_once in this block. If such a task failed, the other hosts would skip the remaining tasks.
+    - name: Run the in-place upgrade
       when: "'in_place' in __upgrade.steps"
       any_errors_fatal: true
       block:
-        - name: Write Patroni's configuration for the new version beside the present one
+        - name: Stage the Patroni configuration for the new version
           ansible.builtin.include_role:
             name: holdfast.persistence.patroni
             tasks_from: coming.yml
@@ -32,20 +32,20 @@
             __patroni_version: "{{ __upgrade_new.version }}"
           when: "'pause_patroni' in __upgrade.steps"
 
-        # A killed run may have left them waiting.
-        - name: Resume the pools that an earlier run has paused
+        # An interrupted run may have left the pools paused.
+        - name: Resume pools paused by an earlier run
           holdfast.persistence.pgbouncer_pool:
             state: resumed
           when: "'resume_earlier_pause' in __upgrade.steps"
 
-        - name: Make the new cluster and write checkpoints
+        - name: Initialize the new cluster and run checkpoints
           holdfast.persistence._postgresql_upgrade:
             step: prepare
             lead: "{{ __upgrade.is_primary }}"
             plan: "{{ __upgrade.plan if __upgrade.is_primary else {} }}"
           when: "'postgresql' in group_names"
 
-        - name: Keep Patroni from electing another leader
+        - name: Enable Patroni maintenance mode
           holdfast.persistence.patroni_member:
             state: paused
           when: "'pause_patroni' in __upgrade.steps"
@@ -64,15 +64,15 @@
           register: __upgrade_stopped
           when: __upgrade.is_primary
 
-        # Replicas first receive what the primary wrote last.
-        - name: Upgrade the primary's data, and stop the replicas
+        # Each replica waits for the primary's final WAL before stopping.
+        - name: Run pg_upgrade on the primary and stop the replicas
           holdfast.persistence._postgresql_upgrade:
             step: "{{ 'upgrade' if __upgrade.is_primary else 'stop' }}"
             position: "{{ __upgrade.position }}"
           register: __upgrade_upgraded
           when: "'postgresql' in group_names"
 
-        - name: Show why the data could not be upgraded
+        - name: Report the pg_upgrade error
           ansible.builtin.fail:
             msg: "pg_upgrade: {{ __upgrade_upgraded.problem }}"
           when: __upgrade.is_primary and __upgrade_upgraded.problem | default('') | length > 0
@@ -80,17 +80,17 @@
         - name: Stop if no replica has received all WAL
           ansible.builtin.fail:
             msg: >-
-              No replica had received everything when the primary stopped, so each would have to copy the data. Run the playbook again when
-              their lag is lower, or allow writes without a replica (-e upgrade_alone=true).
+              No replica had received all WAL when the primary stopped, so every replica would have to be recloned. Rerun the playbook when replication lag
+              is lower, or allow writes without a replica (-e upgrade_alone=true).
           when: "'reject_lag' in __upgrade.steps"
 
-        - name: Start the new version for replicas alone
+        - name: Start the new primary for replication only
           holdfast.persistence._postgresql_upgrade:
             step: start
             lead: true
           when: __upgrade.is_primary
 
-        # Passwords are in there: they pass the controller's memory alone.
+        # The catalogs contain passwords, so they are never written to disk on the controller.
         - name: Read the primary's catalogs
           ansible.builtin.slurp:
             src: /var/lib/holdfast/upgrade/catalogs.tar.gz
@@ -98,7 +98,7 @@
           no_log: true
           when: __upgrade.is_primary and groups['postgresql'] | length > 1
 
-        - name: Build the replicas' data, and indexes whose order may have moved
+        - name: Build the replica data directories and rebuild collation-dependent indexes
           holdfast.persistence._postgresql_upgrade:
             step: "{{ 'sort' if __upgrade.is_primary else 'link' }}"
             catalogs: "{{ omit if __upgrade.is_primary else hostvars[__upgrade.primary].__upgrade_catalogs.content }}"
@@ -109,17 +109,17 @@
         - name: Stop if no replica could be built from local files
           ansible.builtin.fail:
             msg: >-
-              No replica has the files of the primary, so each has to copy the data. Run the playbook again, or allow writes without
-              a replica (-e upgrade_alone=true).
+              No replica has data files matching the primary's, so every replica must be recloned. Rerun the playbook, or allow writes without a replica
+              (-e upgrade_alone=true).
           when: "'reject_no_replica' in __upgrade.steps"
 
-        # With forks=1 the primary would wait for a replica that nobody starts.
-        - name: Start the first replica on the new data, if hosts go one at a time
+        # With forks=1, the primary would block waiting for a replica that has not been started.
+        - name: Start the first replica early when forks is 1
           holdfast.persistence._postgresql_upgrade:
             step: start
           when: "'start_first_replica' in __upgrade.steps and ansible_forks == 1"
 
-        - name: Start the first replica on the new data, and open the new version as soon as a replica follows
+        - name: Start the first replica and allow client connections
           holdfast.persistence._postgresql_upgrade:
             step: "{{ 'open' if __upgrade.is_primary else 'start' }}"
             replica: >-
@@ -127,24 +127,24 @@
             patience: 60
           when: __upgrade.is_primary or 'start_first_replica' in __upgrade.steps
       rescue:
-        - name: Return to the old version
+        - name: Roll back to the old version
           ansible.builtin.include_tasks: tasks/roll_back.yml
 
-        - name: Note that the old version serves
+        - name: Record the rollback
           ansible.builtin.set_fact:
             __upgrade_returned: true
-      # Clients wait behind the pools: these continue whether or not the upgrade came about.
+      # Clients are queued in PgBouncer, so resume the pools whether or not the upgrade succeeded.
       always:
         - name: Resume the pools
           holdfast.persistence.pgbouncer_pool:
             state: resumed
-            # Drivers go by the version that they are told at login.
+            # Drivers rely on the server version reported at login.
             renew: true
           when: __upgrade_pause.pause is defined
 
-    - name: Show that nothing was upgraded
+    - name: Report a failed upgrade
       ansible.builtin.fail:
         msg: >-
-          Nothing was upgraded, and PostgreSQL {{ hostvars[__upgrade.primary].__upgrade_old.version }} serves again. The messages above name the reason.
-          Remove it, then run the playbook again.
+          Nothing was upgraded, and PostgreSQL {{ hostvars[__upgrade.primary].__upgrade_old.version }} is running again. Fix the error above, then rerun
+          the playbook.
       when: __upgrade_returned | default(false)

@@ -1,8 +1,8 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# The copy takes over. One process on the primary's host pauses all pools at once, and resumes them; each balancer has a timer that does so
-# whatever becomes of it. If that fails, the old version serves again.
-- name: Switch to the copy while the pools wait
+# Cuts over to the logical copy. A single process on the primary host pauses and resumes all pools together, and a timer on each balancer resumes them if
+# that process dies. A failed cutover is rolled back.
+- name: Cut over to the copy while the pools are paused
   hosts: postgresql:balancer
   gather_facts: false
   strategy: ansible.builtin.linear
@@ -22,22 +22,22 @@
   vars:
     __upgrade: "{{ lookup('holdfast.persistence._decide', 'postgresql_upgrade') }}"
   tasks:
-    # No task in here runs once for all hosts: if that one failed, the others would skip what follows.
-    - name: Switch
+    # Do not use run_once in this block. If such a task failed, the other hosts would skip the remaining tasks.
+    - name: Perform the cutover
       when: "'switch' in __upgrade.steps"
       any_errors_fatal: true
       block:
-        - name: Keep Patroni from electing another leader
+        - name: Enable Patroni maintenance mode
           holdfast.persistence.patroni_member:
             state: paused
           when: "'pause_patroni' in __upgrade.steps"
 
-        - name: Resume the pools that an earlier run has paused
+        - name: Resume pools paused by an earlier run
           holdfast.persistence.pgbouncer_pool:
             state: resumed
           when: "'resume_earlier_pause' in __upgrade.steps"
 
-        - name: Set a timer on each balancer that resumes the pools
+        - name: Arm the automatic resume timer on each balancer
           holdfast.persistence.pgbouncer_pool:
             state: armed
             arm: 60
@@ -45,7 +45,7 @@
           register: __upgrade_arm
           when: "'balancer' in group_names"
 
-        - name: Pause all pools at once, and switch
+        - name: Pause all pools and cut over
           holdfast.persistence._postgresql_upgrade_copy:
             step: switch
             lead: "{{ __upgrade.is_primary }}"
@@ -59,19 +59,19 @@
           register: __upgrade_switched
           when: "'postgresql' in group_names"
 
-        - name: Stop the replicas' old version
+        - name: Stop the old version on the replicas
           holdfast.persistence._postgresql_upgrade:
             step: stop
             position: "{{ __upgrade.position }}"
           when: "'stop_replica' in __upgrade.steps"
 
-        # Where its standby was not known to Patroni in time, clients still wait for this one.
-        - name: Start the first replica in the new version
+        # If Patroni did not detect the standby in time, clients are still waiting for this replica.
+        - name: Start the first replica on the new version
           holdfast.persistence._postgresql_upgrade:
             step: start
           when: "'start_first_replica' in __upgrade.steps"
 
-        - name: Open the new version as soon as a replica follows
+        - name: Allow client connections once a replica is streaming
           holdfast.persistence._postgresql_upgrade:
             step: open
             replica: >-
@@ -79,13 +79,13 @@
             patience: 60
           when: __upgrade.is_primary
       rescue:
-        - name: Return to the old version
+        - name: Roll back to the old version
           ansible.builtin.include_tasks: tasks/roll_back.yml
 
-        - name: Note that the old version serves
+        - name: Record the rollback
           ansible.builtin.set_fact:
             __upgrade_returned: true
-      # Clients wait behind the pools: these continue whether or not the upgrade came about.
+      # Clients are queued in PgBouncer, so resume the pools whether or not the upgrade succeeded.
       always:
         - name: Resume the pools
           holdfast.persistence.pgbouncer_pool:
@@ -93,15 +93,14 @@
             renew: true
           when: __upgrade_arm.pause is defined
 
-    - name: Tell how long clients have waited
+    - name: Report the pause duration
       ansible.builtin.debug:
-        msg: "Clients have waited for {{ __upgrade_switched.seconds }} s."
+        msg: "Clients were paused for {{ __upgrade_switched.seconds }} s."
       when: __upgrade_switched.opened | default(false) and __upgrade.is_primary
 
-    - name: Show that nothing was upgraded
+    - name: Report a failed upgrade
       ansible.builtin.fail:
         msg: >-
-          Nothing was upgraded, and PostgreSQL {{ hostvars[__upgrade.primary].__upgrade_old.version }} serves. The messages above name the reason.
-          Remove it, then
-          run the playbook again.
+          Nothing was upgraded, and the cluster is still running PostgreSQL {{ hostvars[__upgrade.primary].__upgrade_old.version }}. Fix the error above,
+          then rerun the playbook.
       when: __upgrade_returned | default(false)

@@ -1,6 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# Reports everything that prevents the upgrade before anything stops. Sets __upgrade_old and __upgrade_new on each member.
+# Reports all upgrade blockers before any service is stopped. Sets __upgrade_old and __upgrade_new on each member.
 - name: See how far an upgrade is
   hosts: postgresql
   gather_facts: false
@@ -12,7 +12,7 @@
   vars:
     __upgrade: "{{ lookup('holdfast.persistence._decide', 'postgresql_upgrade') }}"
   pre_tasks:
-    - name: Refuse without a confirmation, and what can't be upgraded
+    - name: Require confirmation and validate the upgrade options
       ansible.builtin.assert:
         that:
           - __options.confirm_upgrade == cluster_plan.name or ansible_check_mode or __options.upgrade_action == 'rehearse'
@@ -22,11 +22,11 @@
           - __options.upgrade_action != 'rehearse' or __options.upgrade_way != 'logical'
           - __options.upgrade_action != 'copy' or __options.upgrade_way != 'in_place'
         fail_msg: >-
-          Nothing was changed. This playbook stops PostgreSQL of the cluster '{{ cluster_plan.name }}' for a moment and changes its data. It needs
-          -e confirm_upgrade={{ cluster_plan.name }} (it is '{{ __options.confirm_upgrade }}'), every host of the group postgresql (no --limit),
-          an inventory whose cluster_postgresql_version is empty or the new version (it is '{{ cluster_plan.postgresql_version }}'),
-          and without patroni_standby_cluster (upgrade the site that leads, then create the other one anew).
-          upgrade_action=rehearse tries the way in_place, upgrade_action=copy begins the way logical (upgrade_way is '{{ __options.upgrade_way }}').
+          Nothing was changed. This playbook briefly stops PostgreSQL in the cluster '{{ cluster_plan.name }}' and modifies its data. It requires
+          -e confirm_upgrade={{ cluster_plan.name }} (got '{{ __options.confirm_upgrade }}') and every host in the postgresql group (no --limit).
+          cluster_postgresql_version must be empty or the new version (got '{{ cluster_plan.postgresql_version }}'). patroni_standby_cluster must not be
+          set; upgrade the primary site, then recreate the standby. upgrade_action=rehearse applies only to in_place upgrades, and upgrade_action=copy only
+          to logical upgrades (upgrade_way is '{{ __options.upgrade_way }}').
         quiet: true
       run_once: true
   tasks:
@@ -49,30 +49,30 @@
         - "{{ __upgrade.recorded.new | default(__options.upgrade_version or cluster_plan.platform.upgrade_target) }}"
       register: __upgrade_resolved
 
-    - name: Locate the data of both versions
+    - name: Locate the old and new data directories
       ansible.builtin.set_fact:
         __upgrade_old: "{{ __upgrade_resolved.results[0].plans[inventory_hostname].patroni.installation }}"
         __upgrade_new: "{{ __upgrade_resolved.results[1].plans[inventory_hostname].patroni.installation }}"
 
-    - name: Refuse a data directory whose name has no version
+    - name: Require a version-specific data directory
       ansible.builtin.assert:
         that: __upgrade_old.data_dir != __upgrade_new.data_dir
         fail_msg: >-
-          Nothing was changed. patroni_data_dir is {{ __upgrade_old.data_dir }} for both versions: write
-          {% raw %}{{ cluster_platform.postgresql.version }}{% endraw %} into it where the version stands, so that old and new data have places of their own.
+          Nothing was changed. patroni_data_dir is {{ __upgrade_old.data_dir }} for both versions. Use
+          {% raw %}{{ cluster_platform.postgresql.version }}{% endraw %} in the path so that each version has a separate directory.
         quiet: true
       when: "'begin' in __upgrade.steps"
 
-    - name: Show that there is nothing to upgrade
+    - name: Report that no upgrade is needed
       ansible.builtin.debug:
         msg: >-
-          The cluster {{ cluster_plan.name }} has PostgreSQL {{ __upgrade_old.version }} already. Nothing to upgrade.
+          The cluster {{ cluster_plan.name }} is already running PostgreSQL {{ __upgrade_old.version }}. Nothing to upgrade.
           To choose a newer version, set cluster_postgresql_version.
       run_once: true
       when: "'nothing' in __upgrade.steps"
 
-# The backup host restores and checks with the version that the cluster has.
-- name: Install the new version beside the old one
+# The backup host needs the same PostgreSQL version as the cluster to restore and verify backups.
+- name: Install the new version alongside the old one
   hosts: postgresql:backup
   gather_facts: false
   strategy: ansible.builtin.linear
@@ -81,7 +81,7 @@
   vars:
     __upgrade: "{{ lookup('holdfast.persistence._decide', 'postgresql_upgrade') }}"
   tasks:
-    - name: Know the cluster's variables
+    - name: Load the cluster variables
       ansible.builtin.import_role:
         name: holdfast.persistence.cluster
 
@@ -102,7 +102,7 @@
         cluster_plan: "{{ __upgrade_resolved.plans[inventory_hostname] }}"
       when: "'install' in __upgrade.steps"
 
-    - name: Ask what the last rehearsal found
+    - name: Read the last rehearsal result
       holdfast.persistence._postgresql_upgrade_rehearsal:
         step: inspect
         version: "{{ __upgrade.new.version }}"
@@ -110,7 +110,7 @@
       register: __upgrade_rehearsed
       when: "'read_rehearsal' in __upgrade.steps"
 
-- name: Ask both versions, Patroni and the pools
+- name: Check PostgreSQL, Patroni and PgBouncer before the upgrade
   hosts: postgresql:balancer
   gather_facts: false
   strategy: ansible.builtin.linear
@@ -140,16 +140,16 @@
       run_once: true
       when: "'find_primary' in __upgrade.steps"
 
-    - name: Judge, unless the upgrade has begun
+    - name: Run the pre-upgrade checks
       when: "'validate' in __upgrade.steps"
       block:
-        - name: Resume the pools that a killed run has paused
+        - name: Resume pools paused by an interrupted run
           holdfast.persistence.pgbouncer_pool:
             socket: "{{ cluster_plan.pgbouncer.socket }}"
             state: resumed
           when: "'resume_stale_pause' in __upgrade.steps"
 
-        - name: Ask Patroni whether every member follows
+        - name: Check replication health
           holdfast.persistence._query:
             module: holdfast.persistence.patroni_cluster_info
             options: >-
@@ -159,7 +159,7 @@
           register: __upgrade_health
           run_once: true
 
-        - name: Ask the pools whether clients can wait
+        - name: Check that the pools can be paused
           holdfast.persistence._query:
             module: holdfast.persistence.pgbouncer_pool
             options:
@@ -169,21 +169,21 @@
           register: __upgrade_pools
           when: "'balancer' in group_names"
 
-        - name: Ask both versions what prevents the upgrade in place
+        - name: Check the prerequisites for an in-place upgrade
           holdfast.persistence._postgresql_upgrade:
             step: plan
             lead: "{{ __upgrade.is_primary }}"
           register: __upgrade_plan
           when: "'plan' in __upgrade.steps"
 
-        - name: Ask both versions what prevents a copy
+        - name: Check the prerequisites for a logical upgrade
           holdfast.persistence._postgresql_upgrade_copy:
             step: plan
             lead: "{{ __upgrade.is_primary }}"
           register: __upgrade_copy_plan
           when: "'plan_copy' in __upgrade.steps"
 
-        - name: Refuse what prevents the upgrade
+        - name: Fail if any pre-upgrade check failed
           ansible.builtin.assert:
             that: __upgrade.problems | length == 0
             fail_msg: "Nothing was stopped. {{ __upgrade.problems | join('; ') }}."

@@ -1,24 +1,24 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# __release_hosts: the hosts that go, in this order. All hosts walk through the steps of each together; its own host acts.
-- name: Bring hosts to the next release, one after the other
+# Upgrades the hosts in __release_hosts in order. All hosts run the tasks in lockstep, but only one is upgraded at a time.
+- name: Perform a rolling OS upgrade
   hosts: "all{{ ['standalone', 'application', '__left_out'] | select('in', groups) | map('regex_replace', '^', ':!') | join }}"
   gather_facts: false
   strategy: ansible.builtin.linear
   become: true
   any_errors_fatal: true
   tasks:
-    # Where a step before has failed, the other hosts would continue without that one.
-    - name: Refuse to continue without all hosts
+    # Otherwise Ansible would continue without a host that failed in an earlier play.
+    - name: Require every host to have succeeded
       ansible.builtin.assert:
         that: ansible_play_hosts | length == ansible_play_hosts_all | length
         fail_msg: >-
           Stopped before {{ __release_hosts | join(', ') or 'the end' }}: {{ ansible_play_hosts_all | difference(ansible_play_hosts) | join(', ') }} failed.
-          The messages above name the reason. Repair what they name, then run upgrade_release.yml again: the upgrade continues here.
+          Fix the error above, then rerun upgrade_release.yml to resume.
         quiet: true
       run_once: true
 
-    - name: Upgrade one host after the other, and stop at the first that does not come back
+    - name: Upgrade one host at a time
       ansible.builtin.include_tasks: tasks/host.yml
       loop: "{{ __release_hosts }}"
       loop_control:

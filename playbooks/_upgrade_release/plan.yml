@@ -1,7 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# __release, the same on every host: `first`, the hosts that go before another member leads PostgreSQL, and `last`, the one that led.
-- name: Plan the way to the next release
+# Sets __release on every host. `first` lists the hosts to upgrade before the switchover, and `last` contains the original primary.
+- name: Plan the OS upgrade
   hosts: "all{{ ['standalone', 'application', '__left_out'] | select('in', groups) | map('regex_replace', '^', ':!') | join }}"
   gather_facts: false
   strategy: ansible.builtin.linear
@@ -10,55 +10,55 @@
   roles:
     - role: holdfast.persistence.cluster
   tasks:
-    - name: Look at addresses, and at long work
+    - name: Gather addresses and running operations
       holdfast.persistence._status:
         query: host
       register: __release_status
 
-    - name: Measure the room for packages
+    - name: Check free disk space for packages
       holdfast.persistence._host_probe:
         paths: [/usr]
       register: __release_space
 
-    - name: Look at the package sources
+    - name: Inspect the package sources
       holdfast.persistence._apt_release:
         former: "{{ cluster_plan.release }}"
         release: "{{ __options.upgrade_to }}"
-      # A look: the sources change when the host's turn comes.
+      # Dry run. The sources are changed later, when the host is upgraded.
       check_mode: true
       changed_when: false
       register: __release_sources
 
-    - name: Ask who leads PostgreSQL
+    - name: Find the Patroni leader
       ansible.builtin.include_tasks: ../_common/tasks/find_leader.yml
       when: groups['postgresql'] | default([]) | length > 0
 
-    - name: Plan the order
+    - name: Determine the upgrade order
       ansible.builtin.set_fact:
         __release: "{{ lookup('holdfast.persistence._decide', 'release_upgrade') }}"
 
-    - name: Refuse what stands in the way
+    - name: Fail if any pre-upgrade check failed
       ansible.builtin.assert:
         that: __release.problems | length == 0
-        fail_msg: "Nothing was changed. {{ __release.problems | join('; ') }}."
+        fail_msg: "Nothing was changed. {{ __release.problems | join('. ') }}."
         quiet: true
       run_once: true
 
-    - name: Show the way
+    - name: Show the plan
       ansible.builtin.debug:
         msg: "{{ __release.announcement }}"
       changed_when: ansible_check_mode and (__release.first + __release.last) | length > 0
       run_once: true
 
-    # The release of a host no longer says which PostgreSQL the cluster has.
-    - name: Note which PostgreSQL the cluster has
+    # After the upgrade, the PostgreSQL version can no longer be derived from the OS release.
+    - name: Record the PostgreSQL version
       ansible.builtin.include_role:
         name: holdfast.persistence.cluster
         tasks_from: remember.yml
       when: (__release.first + __release.last) | length > 0
 
-    # Both sides of a backup need the same version: it stays until every host can have the next one.
-    - name: Hold pgBackRest's version
+    # pgBackRest requires matching versions on all hosts, so hold the package until every host is upgraded.
+    - name: Hold the pgBackRest package
       ansible.builtin.dpkg_selections:
         name: pgbackrest
         selection: hold

@@ -1,22 +1,22 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# The apt of a killed run may still work, and a host that lost its power has packages that are half installed. Until they are whole, programs
-# such as openssl don't start, and nothing else can be asked of the host. Commands, since Ansible's module for apt needs such packages, too.
-- name: Finish the packages of an interrupted upgrade
+# After an interrupted run, apt may still be running, and a power loss can leave packages half installed. Tools such as openssl fail until the packages are
+# repaired, so this play must run first. It uses plain commands because the apt module depends on such packages too.
+- name: Repair packages after an interrupted upgrade
   hosts: "all{{ ['standalone', 'application', '__left_out'] | select('in', groups) | map('regex_replace', '^', ':!') | join }}"
   gather_facts: false
   strategy: ansible.builtin.linear
   become: true
   any_errors_fatal: true
   tasks:
-    - name: Look for an upgrade that was interrupted
+    - name: Check for an interrupted upgrade
       ansible.builtin.stat:
         path: /etc/holdfast/upgrading
         get_checksum: false
       register: __release_marker
-      # Preflight says what to do about a host that does not answer.
+      # The preflight checks report unreachable hosts.
       ignore_unreachable: true
 
-    - name: Finish the packages that are half installed
+    - name: Repair half-installed packages
       ansible.builtin.include_tasks: ../../roles/host/tasks/repair.yml
       when: __release_marker.stat.exists | default(false)

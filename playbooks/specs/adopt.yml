@@ -2,24 +2,24 @@
 # SPDX-License-Identifier: Apache-2.0
 argument_specs:
   main:
-    short_description: Take an existing PostgreSQL into a cluster
+    short_description: Migrate a standalone PostgreSQL server to a cluster
     description:
-      - The cluster follows the server in the group standalone; then that server stops, and the cluster leads. Its data is never touched.
-      - With --check it only says what prevents an adoption. Run it again after an interruption.
+      - The cluster replicates from the server in the standalone group and is promoted once that server has stopped. The original data is never modified.
+      - Use --check to list any blockers. Rerun the playbook to resume after an interruption.
     options:
       confirm_adopt:
-        description: The cluster's name. Nothing is done without it.
+        description: Set to the cluster name to confirm the operation.
         type: str
         default: ""
       adopt_name:
-        description: Name of the old server.
+        description: Name of the PostgreSQL instance on the standalone server.
         type: str
         default: main
       adopt_accept:
-        description: Losses that are known, each by the word in the message.
+        description: Known risks to accept, identified by the keywords shown in the error message.
         type: list
         elements: str
         default: []
-# Playbooks that this one runs, whose variables it takes as well.
+# Imported playbooks, whose variables are also accepted.
 includes: [site]
 hosts: {uses: [all], requires: [all]}

@@ -2,63 +2,64 @@
 # SPDX-License-Identifier: Apache-2.0
 argument_specs:
   main:
-    short_description: Bring a journal of Akka.NET from Azure
+    short_description: Migrate an Akka.NET journal from Azure
     description:
-      - Events of Azure Table and snapshots of Azure Blob go into tables that the application has made. Only what these lack is read.
-      - Run it while actors work, as often as you like, and once more when they have stopped. With --check it only says what it would bring.
+      - Copies events from Azure Table Storage and snapshots from Azure Blob Storage into tables created by the application. Only data that is not yet in
+        PostgreSQL is read.
+      - Run the playbook as often as needed while the actors are running, then once more after stopping them. Use --check for a dry run.
     options:
       akka_azure_migrate_database:
-        description: The database of the journal.
+        description: Name of the journal database.
         type: str
         default: ""
       akka_azure_migrate_connection_string:
         description: >-
-          Connection string of the storage account. C(AZURE_STORAGE_CONNECTION_STRING) of this machine's environment if not given, which no
-          list of processes shows.
+          Storage account connection string. Defaults to the C(AZURE_STORAGE_CONNECTION_STRING) environment variable on the controller, which keeps the
+          value out of process listings.
         type: str
         default: ""
         no_log: true
       akka_azure_migrate_account:
-        description: Name of the storage account, to be reached with what azure-identity finds on this machine, in place of a connection string.
+        description: Storage account name. If set, azure-identity credentials on the controller are used instead of a connection string.
         type: str
         default: ""
       akka_azure_migrate_table:
-        description: Table of the journal.
+        description: Name of the Azure journal table.
         type: str
         default: AkkaPersistenceDefaultTable
       akka_azure_migrate_container:
-        description: Container of the snapshots.
+        description: Name of the snapshot container.
         type: str
         default: akka-persistence-default-container
       akka_azure_migrate_snapshots_folder:
-        description: Folder of the snapshots in their container, if the plugin has one set.
+        description: Snapshot directory within the container, if one is configured in the plugin.
         type: str
         default: ""
       akka_azure_migrate_accept_adapters:
-        description: Whether manifests of event adapters may be lost, for which PostgreSQL's journals have no column.
+        description: Whether to accept the loss of event adapter manifests, which PostgreSQL journals cannot store.
         type: bool
         default: false
       akka_azure_migrate_mapping:
-        description: The table mapping of the application.
+        description: Table mapping used by the application.
         type: str
         choices: [default, postgresql]
         default: default
       akka_azure_migrate_schema:
-        description: The schema of the journal; the usual one of the mapping if not given.
+        description: Journal schema. Defaults to the standard schema for the table mapping.
         type: str
         default: ""
       akka_azure_migrate_snapshot_schema:
-        description: The schema of the snapshots; the usual one of the mapping if not given.
+        description: Snapshot schema. Defaults to the standard schema for the table mapping.
         type: str
         default: ""
       akka_azure_migrate_offsets:
-        description: Offsets that readers by tag have stored, by a name of your choice; the result tells the new ones.
+        description: Stored tag query offsets to translate, keyed by a name of your choice. The new offsets are returned in the result.
         type: dict
         default: {}
       akka_azure_migrate_dir:
-        description: Folder on this machine for what is on its way. C(azure) in C(cluster_secrets_dir) if not given.
+        description: Staging directory on the controller. Defaults to C(azure) in C(cluster_secrets_dir).
         type: str
         default: ""
-# Groups without whose hosts it would do nothing: one of each list.
+# Required inventory groups. At least one group in each list must contain a host.
 needs: [[backup], [postgresql]]
 hosts: {uses: [first backup host, postgresql], requires: [first backup host]}

@@ -2,50 +2,50 @@
 # SPDX-License-Identifier: Apache-2.0
 argument_specs:
   main:
-    short_description: Export a journal of Akka.NET
+    short_description: Export an Akka.NET journal
     description:
-      - Journal, tags, metadata and snapshots into an archive beside the other backups.
-      - An archive of that name is left as it is. With --check it only says what it would do.
+      - Exports the journal, tags, metadata and snapshots to an archive stored with the other backups.
+      - An existing archive with the same name is left unchanged. Use --check for a dry run.
     options:
       akka_export_database:
-        description: The database of the journal.
+        description: Name of the journal database.
         type: str
         default: ""
       akka_export_archive:
-        description: Name of the archive, lower case letters, digits, - and _.
+        description: Archive name. May contain lowercase letters, digits, hyphens and underscores.
         type: str
         default: ""
       akka_export_mapping:
-        description: The table mapping of the application.
+        description: Table mapping used by the application.
         type: str
         choices: [default, postgresql]
         default: default
       akka_export_schema:
-        description: The schema of the journal; the usual one of the mapping if not given.
+        description: Journal schema. Defaults to the standard schema for the table mapping.
         type: str
         default: ""
       akka_export_snapshot_schema:
-        description: The schema of the snapshots; the usual one of the mapping if not given.
+        description: Snapshot schema. Defaults to the standard schema for the table mapping.
         type: str
         default: ""
       akka_export_recipients:
-        description: Public keys of age for which the archive is encrypted; not encrypted if not given.
+        description: List of age public keys to encrypt the archive with. If empty, the archive is not encrypted.
         type: list
         elements: str
         default: []
       akka_export_parallel:
-        description: Parts that are read at a time; 0 means two, and one on a primary whose database others use.
+        description: Number of parts to read in parallel. If 0, two readers are used, or one when reading from a primary whose database is in use.
         type: int
         default: 0
       akka_export_rate:
-        description: Bytes a second that are written at most; no limit where 0.
+        description: Maximum write rate in bytes per second. Set to 0 for no limit.
         type: int
         default: 0
       akka_export_source:
-        description: Which member is read first.
+        description: Preferred member to read from.
         type: str
         choices: [replica, primary]
         default: replica
-# Groups without whose hosts it would do nothing: one of each list.
+# Required inventory groups. At least one group in each list must contain a host.
 needs: [[backup], [postgresql]]
 hosts: {uses: [first backup host], requires: [first backup host]}

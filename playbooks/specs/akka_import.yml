@@ -2,46 +2,46 @@
 # SPDX-License-Identifier: Apache-2.0
 argument_specs:
   main:
-    short_description: Import an archive of a journal
+    short_description: Import an Akka.NET journal archive
     description:
-      - Into tables that the application has made. Its actors are stopped meanwhile.
-      - With --check it only says what it would do.
+      - Imports an archive into tables created by the application. The actors must be stopped during the import.
+      - Use --check for a dry run.
     options:
       akka_import_archive:
-        description: Name of the archive, whose newest is taken, or a label of the catalogue.
+        description: Archive name or catalog label. A name selects the latest archive with that name.
         type: str
         default: ""
       akka_import_database:
-        description: The database of the journal.
+        description: Name of the journal database.
         type: str
         default: ""
       akka_import_mapping:
-        description: The table mapping of the application.
+        description: Table mapping used by the application.
         type: str
         choices: [default, postgresql]
         default: default
       akka_import_schema:
-        description: The schema of the journal; the usual one of the mapping if not given.
+        description: Journal schema. Defaults to the standard schema for the table mapping.
         type: str
         default: ""
       akka_import_snapshot_schema:
-        description: The schema of the snapshots; the usual one of the mapping if not given.
+        description: Snapshot schema. Defaults to the standard schema for the table mapping.
         type: str
         default: ""
       akka_import_ordering:
-        description: Whether events are numbered without holes, or as in the archive.
+        description: Whether to renumber events without gaps or keep the numbering from the archive.
         type: str
         choices: [dense, keep]
         default: dense
       akka_import_on_conflict:
-        description: Whether persistence ids that can't be taken are refused, or left as they are.
+        description: Whether to fail on conflicting persistence IDs or skip them.
         type: str
         choices: [refuse, skip]
         default: refuse
       akka_import_identity:
-        description: File on the controller with the private key of age that opens an encrypted archive.
+        description: Path on the controller to the age private key used to decrypt the archive.
         type: str
         default: ""
-# Groups without whose hosts it would do nothing: one of each list.
+# Required inventory groups. At least one group in each list must contain a host.
 needs: [[backup], [postgresql]]
 hosts: {uses: [first backup host, postgresql], requires: [first backup host]}

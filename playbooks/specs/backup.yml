@@ -2,36 +2,35 @@
 # SPDX-License-Identifier: Apache-2.0
 argument_specs:
   main:
-    short_description: Back up now
+    short_description: Take an on-demand backup
     description:
-      - Every engine, one set, one id in the catalogue.
+      - Backs up all engines as one backup set with a single catalog ID.
     options:
       backup_type:
-        description: How PostgreSQL is backed up.
+        description: PostgreSQL backup type.
         type: str
         choices: [full, diff, incr]
         default: full
       backup_engines:
-        description: Engines that are backed up; all that have a backup job if not given.
+        description: Engines to back up. Defaults to all engines that have a backup job.
         type: list
         elements: str
         choices: [postgresql, logical, valkey]
         default: []
       backup_upload:
-        description: Whether the set is carried off site as well.
+        description: Whether to also upload the backup set to off-site storage.
         type: bool
         default: false
       confirm_expire:
         description: >-
-          The cluster's name, to let retention also expire the last backup of an earlier cluster and the last one without page checksum
-          errors.
+          Set to the cluster name to allow retention to expire the last backup of an earlier cluster and the last backup without page checksum errors.
         type: str
         default: ""
-# Names of earlier releases.
+# Variable names used by earlier releases.
 renamed:
   set_type: backup_type
   set_engines: backup_engines
   set_upload: backup_upload
-# Groups without whose hosts it would do nothing: one of each list.
+# Required inventory groups. At least one group in each list must contain a host.
 needs: [[backup, postgresql]]
 hosts: {uses: [backup, postgresql], requires: [first backup host], limit: any}

@@ -2,27 +2,27 @@
 # SPDX-License-Identifier: Apache-2.0
 argument_specs:
   main:
-    short_description: Check every rule
+    short_description: Check cluster health
     description:
-      - Looks at replication, routing, services, backups and certificates. Exit code 0 only where all rules hold. Changes nothing.
+      - Runs read-only checks on replication, routing, services, backups and certificates. By default, only critical findings cause a failure.
     options:
       check_fail_on:
-        description: The mildest severity that fails.
+        description: Minimum severity that causes the playbook to fail.
         type: str
         choices: [none, warning, critical]
         default: critical
       check_format:
-        description: What is printed, text for people or one JSON document for programs.
+        description: Output format, either human-readable text or a single JSON document.
         type: str
         choices: [text, json]
         default: text
       check_certificate_days_warning:
-        description: Days that certificates must still last, else a warning.
+        description: Report a warning if a certificate expires within this number of days.
         type: int
         default: 30
       check_certificate_days_critical:
-        description: Days that certificates must still last, else a critical finding.
+        description: Report a critical finding if a certificate expires within this number of days.
         type: int
         default: 7
-# Groups without whose hosts it would do nothing: one of each list.
+# Required inventory groups. At least one group in each list must contain a host.
 needs: [[etcd, postgresql, balancer, backup, valkey]]

@@ -2,15 +2,16 @@
 # SPDX-License-Identifier: Apache-2.0
 argument_specs:
   main:
-    short_description: Make the cluster follow another one
+    short_description: Demote the cluster to a standby cluster
     description:
-      - Nobody takes writes from then on, until promote_cluster.yml of the other site. What is followed is declared in patroni_standby_cluster.
-      - With --check it only says what it would do.
+      - The cluster replicates from the server set in patroni_standby_cluster. Neither site accepts writes until you run promote_cluster.yml on the other
+        site.
+      - Use --check for a dry run.
     options:
       confirm_demote:
-        description: The cluster's name. Nothing is done without it.
+        description: Set to the cluster name to confirm the operation.
         type: str
         default: ""
-# Groups without whose hosts it would do nothing: one of each list.
+# Required inventory groups. At least one group in each list must contain a host.
 needs: [[postgresql]]
 hosts: {uses: [etcd, postgresql], requires: [etcd quorum, postgresql]}

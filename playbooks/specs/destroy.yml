@@ -2,29 +2,29 @@
 # SPDX-License-Identifier: Apache-2.0
 argument_specs:
   main:
-    short_description: Take the cluster down, data included
+    short_description: Destroy the cluster and its data
     description:
-      - Backups, packages and secrets stay unless the variables say otherwise.
+      - Backups, packages and secrets are kept by default.
     options:
       confirm_destroy:
-        description: The cluster's name. Nothing is done without it.
+        description: Set to the cluster name to confirm the operation.
         type: str
         default: ""
       destroy_scope:
-        description: What to delete. With valkey, all other services keep running.
+        description: Components to delete. If set to valkey, all other services keep running.
         type: str
         choices: [all, valkey]
         default: all
       destroy_repositories:
-        description: Whether backups on hosts and disks are deleted; object stores are never emptied.
+        description: Whether to delete backups stored on hosts and disks. Backups in object stores are never deleted.
         type: bool
         default: false
       destroy_packages:
-        description: Whether the engines' packages are purged.
+        description: Whether to purge the service packages.
         type: bool
         default: false
       destroy_secrets:
-        description: Whether secrets and authorities on the controller are deleted.
+        description: Whether to delete the secrets and CAs on the controller.
         type: bool
         default: false
 hosts: {uses: [every host], limit: any}

@@ -2,25 +2,25 @@
 # SPDX-License-Identifier: Apache-2.0
 argument_specs:
   main:
-    short_description: Write how applications connect
+    short_description: Generate application connection settings
     description:
-      - A folder for each of C(applications), on this machine, with settings as the drivers of its language take them, and its certificate.
-      - They are tried from a host of the tier first. Run it again after passwords or certificates have changed.
+      - Creates a directory on the controller for each entry in C(applications), containing language-specific driver settings and a client certificate.
+      - The logins are first tested from a cluster host. Rerun the playbook after changing passwords or certificates.
     options:
       endpoints_applications:
-        description: Names of the applications. All of them if not given.
+        description: Applications to generate settings for. Defaults to all applications.
         type: list
         elements: str
         default: []
       endpoints_dir:
-        description: Folder for the applications' folders. C(endpoints) in C(cluster_secrets_dir) if not given.
+        description: Output directory, with one subdirectory per application. Defaults to C(endpoints) in C(cluster_secrets_dir).
         type: str
         default: ""
       endpoints_path:
         description: >-
-          Where the folder is going to lie on the application's hosts, such as C(/etc/NAME), in which C(NAME) stands for the application's
-          name. The files name each other by it. The place where they are written if not given.
+          Directory in which the files will be installed on the application hosts, such as C(/etc/NAME). C(NAME) is replaced with the application name.
+          Used for paths inside the generated files. Defaults to the application's output directory.
         type: str
         default: ""
-# Groups without whose hosts it would do nothing: one of each list.
+# Required inventory groups. At least one group in each list must contain a host.
 needs: [[postgresql, valkey]]

@@ -4,76 +4,76 @@ argument_specs:
   main:
     short_description: Export an event store
     description:
-      - A Marten event store, or the events of a range of time, into an archive beside the other backups.
-      - An archive of that name is left as it is. With --check it only says what it would do.
+      - Exports a Marten event store, or a time range of its events, to an archive stored with the other backups.
+      - An existing archive with the same name is left unchanged. Use --check for a dry run.
     options:
       events_export_database:
-        description: The database of the store.
+        description: Name of the event store database.
         type: str
         default: ""
       events_export_schema:
-        description: The schema that holds mt_events.
+        description: Schema containing the mt_events table.
         type: str
         default: events
       events_export_archive:
-        description: Name of the archive, lower case letters, digits, - and _.
+        description: Archive name. May contain lowercase letters, digits, hyphens and underscores.
         type: str
         default: ""
       events_export_since:
-        description: The time from which on events are taken, with an offset from UTC; from the first if not given.
+        description: Export only events at or after this time, which must include a UTC offset. By default, there is no lower bound.
         type: str
         default: ""
       events_export_until:
-        description: The time before which events are taken; to the last if not given.
+        description: Export only events before this time. By default, there is no upper bound.
         type: str
         default: ""
       events_export_tenants:
-        description: Only these tenants; all if not given.
+        description: Tenants to export. Defaults to all tenants.
         type: list
         elements: str
         default: []
       events_export_types:
-        description: Only these event types; all if not given.
+        description: Event types to export. Defaults to all types.
         type: list
         elements: str
         default: []
       events_export_archived:
-        description: Whether archived events are taken, too, or no others.
+        description: Whether to include archived events, exclude them, or export only archived events.
         type: str
         choices: [include, exclude, only]
         default: include
       events_export_format:
-        description: An archive can be imported, JSON lines are for people and other tools.
+        description: Output format. Archives can be imported, while JSON Lines output is intended for inspection and other tools.
         type: str
         choices: [archive, jsonl]
         default: archive
       events_export_documents:
-        description: Whether projections' documents and the daemon's progress go with a whole store.
+        description: Whether to include projection documents and daemon progress when exporting an entire store.
         type: bool
         default: true
       events_export_carry:
-        description: Tables that this release does not know and that are carried as they are.
+        description: Tables to export unchanged even though this release does not recognize them.
         type: list
         elements: str
         default: []
       events_export_recipients:
-        description: Public keys of age for which the archive is encrypted; not encrypted if not given.
+        description: List of age public keys to encrypt the archive with. If empty, the archive is not encrypted.
         type: list
         elements: str
         default: []
       events_export_parallel:
-        description: Parts that are read at a time; 0 means two, and one on a primary whose database others use.
+        description: Number of parts to read in parallel. If 0, two readers are used, or one when reading from a primary whose database is in use.
         type: int
         default: 0
       events_export_rate:
-        description: Bytes a second that are written at most; no limit where 0.
+        description: Maximum write rate in bytes per second. Set to 0 for no limit.
         type: int
         default: 0
       events_export_source:
-        description: Which member is read first.
+        description: Preferred member to read from.
         type: str
         choices: [replica, primary]
         default: replica
-# Groups without whose hosts it would do nothing: one of each list.
+# Required inventory groups. At least one group in each list must contain a host.
 needs: [[backup], [postgresql]]
 hosts: {uses: [first backup host], requires: [first backup host]}

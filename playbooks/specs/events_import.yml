@@ -2,50 +2,50 @@
 # SPDX-License-Identifier: Apache-2.0
 argument_specs:
   main:
-    short_description: Import an archive of events
+    short_description: Import an event archive
     description:
-      - Into a store whose tables the application has made.
-      - With --check it only says what it would do.
+      - Imports an archive into an event store whose tables were created by the application.
+      - Use --check for a dry run.
     options:
       events_import_archive:
-        description: Name of the archive, whose newest is taken, or a label of the catalogue.
+        description: Archive name or catalog label. A name selects the latest archive with that name.
         type: str
         default: ""
       events_import_database:
-        description: The database of the store.
+        description: Name of the event store database.
         type: str
         default: ""
       events_import_schema:
-        description: The schema that holds mt_events.
+        description: Schema containing the mt_events table.
         type: str
         default: events
       events_import_mode:
-        description: Whether sequence numbers are kept, or new ones drawn.
+        description: Whether to preserve the original sequence numbers or assign new ones.
         type: str
         choices: [preserve, append]
         default: preserve
       events_import_on_conflict:
-        description: Whether streams that can't be taken are refused, or left as they are.
+        description: Whether to fail on conflicting streams or skip them.
         type: str
         choices: [refuse, skip]
         default: refuse
       events_import_rebuild_keys:
-        description: Whether keys of an empty store are dropped and built again.
+        description: Whether to drop and rebuild key constraints to speed up an import into an empty store.
         type: bool
         default: false
       events_import_documents:
-        description: Whether projections' documents come along where the store has none.
+        description: Whether to import projection documents if the target store has none.
         type: bool
         default: true
       events_import_accept_locks:
-        description: Keys of advisory locks that are no daemon's.
+        description: Advisory lock keys to ignore because they do not belong to a projection daemon.
         type: list
         elements: str
         default: []
       events_import_identity:
-        description: File on the controller with the private key of age that opens an encrypted archive.
+        description: Path on the controller to the age private key used to decrypt the archive.
         type: str
         default: ""
-# Groups without whose hosts it would do nothing: one of each list.
+# Required inventory groups. At least one group in each list must contain a host.
 needs: [[backup], [postgresql]]
 hosts: {uses: [first backup host, postgresql], requires: [first backup host]}

@@ -2,40 +2,41 @@
 # SPDX-License-Identifier: Apache-2.0
 argument_specs:
   main:
-    short_description: Write the inventory that would keep a running cluster
+    short_description: Generate an inventory from a running cluster
     description:
-      - Reads Patroni, PostgreSQL, PgBouncer, HAProxy and Valkey on the hosts of the inventory, whoever made them, and changes nothing there.
-      - No secret is written. With --check it only says what it would write.
+      - Inspects Patroni, PostgreSQL, PgBouncer, HAProxy and Valkey, regardless of how they were deployed. The hosts are not modified.
+      - Secrets are not exported. Use --check for a dry run.
     options:
       export_inventory_dir:
-        description: Folder for the inventory, on this machine. Must be given.
+        description: Output directory on the controller. Required.
         type: str
         default: ""
       export_inventory_overwrite:
-        description: Whether files of an inventory that is there are replaced.
+        description: Whether to overwrite existing inventory files.
         type: bool
         default: false
       export_inventory_services:
-        description: What is looked at, where something else of its kind runs on the hosts that is not of the cluster. All if not given.
+        description: >-
+          Services to inspect. Use this to exclude services that run on the same hosts but are not part of the cluster. Defaults to all services.
         type: list
         elements: str
         choices: [postgresql, balancer, valkey]
         default: []
       export_inventory_patroni_config:
-        description: Path of Patroni's configuration on the hosts, where several run there.
+        description: Path to the Patroni configuration file, for hosts that run more than one Patroni instance.
         type: str
         default: ""
       export_inventory_valkey_ports:
-        description: Ports of Valkey that count, where servers of several clusters run on the hosts. All if not given.
+        description: Valkey ports to inspect, for hosts that run instances of more than one cluster. Defaults to all ports.
         type: list
         elements: str
         default: []
       export_inventory_valkey_user:
-        description: User who may read the configuration of Valkey. Where not given, the users in its configuration files are tried.
+        description: Valkey user with permission to read the configuration. If not set, the users in the Valkey configuration files are tried.
         type: str
         default: default
       export_inventory_valkey_password:
-        description: Password of that user; better in a vaulted file than by C(-e).
+        description: Password for the Valkey user. Store it in Ansible Vault rather than passing it with C(-e).
         type: str
         default: ""
         no_log: true

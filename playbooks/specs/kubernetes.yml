@@ -2,17 +2,17 @@
 # SPDX-License-Identifier: Apache-2.0
 argument_specs:
   main:
-    short_description: Write the tier as manifests for Kubernetes
+    short_description: Generate Kubernetes manifests for the cluster
     description:
-      - A cluster of CloudNativePG and a StatefulSet of Valkey that have what the inventory declares. No host is contacted, nor is Kubernetes.
-      - The manifests are checked against the schemas of Kubernetes and of CloudNativePG 1.30, and were not run on a cluster yet.
+      - Generates a CloudNativePG cluster and a Valkey StatefulSet from the inventory, without contacting the hosts or Kubernetes.
+      - The manifests are validated against the Kubernetes and CloudNativePG 1.30 schemas, but have not yet been tested on a live cluster.
     options:
       kubernetes_dir:
-        description: Folder for the manifests, Secrets among them. C(kubernetes) in C(cluster_secrets_dir) if not given.
+        description: Output directory for the manifests, including Secrets. Defaults to C(kubernetes) in C(cluster_secrets_dir).
         type: str
         default: ""
       kubernetes_namespace:
-        description: Namespace. C(cluster_name) if not given.
+        description: Kubernetes namespace. Defaults to C(cluster_name).
         type: str
         default: ""
       kubernetes_domain:
@@ -20,77 +20,80 @@ argument_specs:
         type: str
         default: cluster.local
       kubernetes_release:
-        description: Debian release of the machines; PostgreSQL's major version and its image follow from it.
+        description: Debian release of the hosts. Determines the PostgreSQL major version and image.
         type: str
         choices: [bookworm, trixie, forky]
         default: trixie
       kubernetes_image:
-        description: Image with this collection, for the jobs of Valkey. Must be given where the inventory has Valkey.
+        description: Image containing this collection, used by the Valkey jobs. Required if the inventory includes Valkey.
         type: str
         default: ""
       kubernetes_postgresql_image:
-        description: Image of PostgreSQL. If not given, the catalogue of CloudNativePG for C(kubernetes_release).
+        description: PostgreSQL image. Defaults to the CloudNativePG image catalog for C(kubernetes_release).
         type: str
         default: ""
       kubernetes_valkey_image:
-        description: Image of Valkey. C(valkey/valkey) of the release's version if not given.
+        description: Valkey image. Defaults to C(valkey/valkey) at the version used for the Debian release.
         type: str
         default: ""
       kubernetes_storage_class:
-        description: Storage class of all volumes. The default of the Kubernetes cluster if not given.
+        description: Storage class for all volumes. If not set, the default storage class is used.
         type: str
         default: ""
       kubernetes_spread:
-        description: Whether a node of Kubernetes may take one member of an engine only, or should.
+        description: Pod anti-affinity type used to place the members of each engine on separate Kubernetes nodes.
         type: str
         choices: [required, preferred]
         default: required
       kubernetes_postgresql_storage:
-        description: Size of a member's volume.
+        description: Volume size for each PostgreSQL instance.
         type: str
         default: 100Gi
       kubernetes_postgresql_memory:
-        description: Memory of a member; PostgreSQL's settings follow from it.
+        description: Memory for each PostgreSQL instance. PostgreSQL settings are derived from this value.
         type: str
         default: 4Gi
       kubernetes_postgresql_cpu:
-        description: Processors that a member asks for.
+        description: CPU request for each PostgreSQL instance.
         type: str
         default: "2"
       kubernetes_valkey_storage:
-        description: Size of a pod's volume.
+        description: Volume size for each Valkey pod.
         type: str
         default: 10Gi
       kubernetes_valkey_memory:
-        description: Memory of a pod; data may take 60 % of it.
+        description: Memory for each Valkey pod. Up to 60% is used for data.
         type: str
         default: 2Gi
       kubernetes_valkey_cpu:
-        description: Processors that a pod asks for.
+        description: CPU request for each Valkey pod.
         type: str
         default: "1"
       kubernetes_bootstrap:
-        description: Whether PostgreSQL begins empty, takes one database over by a dump, or follows the machines until it is promoted.
+        description: >-
+          Bootstrap method. PostgreSQL can start empty, import one database from a dump, or replicate from the existing cluster until it is promoted.
         type: str
         choices: [new, import, replica]
         default: new
       kubernetes_promoted:
-        description: Whether a cluster that followed the machines takes writes now.
+        description: Whether to promote the replica cluster so that it accepts writes.
         type: bool
         default: false
       kubernetes_backup_repository:
-        description: Name of the element of C(pgbackrest_repositories) whose object store takes backups. The first that fits if not given, C(none) for none.
+        description: >-
+          Name of the C(pgbackrest_repositories) entry whose object store is used for backups. Defaults to the first suitable entry. Set to C(none) to
+          disable backups.
         type: str
         default: ""
       kubernetes_backup_schedule:
-        description: When base backups are made, six fields, seconds first.
+        description: Base backup schedule, as a six-field cron expression starting with seconds.
         type: str
         default: 0 30 2 * * *
       kubernetes_backup_retention:
-        description: How long backups are kept, as C(30d), where the repository does not say it in days.
+        description: Backup retention period, such as C(30d). Used unless the repository specifies its retention in days.
         type: str
         default: 30d
       kubernetes_pod_monitor:
-        description: Whether CloudNativePG makes a PodMonitor, for which Prometheus' operator has to be there.
+        description: Whether CloudNativePG creates a PodMonitor. Requires the Prometheus Operator.
         type: bool
         default: false

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 argument_specs:
   main:
-    short_description: See what an inventory does wrong
+    short_description: Validate the inventory and hosts
     description:
-      - Reads everything and changes nothing. All problems are told at once.
+      - Runs read-only checks and reports all problems together.
     options: {}

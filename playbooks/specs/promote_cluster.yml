@@ -2,23 +2,23 @@
 # SPDX-License-Identifier: Apache-2.0
 argument_specs:
   main:
-    short_description: Let a standby cluster lead
+    short_description: Promote a standby cluster
     description:
-      - The standby cluster takes writes from then on.
-      - With --check it only says what it would do.
+      - After promotion, the cluster accepts writes.
+      - Use --check for a dry run.
     options:
       confirm_promote:
-        description: The cluster's name. Nothing is done without it.
+        description: Set to the cluster name to confirm the operation.
         type: str
         default: ""
       promote_beside_primary:
-        description: Whether two independent clusters are wanted, while the other site still takes writes.
+        description: Whether to promote even if the other site still accepts writes, which results in two independent clusters.
         type: bool
         default: false
       promote_wait:
-        description: Seconds to wait until all that the other site has is here.
+        description: Maximum number of seconds to wait for the standby to catch up with the other site.
         type: int
         default: 60
-# Groups without whose hosts it would do nothing: one of each list.
+# Required inventory groups. At least one group in each list must contain a host.
 needs: [[postgresql]]
 hosts: {uses: [etcd, postgresql], requires: [etcd quorum]}

@@ -4,15 +4,15 @@ argument_specs:
   main:
     short_description: Reboot the hosts one at a time
     description:
-      - Reboots the hosts that need it, after moving primaries, etcd's leadership and the virtual IP address away from each.
-      - Stops at the first host that does not return. Run it again to continue.
+      - Reboots the hosts that require it. Primaries, etcd leadership and the virtual IP are moved off each host first.
+      - Stops if a host does not come back online. Rerun the playbook to resume.
     options:
       reboot_force:
-        description: Also reboot the hosts that do not need it.
+        description: Whether to reboot all hosts, even if no reboot is required.
         type: bool
         default: false
       reboot_timeout:
-        description: Seconds to wait for a host to return, and for running backups to finish before that.
+        description: Maximum number of seconds to wait for running backups to finish, and then for each host to come back online.
         type: int
         default: 900
 includes: [switchover]

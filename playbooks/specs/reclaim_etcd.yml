@@ -2,10 +2,10 @@
 # SPDX-License-Identifier: Apache-2.0
 argument_specs:
   main:
-    short_description: Give a full etcd its room back
+    short_description: Compact and defragment etcd
     description:
-      - Compacts the history, defragments every member, and disarms the alarm last. Patroni stays as it is.
+      - Compacts the history, defragments every member, and then disarms the alarm. Patroni is not modified.
     options: {}
-# Groups without whose hosts it would do nothing: one of each list.
+# Required inventory groups. At least one group in each list must contain a host.
 needs: [[etcd]]
 hosts: {uses: [etcd], requires: [etcd]}

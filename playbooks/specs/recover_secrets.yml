@@ -2,15 +2,15 @@
 # SPDX-License-Identifier: Apache-2.0
 argument_specs:
   main:
-    short_description: Make a lost folder of secrets again
+    short_description: Recover a lost secrets directory
     description:
-      - From the hosts of a standing cluster, with a new authority beside the one whose key is lost. No service is touched.
-      - What the folder has already remains. Run it again after an interruption.
+      - Rebuilds the directory from the hosts of a running cluster and adds a new CA alongside the one whose key was lost. Services are not affected.
+      - Existing files are kept. Rerun the playbook to resume after an interruption.
     options:
       confirm_recover_secrets:
-        description: The cluster's name. Nothing is done without it.
+        description: Set to the cluster name to confirm the operation.
         type: str
         default: ""
-# Groups without whose hosts it would do nothing: one of each list.
+# Required inventory groups. At least one group in each list must contain a host.
 needs: [[etcd, postgresql, balancer, backup, valkey]]
 hosts: {uses: [all], limit: any}

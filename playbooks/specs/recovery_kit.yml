@@ -6,5 +6,5 @@ argument_specs:
     description:
       - The kit's own passphrase is read from the environment variable HOLDFAST_KIT_PASSPHRASE. No host is contacted.
     options:
-      recovery_kit: {description: The kit's file on the controller., type: str, default: ""}
+      recovery_kit: {description: Path to the recovery kit on the controller., type: str, default: ""}
 needs: [[postgresql]]

@@ -2,24 +2,24 @@
 # SPDX-License-Identifier: Apache-2.0
 argument_specs:
   main:
-    short_description: Take one host out of the cluster
+    short_description: Remove a host from the cluster
     description:
-      - Moves data off the host, takes it out of the cluster and deletes the data there. Afterwards take it out of the inventory.
-      - With --tags etcd, patroni, balancer or valkey for one tier only.
+      - Moves data off the host, removes the host from the cluster and deletes its local data. Remove the host from the inventory afterward.
+      - Use --tags with etcd, patroni, balancer or valkey to remove a single component.
     options:
       remove_node_host:
-        description: Name of the host.
+        description: Inventory name of the host to remove.
         type: str
         default: ""
       remove_node_dead:
-        description: Whether the host is lost.
+        description: Whether the host has failed permanently.
         type: bool
         default: false
-# Playbooks that this one runs, whose variables it takes as well.
+# Imported playbooks, whose variables are also accepted.
 includes: [switchover]
-# What --tags may name.
+# Valid values for --tags.
 tags: [backup, balancer, etcd, haproxy, host, monitoring, patroni, pgbackrest, pgbouncer, tls, valkey]
-# The option that names the host, and the tags that apply to it in each group.
+# The option that selects the target host, and the tags that apply to each of its groups.
 target:
   option: remove_node_host
   tags:

@@ -2,18 +2,18 @@
 # SPDX-License-Identifier: Apache-2.0
 argument_specs:
   main:
-    short_description: Give the pools of a database new connections
+    short_description: Recycle the PgBouncer server connections for a database
     description:
-      - After a migration, on one balancer after the other. No client sees an error.
+      - Run this playbook after a schema migration. Connections are recycled one balancer at a time, without client errors.
     options:
       renew_pools_database:
-        description: The database in PostgreSQL; its read-only pool is renewed too.
+        description: Name of the PostgreSQL database. Its read-only pool is also recycled.
         type: str
         required: true
       renew_pools_wait:
-        description: How many seconds to wait for transactions under way, on each balancer.
+        description: Maximum number of seconds to wait for active transactions on each balancer.
         type: int
         default: 30
-# Groups without whose hosts it would do nothing: one of each list.
+# Required inventory groups. At least one group in each list must contain a host.
 needs: [[balancer]]
 hosts: {uses: [balancer], limit: any}

@@ -2,13 +2,13 @@
 # SPDX-License-Identifier: Apache-2.0
 argument_specs:
   main:
-    short_description: Carry the cluster to new addresses
+    short_description: Move the cluster to new addresses
     description:
-      - For hosts whose cluster_address in the inventory is another one than the cluster knows, one or all of them.
-      - The hosts have their new addresses already. Run it again after an interruption.
+      - Reconfigures the cluster after cluster_address has changed for one or more hosts.
+      - The hosts must already have their new addresses. Rerun the playbook to resume after an interruption.
     options: {}
-# Playbooks that this one runs, whose variables it takes as well.
+# Imported playbooks, whose variables are also accepted.
 includes: [site]
-# Groups without whose hosts it would do nothing: one of each list.
+# Required inventory groups. At least one group in each list must contain a host.
 needs: [[etcd, postgresql, balancer, backup, valkey]]
 hosts: {uses: [all], requires: [all]}

@@ -2,19 +2,19 @@
 # SPDX-License-Identifier: Apache-2.0
 argument_specs:
   main:
-    short_description: Rebuild a lost host
+    short_description: Replace a failed host
     description:
-      - On a fresh machine of the same name and address, from the others' data.
+      - Rebuilds the host on a new machine with the same name and address, using data from the surviving members.
     options:
       replace_node_host:
-        description: Name of the host.
+        description: Inventory name of the host to replace.
         type: str
         default: ""
-# Playbooks that this one runs, whose variables it takes as well.
+# Imported playbooks, whose variables are also accepted.
 includes: [site]
-# What --tags may name.
+# Valid values for --tags.
 tags: [backup, etcd, haproxy, host, monitoring, patroni, pgbackrest, pgbouncer, tls, valkey]
-# The option that names the host, and the tags that apply to it in each group.
+# The option that selects the target host, and the tags that apply to each of its groups.
 target:
   option: replace_node_host
   tags:

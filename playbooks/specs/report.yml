@@ -2,18 +2,18 @@
 # SPDX-License-Identifier: Apache-2.0
 argument_specs:
   main:
-    short_description: Write the cluster on one page
+    short_description: Generate an HTML cluster report
     description:
-      - Pictures of hosts, leadership, slots, backups, routes and certificates, and every finding with its remedy, in one HTML file on the
-        controller. Changes nothing on the hosts.
+      - Writes a single HTML file on the controller with diagrams of hosts, leadership, slots, backups, routes and certificates, plus all findings and
+        their remedies. The hosts are not modified.
     options:
       report_file:
-        description: File on the controller, in a folder that exists. An older one is replaced.
+        description: Output file on the controller. The parent directory must exist. An existing file is overwritten.
         type: str
         default: report.html
       report_queries:
-        description: Show top statements, blocking sessions, long transactions, bloat and wraparound risk.
+        description: Whether to include top statements, blocking sessions, long transactions, bloat and wraparound risk.
         type: bool
         default: true
-# Groups without whose hosts it would do nothing: one of each list.
+# Required inventory groups. At least one group in each list must contain a host.
 needs: [[etcd, postgresql, balancer, backup, valkey]]

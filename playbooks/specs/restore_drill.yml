@@ -2,20 +2,20 @@
 # SPDX-License-Identifier: Apache-2.0
 argument_specs:
   main:
-    short_description: Rehearse a restore
+    short_description: Run a restore drill
     description:
-      - Restores the newest backup of each engine on the backup host, where nobody uses it, looks whether it is good and writes the verdict.
-      - Fails where a backup is not proved.
+      - Restores each engine's latest backup to an isolated instance on the backup host, verifies it and records the result.
+      - Fails if a backup cannot be verified.
     options:
       restore_drill_engines:
-        description: Engines whose backups are restored; all if not given.
+        description: Engines to test. Defaults to all engines.
         type: list
         elements: str
-        choices: [postgresql, logical, valkey, events]
+        choices: [postgresql, valkey, events]
         default: []
-# Names of earlier releases.
+# Variable names used by earlier releases.
 renamed:
   drill_engines: restore_drill_engines
-# Groups without whose hosts it would do nothing: one of each list.
+# Required inventory groups. At least one group in each list must contain a host.
 needs: [[backup]]
 hosts: {uses: [first backup host], requires: [first backup host]}

@@ -2,71 +2,71 @@
 # SPDX-License-Identifier: Apache-2.0
 argument_specs:
   main:
-    short_description: Restore one database, single tables, or the roles
+    short_description: Restore a database, individual tables or roles
     description:
-      - From a dump or from a physical backup, while the cluster serves.
-      - With --check it only says what it would do.
+      - Restores from a logical dump or a physical backup while the cluster stays online.
+      - Use --check for a dry run.
     options:
       restore_source:
-        description: Where the data comes from, a dump or a physical backup.
+        description: Whether to restore from a logical dump or a physical backup.
         type: str
         choices: [logical, physical]
         default: logical
       restore_database:
-        description: The database; not needed for the roles.
+        description: Database to restore. Not required when restoring roles.
         type: str
         default: ""
       restore_into:
-        description: The database that it becomes; the same name if not given.
+        description: Target database. Defaults to the original database name.
         type: str
         default: ""
       restore_tables:
-        description: Only these tables, each as schema.table; all if not given.
+        description: Tables to restore, in schema.table format. Defaults to all tables.
         type: list
         elements: str
         default: []
       restore_kind:
-        description: What is restored of a dump.
+        description: Part of the dump to restore.
         type: str
         choices: [full, schema, data, globals]
         default: full
       restore_label:
-        description: The backup; the newest if not given.
+        description: Label of the backup to restore. Defaults to the latest backup.
         type: str
         default: ""
       restore_replace:
-        description: Whether what is there gives way.
+        description: Whether to replace existing objects.
         type: bool
         default: false
       restore_type:
-        description: What a physical backup is recovered to.
+        description: Recovery target type when restoring from a physical backup.
         type: str
         choices: [latest, time, lsn, xid, name, backup]
         default: latest
       restore_target:
-        description: The time, position, transaction number, restore point or label that belongs to the type.
+        description: Recovery target. Depending on restore_type, this is a timestamp, LSN, transaction ID, restore point or backup label.
         type: str
         default: ""
       restore_exclusive:
-        description: Whether recovery ends just before the target.
+        description: Whether to stop recovery just before the target.
         type: bool
         default: false
       restore_timeline:
-        description: The timeline to follow. Required if more than one history is plausible.
+        description: Recovery target timeline. Required if the timeline is ambiguous.
         type: int
         default: 0
       restore_system_identifier:
-        description: The cluster to restore, if the repositories hold backups of several with this name.
+        description: System identifier of the cluster to restore, if the repositories contain backups of several clusters with the same name.
         type: int
         default: 0
       restore_parallel:
-        description: How many processes restore at once.
+        description: Number of parallel restore processes.
         type: int
         default: 2
       restore_timeout:
-        description: Seconds that recovery of a physical backup may take.
+        description: Maximum number of seconds to wait for recovery from a physical backup.
         type: int
         default: 3600
-# Groups without whose hosts it would do nothing: one of each list.
+# Required inventory groups. At least one group in each list must contain a host.
 needs: [[backup], [postgresql]]
 hosts: {uses: [first backup host, postgresql], requires: [first backup host]}

@@ -4,72 +4,73 @@ argument_specs:
   main:
     short_description: Restore the whole PostgreSQL cluster from a backup
     description:
-      - Old data is kept aside until you delete it.
-      - With --check it only says what it would do. Run it again with the same target after an interruption.
+      - The previous data is retained until you delete it.
+      - Use --check for a dry run. After an interruption, rerun the playbook with the same target.
     options:
       confirm_restore:
-        description: The cluster's name. Nothing is done without it.
+        description: Set to the cluster name to confirm the operation.
         type: str
         default: ""
       restore_action:
-        description: Restore, put the old data back, or delete what was kept.
+        description: Whether to restore a backup, roll back to the previous data, or delete the retained data.
         type: str
         choices: [restore, back, cleanup]
         default: restore
       restore_type:
-        description: What is recovered to.
+        description: Recovery target type.
         type: str
         choices: [latest, time, lsn, xid, name, backup]
         default: latest
       restore_target:
-        description: The time, position, transaction number, restore point or label that belongs to the type.
+        description: Recovery target. Depending on restore_type, this is a timestamp, LSN, transaction ID, restore point or backup label.
         type: str
         default: ""
       restore_exclusive:
-        description: Whether recovery ends just before the target.
+        description: Whether to stop recovery just before the target.
         type: bool
         default: false
       restore_label:
-        description: The backup to begin with; the newest that fits if not given.
+        description: Label of the base backup. Defaults to the latest backup that can reach the target.
         type: str
         default: ""
       restore_timeline:
-        description: The timeline to follow. Required if more than one history is plausible.
+        description: Recovery target timeline. Required if the timeline is ambiguous.
         type: int
         default: 0
       restore_system_identifier:
-        description: The cluster to restore, if the repositories hold backups of several with this name.
+        description: System identifier of the cluster to restore, if the repositories contain backups of several clusters with the same name.
         type: int
         default: 0
       restore_delta:
-        description: Whether the current data is overwritten instead of kept. This needs no additional disk space, but has no rollback.
+        description: >-
+          Whether to overwrite the current data instead of retaining it. A delta restore needs no additional disk space, but cannot be rolled back.
         type: bool
         default: false
       confirm_no_rollback:
-        description: The cluster's name, to confirm a delta restore.
+        description: Set to the cluster name to confirm a delta restore.
         type: str
         default: ""
       restore_probes:
-        description: Queries that must return true before the old cluster is given up.
+        description: Queries that must return true before the restored cluster replaces the old one.
         type: list
         elements: dict
         default: []
         options:
-          database: {description: The database., type: str, required: true}
-          query: {description: The query., type: str, required: true}
+          database: {description: Database to run the query in., type: str, required: true}
+          query: {description: SQL query to run., type: str, required: true}
       restore_flush_valkey:
         description: >-
-          Whether all keys of Valkey are deleted before the restored database is open. What a cache holds is newer than a database of an
-          earlier time, and wrong.
+          Whether to delete all Valkey keys before the restored database accepts connections. After a point-in-time recovery, cached data is newer than the
+          database and therefore invalid.
         type: bool
         default: false
       restore_timeout:
-        description: Seconds that recovery may take.
+        description: Maximum number of seconds to wait for recovery.
         type: int
         default: 3600
-# Names of earlier releases.
+# Variable names used by earlier releases.
 renamed:
   restore_set: restore_label
-# Groups without whose hosts it would do nothing: one of each list.
+# Required inventory groups. At least one group in each list must contain a host.
 needs: [[postgresql]]
 hosts: {uses: [postgresql, backup], requires: [etcd quorum]}

@@ -4,31 +4,31 @@ argument_specs:
   main:
     short_description: Restore the Valkey cluster from a backup
     description:
-      - Into as many shards as the cluster has. Run it again after an interruption.
-      - With --check it only says what it would do.
+      - Keys are distributed across the current shards, regardless of the shard count. Rerun the playbook to resume after an interruption.
+      - Use --check for a dry run.
     options:
       confirm_restore:
-        description: The cluster's name. Nothing is done without it.
+        description: Set to the cluster name to confirm the operation.
         type: str
         default: ""
       restore_action:
-        description: Restore, or undo the last restore.
+        description: Whether to restore a backup or roll back the last restore.
         type: str
         choices: [restore, back]
         default: restore
       restore_label:
-        description: The backup; the newest good one if not given, or the one whose restore is unfinished.
+        description: Label of the backup to restore. Defaults to the backup used by an interrupted restore, if any, or the latest valid backup.
         type: str
         default: ""
       restore_existing:
-        description: What becomes of keys that are there.
+        description: How to handle existing keys.
         type: str
         choices: [refuse, replace, flush]
         default: refuse
       restore_compare:
-        description: How many keys of each shard are compared with the file; 0 compares all.
+        description: Number of keys per shard to verify against the backup file. Set to 0 to verify all keys.
         type: int
         default: 1000
-# Groups without whose hosts it would do nothing: one of each list.
+# Required inventory groups. At least one group in each list must contain a host.
 needs: [[backup], [valkey]]
 hosts: {uses: [first backup host], requires: [first backup host]}

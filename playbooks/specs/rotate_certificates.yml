@@ -2,15 +2,15 @@
 # SPDX-License-Identifier: Apache-2.0
 argument_specs:
   main:
-    short_description: New certificates for every server
+    short_description: Rotate the server certificates
     description:
-      - Rolled without a dropped connection. Run the same step again after an interruption.
+      - Replaces the certificates without dropping connections. After an interruption, rerun the same step.
     options:
       rotate_certificates_ca:
-        description: The step that replaces the authority as well; only certificates are renewed if not given.
+        description: CA rotation step to run. If empty, the certificates are renewed without replacing the CA.
         type: str
         choices: ["", begin, switch, finish]
         default: ""
-# Groups without whose hosts it would do nothing: one of each list.
+# Required inventory groups. At least one group in each list must contain a host.
 needs: [[etcd, postgresql, balancer, backup, valkey]]
 hosts: {uses: [all], requires: [etcd quorum]}

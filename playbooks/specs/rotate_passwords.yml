@@ -2,20 +2,21 @@
 # SPDX-License-Identifier: Apache-2.0
 argument_specs:
   main:
-    short_description: New passwords in place of the generated ones
+    short_description: Rotate the generated passwords
     description:
-      - Rolled without a dropped connection. Run it again after an interruption. --tags postgresql or valkey for one engine.
+      - Replaces the passwords without dropping connections. Rerun the playbook to resume after an interruption. Use --tags with postgresql or valkey to
+        select one engine.
     options:
       rotate_passwords_users:
-        description: Users of patroni_users whose passwords change; all if not given. Those of the tier itself change always.
+        description: Users in patroni_users to rotate passwords for. Defaults to all users. Internal service passwords are always rotated.
         type: list
         elements: str
       rotate_passwords_finish:
-        description: Whether the old passwords end, which is to be run when all applications have the new ones.
+        description: Whether to revoke the old passwords. Set this once all applications use the new ones.
         type: bool
         default: false
-# What --tags may name.
+# Valid values for --tags.
 tags: [monitoring, postgresql, valkey]
-# Groups without whose hosts it would do nothing: one of each list.
+# Required inventory groups. At least one group in each list must contain a host.
 needs: [[postgresql, valkey]]
 hosts: {uses: [all], requires: [etcd quorum]}

@@ -2,25 +2,26 @@
 # SPDX-License-Identifier: Apache-2.0
 argument_specs:
   main:
-    short_description: Install the cluster, or change its settings
+    short_description: Deploy or reconfigure the cluster
     description:
-      - Takes bare hosts to a checked cluster, tier by tier. A second run changes nothing.
-      - What it declares is in the inventory.
+      - Deploys and verifies each cluster component in turn, starting from bare hosts. The playbook is idempotent.
+      - The inventory defines the desired state.
     options:
       confirm_retire:
         description: >-
-          The cluster's name, to take logins, passwords and certificates away from applications that are no longer in the inventory. Without
-          it they are only named.
+          Set to the cluster name to revoke the logins, passwords and certificates of applications that are no longer in the inventory. Otherwise, they are
+          only listed.
         type: str
         default: ""
       confirm_revoke:
         description: >-
-          The cluster's name, to revoke what existing users and databases have beyond their declaration. It is needed once for each of them;
-          until then the revocations are only listed.
+          Set to the cluster name to revoke undeclared privileges on existing users and databases. Required once per user or database. Until then, pending
+          revocations are only listed.
         type: str
         default: ""
       confirm_new_cluster:
-        description: The cluster's name, to start a new cluster although a repository holds backups of an earlier one. Those backups are kept.
+        description: >-
+          Set to the cluster name to initialize a new cluster even though a repository contains backups of an earlier one. Those backups are kept.
         type: str
         default: ""
       site_all_tiers:
@@ -28,9 +29,9 @@ argument_specs:
         type: bool
         default: false
       site_all_tiers_after:
-        description: Deprecated and ignored. It was the number of days after which a run converged all roles.
+        description: Deprecated and ignored. Previously set the number of days after which a run converged all roles.
         type: int
         default: 7
-# What --tags may name.
+# Valid values for --tags.
 tags: [backup, etcd, haproxy, host, monitoring, patroni, pgbackrest, pgbouncer, tls, valkey]
 hosts: {uses: [all], requires: [etcd quorum], limit: running}

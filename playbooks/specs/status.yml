@@ -2,22 +2,22 @@
 # SPDX-License-Identifier: Apache-2.0
 argument_specs:
   main:
-    short_description: Show the cluster on one screen
+    short_description: Show cluster status
     description:
-      - Who leads, who follows and how far behind, where connections go. Changes nothing.
+      - Shows member roles, replication lag and connection routing. The hosts are not modified.
     options:
       status_format:
-        description: What is printed, a screen for people or one JSON document for programs.
+        description: Output format, either human-readable text or a single JSON document.
         type: str
         choices: [text, json]
         default: text
       status_queries:
-        description: Show top statements, blocking sessions, long transactions, bloat and wraparound risk.
+        description: Whether to include top statements, blocking sessions, long transactions, bloat and wraparound risk.
         type: bool
         default: false
       status_tuning:
-        description: Show each tuned PostgreSQL parameter with its reason.
+        description: Whether to show each tuned PostgreSQL parameter and the reason for its value.
         type: bool
         default: false
-# Groups without whose hosts it would do nothing: one of each list.
+# Required inventory groups. At least one group in each list must contain a host.
 needs: [[etcd, postgresql, balancer, backup, valkey]]

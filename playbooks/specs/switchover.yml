@@ -4,8 +4,8 @@ argument_specs:
   main:
     short_description: Promote a PostgreSQL or Valkey replica
     description:
-      - Clients behind PgBouncer wait for it and see no error.
-      - With --check it only says who would lead.
+      - Clients of transaction pools are paused during the switchover and receive no errors.
+      - Use --check to show which member would be promoted.
     options:
       switchover_engine:
         description: The engine to switch over. Valkey must run in replication mode.
@@ -13,35 +13,35 @@ argument_specs:
         choices: [postgresql, valkey]
         default: postgresql
       switchover_candidate:
-        description: The member to lead; chosen if not given.
+        description: Member to promote. If not set, a candidate is selected automatically.
         type: str
         default: ""
       switchover_other_zone:
-        description: The new leader has to be in another zone than the old one.
+        description: Whether the new leader must be in a different zone from the current leader.
         type: bool
         default: false
       switchover_maximum_lag:
-        description: How far behind a candidate may be, in bytes.
+        description: Maximum replication lag allowed for a candidate, in bytes.
         type: int
         default: 1048576
       switchover_patience:
-        description: For how many seconds a candidate is awaited that lags or is coming back.
+        description: Maximum number of seconds to wait for a candidate that is lagging or restarting.
         type: int
         default: 30
       switchover_lock_delay:
-        description: For how many seconds nobody gets the advisory locks by which daemons lead; 0 for no delay.
+        description: Number of seconds to block the advisory locks that application daemons use for leader election. Set to 0 to disable the delay.
         type: int
         default: 12
       switchover_pause_timeout:
-        description: How many seconds transactions may last before the attempt is given up.
+        description: Maximum number of seconds to wait for active transactions to finish before aborting.
         type: int
         default: 5
       switchover_hold:
-        description: After how many seconds pools resume whatever happens.
+        description: Maximum number of seconds the pools stay paused before resuming automatically.
         type: int
         default: 15
 renamed: {switchover_ignored_balancers: cluster_hosts_down}
-# Groups without whose hosts it would do nothing: one of each list.
+# Required inventory groups. At least one group in each list must contain a host.
 needs: [[postgresql]]
 hosts: {uses: [etcd, postgresql, balancer], requires: [etcd quorum]}
 variants:

@@ -2,24 +2,25 @@
 # SPDX-License-Identifier: Apache-2.0
 argument_specs:
   main:
-    short_description: Update packages, replicas first
+    short_description: Perform a rolling update
     description:
-      - Packages to their newest versions and settings that wait for a restart, tier by tier, one member at a time.
-      - Stops at the first unhealthy member; run it again to continue. --tags etcd, patroni, pgbackrest, balancer or valkey for one tier.
+      - Upgrades packages and applies pending restarts, one component and one member at a time, starting with the replicas.
+      - Stops at the first unhealthy member. Rerun the playbook to resume. Use --tags with etcd, patroni, pgbackrest, balancer or valkey to update a single
+        component.
     options:
       update_packages:
-        description: Whether packages are upgraded; false only restarts what waits for a restart.
+        description: Whether to upgrade packages. If false, only pending restarts are applied.
         type: bool
         default: true
       update_reboot:
-        description: With auto, the hosts that need a reboot are rebooted afterward, as by reboot.yml.
+        description: Set to auto to run reboot.yml afterward for hosts that require a reboot.
         type: str
         choices: [never, auto]
         default: never
-# Playbooks that this one runs, whose variables it takes as well.
+# Imported playbooks, whose variables are also accepted.
 includes: [reboot, switchover]
-# What --tags may name.
+# Valid values for --tags.
 tags: [balancer, etcd, patroni, pgbackrest, valkey]
-# Groups without whose hosts it would do nothing: one of each list.
+# Required inventory groups. At least one group in each list must contain a host.
 needs: [[etcd, postgresql, balancer, backup, valkey]]
 hosts: {uses: [etcd, postgresql, balancer, valkey, backup], requires: [etcd, postgresql, balancer, valkey, backup]}

@@ -2,71 +2,71 @@
 # SPDX-License-Identifier: Apache-2.0
 argument_specs:
   main:
-    short_description: Bring the cluster to the next major version of PostgreSQL
+    short_description: Upgrade the cluster to a new PostgreSQL major version
     description:
-      - Clients behind PgBouncer wait for it and see no error. Old data is kept until you delete it.
-      - With --check it only says what it would do, what prevents it, and how long clients would wait. Run it again after an interruption.
+      - PgBouncer clients are paused during the upgrade and receive no errors. The old data is retained until you delete it.
+      - Use --check to show the plan, any blockers and the expected downtime. Rerun the playbook to resume after an interruption.
     options:
       confirm_upgrade:
-        description: The cluster's name. Nothing is done without it.
+        description: Set to the cluster name to confirm the operation.
         type: str
         default: ""
       upgrade_action:
         description: >-
-          Upgrade; only make the copy of the way logical, which follows until you upgrade; try the way in place on the newest backup; return to
-          the old version; or delete the old data.
+          Action to perform. C(upgrade) runs the upgrade, C(copy) builds a logical copy that stays in sync until you upgrade, C(rehearse) tests an in-place
+          upgrade on the latest backup, C(back) rolls back to the old version, and C(cleanup) deletes the old data.
         type: str
         choices: [upgrade, copy, rehearse, back, cleanup]
         default: upgrade
       upgrade_way:
         description: >-
-          In place, by pg_upgrade; or logical, into a copy that follows by logical replication and takes over in seconds. auto takes the first
-          that is possible.
+          Upgrade method. C(in_place) uses pg_upgrade. C(logical) builds a copy through logical replication and cuts over in seconds. C(auto) upgrades in
+          place if possible and falls back to logical replication.
         type: str
         choices: [auto, in_place, logical]
         default: auto
       upgrade_version:
-        description: The new major version. 0 means cluster_postgresql_version, or else the default of the hosts' release.
+        description: Target major version. If 0, cluster_postgresql_version is used, falling back to the default version for the OS release.
         type: int
         default: 0
       upgrade_accept:
-        description: Problems that you accept, by the word that stands in them.
+        description: Problems to accept, identified by the keywords shown in the error message.
         type: list
         elements: str
         choices: [partitions, rehearsal, schema, slots, unlogged, writes]
         default: []
       upgrade_alone:
-        description: Whether clients may write before a replica streams. What they write then is on one host alone.
+        description: Whether to allow writes before a replica is streaming. Until a replica catches up, those writes exist on only one host.
         type: bool
         default: false
       upgrade_probes:
-        description: Queries that must return true in a rehearsal, after the upgrade.
+        description: Queries that must return true on the upgraded data during a rehearsal.
         type: list
         elements: dict
         default: []
         options:
-          database: {description: The database., type: str, required: true}
-          query: {description: The query., type: str, required: true}
+          database: {description: Database to run the query in., type: str, required: true}
+          query: {description: SQL query to run., type: str, required: true}
       upgrade_hold:
-        description: After how many seconds pools resume whatever happens.
+        description: Maximum number of seconds the pools stay paused before resuming automatically.
         type: int
         default: 110
       upgrade_pause_timeout:
-        description: How many seconds transactions may last before the attempt is given up.
+        description: Maximum number of seconds to wait for active transactions to finish before aborting.
         type: int
         default: 5
       upgrade_maximum_lag:
-        description: How far behind a replica may be when the upgrade begins, in bytes.
+        description: Maximum replication lag allowed at the start of the upgrade, in bytes.
         type: int
         default: 16777216
       upgrade_compare_seconds:
-        description: How many seconds tables of the way logical may be compared before clients wait, the small ones first.
+        description: Maximum number of seconds to spend comparing tables before the cutover of a logical upgrade. Smaller tables are compared first.
         type: int
         default: 60
       upgrade_statistics_seconds:
-        description: How many seconds of the stop may go to first statistics.
+        description: Maximum number of seconds to spend collecting initial planner statistics while clients are paused.
         type: int
         default: 5
-# Groups without whose hosts it would do nothing: one of each list.
+# Required inventory groups. At least one group in each list must contain a host.
 needs: [[postgresql]]
 hosts: {uses: [all], requires: [all]}

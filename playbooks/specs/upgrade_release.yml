@@ -2,25 +2,25 @@
 # SPDX-License-Identifier: Apache-2.0
 argument_specs:
   main:
-    short_description: Bring all hosts to the next Debian release
+    short_description: Upgrade all hosts to the next Debian release
     description:
-      - One host after the other leaves the routes, upgrades all of its packages, boots and comes back, while the others serve.
-      - PostgreSQL keeps its major version. Run it again after an interruption.
+      - Each host in turn is drained, upgraded, rebooted and returned to service while the cluster stays online.
+      - The PostgreSQL major version does not change. Rerun the playbook to resume after an interruption.
     options:
       upgrade_to:
-        description: Code name of the release, such as trixie. It has to be the one after that of the hosts.
+        description: Codename of the target release, such as trixie. Must be the release immediately after the installed one.
         type: str
         default: ""
       upgrade_reboot:
-        description: Whether each host boots after its upgrade; false leaves the old kernel running until somebody boots the host.
+        description: Whether to reboot each host after upgrading it. If false, the old kernel keeps running until the next reboot.
         type: bool
         default: true
       upgrade_reboot_timeout:
-        description: Within how many seconds a host has to be back.
+        description: Maximum number of seconds to wait for a host to reboot.
         type: int
         default: 900
-# Playbooks that this one runs, whose variables it takes as well.
+# Imported playbooks, whose variables are also accepted.
 includes: [site, switchover]
-# Groups without whose hosts it would do nothing: one of each list.
+# Required inventory groups. At least one group in each list must contain a host.
 needs: [[etcd, postgresql, balancer, backup, valkey]]
 hosts: {uses: [all], requires: [all]}

@@ -2,7 +2,7 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Action plugin that runs a command of holdfast-backup."""
+"""Action plugin that runs a holdfast-backup subcommand."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from ._progress import ActionModule as WithProgress
 
 
 class ActionModule(WithProgress):
-    """Turns the task into one of the module `command`."""
+    """Runs the task through the `command` module."""
 
     def run(self, tmp=None, task_vars=None):
         _spec, options = self.validate_argument_spec(documented(DOCUMENTATION))

@@ -2,7 +2,7 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Action plugin contract: refuses variables that a playbook does not know, and gives the others their types."""
+"""Action plugin that validates playbook variables and converts them to their declared types."""
 
 from __future__ import annotations
 
@@ -41,13 +41,13 @@ importlib.import_module("..lookup._decide", __package__)
 
 
 class ActionModule(ActionBase):
-    """Runs on the controller alone: it needs no connection and changes nothing."""
+    """Read-only action that runs on the controller without a connection."""
 
     TRANSFERS_FILES = False
     _requires_connection = False
 
     def run(self, tmp=None, task_vars=None):
-        """Return `options`: every option of the playbook and of those that it runs, with its value in its type."""
+        """Return the typed values of all options of the playbook and its imports in `options`."""
         result = super().run(tmp, task_vars)
         _checked, arguments = self.validate_argument_spec(documented(DOCUMENTATION))
         playbook = arguments["playbook"]
@@ -59,7 +59,7 @@ class ActionModule(ActionBase):
         }
         options = model.whole(playbook, contracts)
         given = load_extra_vars(self._loader)
-        # Each look at a host's variables puts all of them together anew, so once is enough.
+        # Ansible rebuilds a host's variables on every hostvars access, so fetch them only once.
         hosts = {host: task_vars["hostvars"][host] for host in task_vars["groups"]["all"]}
         mine = {name for own in by_host("preflight_extra_variables", hosts).values() for name in own or ()}
         ran = called(contracts, context.CLIARGS.get("args") or ())
@@ -84,7 +84,7 @@ class ActionModule(ActionBase):
         except Refusal as error:
             return {**result, "failed": True, "msg": f"Nothing was changed. {error}."}
         policy, groups, selected = contracts[playbook].hosts, task_vars["groups"], task_vars["ansible_play_hosts_all"]
-        # The host that remove_node.yml gives up is not required, whether or not it is listed.
+        # A dead host that remove_node.yml is removing is never required, even if it is not in cluster_hosts_down.
         lost = [chosen["remove_node_host"]] if chosen.get("remove_node_dead") else []
         running = [name for name in selected if name not in (*down, *lost)]
         faults += [*policies.problems(playbook, policy, groups, [*selected, *lost], sorted({*down} - {*lost}))] or [
@@ -100,13 +100,13 @@ class ActionModule(ActionBase):
                 )
         if boolean(given.get(model.HELP, False)):
             DISPLAY.display(usage.render(contracts[playbook], options))
-            return {**result, "failed": True, "msg": "Nothing was done: help=true only prints what is above."}
+            return {**result, "failed": True, "msg": "Nothing was done because help=true only prints the usage above."}
         if faults:
-            return {**result, "failed": True, "msg": f"Nothing was changed. {'; '.join(faults)}."}
+            return {**result, "failed": True, "msg": f"Nothing was changed. {'. '.join(faults)}."}
         if down:
             steps = policies.postponed(groups, down) if policy.limit == "running" else []
             left_out = "; ".join([f"{', '.join(down)} (cluster_hosts_down)", *steps])
-            DISPLAY.warning(f"Leaving out {left_out}. Run site.yml when a host is back.")
+            DISPLAY.warning(f"Skipping {left_out}. Run site.yml when a host is back online.")
         used = [name for name in policies.select(policy.uses, groups) if name not in (*down, *lost)]
         return {
             **result,
@@ -120,7 +120,7 @@ class ActionModule(ActionBase):
 
     @staticmethod
     def _chosen(name, option, hosts):
-        """Return the value of an option; its default where no host has one."""
+        """Return the value of an option, or its default if no host sets it."""
         found = by_host(name, hosts)
         value = values.one(name, found) if found else None
         return option.get("default") if value is None else values.cast(name, value, option)
@@ -138,10 +138,9 @@ def hosts_down(hosts):
 
 
 def by_host(name, hosts):
-    """Return the values that hosts have for a variable; hosts without it are left out.
+    """Return a variable's value for each host that defines it.
 
-    Parameters: name, of the variable; hosts, for each host all its variables.
-    Raises Refusal where a template can't be evaluated.
+    `hosts` maps host names to their variables. Raises Refusal if a template cannot be evaluated.
     """
     found = {}
     for host, own in hosts.items():
@@ -149,14 +148,14 @@ def by_host(name, hosts):
             try:
                 found[host] = templates.plain(own[name])
             except AnsibleError as error:
-                raise Refusal(f"{name} on {host} can't be evaluated: {error}") from error
+                raise Refusal(f"{name} on {host} cannot be evaluated: {error}") from error
     return found
 
 
 def as_text(given, roles):
-    """Yield a sentence for each variable of a role that `--extra-vars` gives in another type than the role declares.
+    """Yield an error message for each role variable passed in `--extra-vars` with the wrong type.
 
-    Templates are left to the preflight, which knows what they are made of.
+    Templated values are skipped, because the preflight checks validate them after evaluation.
     """
     for declared in roles.values():
         for name in sorted(set(given) & declared.keys()):
@@ -167,7 +166,7 @@ def as_text(given, roles):
 
 
 def called(contracts, arguments):
-    """Return which playbooks the command line names; none where a playbook of somebody else runs ours."""
+    """Return the collection playbooks on the command line, or an empty list if it includes a third-party playbook."""
     found = []
     for argument in arguments:
         path = Path(argument)

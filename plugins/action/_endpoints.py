@@ -2,7 +2,7 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Action plugin endpoints: tries how applications connect, and writes it on the controller; see the module of its name."""
+"""Action plugin that tests application logins and writes connection settings on the controller."""
 
 from __future__ import annotations
 
@@ -22,22 +22,22 @@ from ..plugin_utils.model import reveal, variables
 from ..plugin_utils.remote import RemoteAction
 from ..plugin_utils.tls.store import read_if_there, write_whole
 
-# What an application gets of its certificate: the file in the folder, and its ending among the clients' files.
+# Maps each output file name to the suffix of its source file in the client certificate directory.
 CERTIFICATE_FILES = {"client.crt": ".crt", "client.key": ".key"}
 OTHER_FORMS = {"client.der": ".der", "client.p12": ".p12", "client.p12.password": ".p12.password"}
 
 
-# In place of a password that only its owner knows: PostgreSQL's form, and Valkey's.
+# Matches a PostgreSQL SCRAM verifier or Valkey password hash stored instead of a plaintext password.
 VERIFIER = re.compile(r"SCRAM-SHA-256\$|#[0-9a-f]{64}\Z")
 
 
 class ActionModule(RemoteAction):
-    """Reads the inventory on the controller, logs in from the task's host, writes on the controller."""
+    """Tests the logins from the task's host and writes the files on the controller."""
 
     TRANSFERS_FILES = False
 
     def run(self, tmp=None, task_vars=None):
-        """Return changed_paths and folders. Nothing is written where a login fails."""
+        """Return `changed_paths` and `folders`. Nothing is written if a login fails."""
         super().run(tmp, task_vars)
         _checked, arguments = self.validate_argument_spec(ARGUMENTS)
         try:
@@ -71,25 +71,26 @@ class ActionModule(RemoteAction):
         changed = write(contents, self._task.check_mode)
         folders = {os.path.basename(folder): folder for folder in contents}
         silent = [
-            f"Nobody listens at {place}; applications go elsewhere until it is back." for place in result["silent"]
+            f"{place} is not accepting connections. Applications will use other endpoints until it recovers."
+            for place in result["silent"]
         ]
         reported = {"warnings": silent} if silent else {}
         return {"changed": bool(changed), "changed_paths": changed, "folders": folders, **reported}
 
 
 class Tier:
-    """The inventory as roles see it."""
+    """The resolved inventory, including role defaults."""
 
     def __init__(self, loader, task_vars):
         self._cluster = variables.of_inventory(loader, task_vars)
         first = next(iter(self._cluster.group("postgresql") + self._cluster.group("valkey")), None)
         if first is None:
-            raise Refusal("The inventory has neither postgresql nor valkey", "Put hosts into one of these groups")
+            raise Refusal("The postgresql and valkey groups are both empty", "Add hosts to at least one of them.")
         self._host = self._cluster.hosts[first]
         self.secrets = self._host["cluster_secrets_dir"]
 
     def applications(self, arguments):
-        """Return the wished applications. Raises Refusal for a name that is none."""
+        """Return the requested applications. Raises Refusal for an unknown name."""
         found = {str(entry["name"]): entry for entry in entries(self._host["cluster_applications"])}
         # A consumer has its own directory, because its user can read the changes of the whole database.
         for store in captured(self._host.variables):
@@ -97,12 +98,15 @@ class Tier:
             stream = Stream(slot_name(store), f"{store['name']}_events", store["schema"])
             found[name] = {"name": name, "databases": [store["database"]], "stream": stream}
         if not found:
-            raise Refusal("applications is empty: there is nothing to write", "Declare them as docs/endpoints.md says")
+            raise Refusal(
+                "The applications variable is empty", "Define applications as described in docs/endpoints.md."
+            )
         for name in arguments["names"]:
             if name not in found:
                 near = difflib.get_close_matches(name, found, n=1)
                 raise Refusal(
-                    f"{name} is no application: allowed is {', '.join(found)}", f"Write {near[0]}" if near else ""
+                    f"Unknown application {name}",
+                    f"Choose from {', '.join(found)}." + (f" Did you mean {near[0]}?" if near else ""),
                 )
         requested = arguments["names"] or list(found)
         return [self._application(found[name], arguments) for name in requested]
@@ -124,7 +128,8 @@ class Tier:
         balancers = self._cluster.group("balancer")
         if not balancers:
             raise Refusal(
-                "The group balancer is empty, and applications connect to its hosts", "Fill it, and run site.yml"
+                "Applications connect through the balancers, but the balancer group is empty",
+                "Add a host and run site.yml.",
             )
         vip = self._host["cluster_vip"]
         return (vip,) if vip else tuple(self._address(host) for host in balancers)
@@ -132,7 +137,7 @@ class Tier:
     def _postgresql(self, entry):
         name = entry["name"]
         stores = [store for store in entries(self._host[EVENT_STORES]) if store["name"] == name]
-        # PgBouncer does not admit users with the REPLICATION attribute.
+        # PgBouncer rejects users with the REPLICATION attribute.
         port, server = ("haproxy_read_write", "patroni") if "stream" in entry else ("pgbouncer", "pgbouncer")
         return Postgresql(
             hosts=self._balancers(),
@@ -170,35 +175,35 @@ class Tier:
         return self._host["cluster_addresses"][host]
 
     def _password(self, variable, prefix, name):
-        """Return the password of a user: the inventory's, or the one that site.yml made."""
+        """Return a user's password from the inventory, or the one generated by site.yml."""
         own = next((user.get("password") for user in self._host.declared.lists[variable] if user["name"] == name), None)
         if own:
             return own
         password = reveal.read_or_create(self.secrets, prefix + name, may_create=False)
         if VERIFIER.match(password):
             raise Refusal(
-                f"The file {prefix}{name} in {self.secrets} came from recover_secrets.yml and has no password, only what one is checked by",
-                f"Write the password of {name} into the file, or make a new one with rotate_passwords.yml",
+                f"The file {prefix}{name} in {self.secrets} was restored by recover_secrets.yml and contains only a password hash",
+                f"Write the password for {name} to the file, or generate a new one with rotate_passwords.yml.",
             )
         return password
 
     def certificates(self, application):
-        """Return the files that belong to the application's certificate. Raises Refusal where the pair is missing."""
+        """Return the application's certificate files. Raises Refusal if the CA, certificate or key is missing."""
         found = {"ca.crt": read_if_there(os.path.join(self._host["tls_folder"], "ca.crt"))}
         base = os.path.join(self._host["tls_folder"], "clients", application.name)
         found |= {name: read_if_there(base + ending) for name, ending in CERTIFICATE_FILES.items()}
         missing = [name for name, content in found.items() if content is None]
         if missing:
             raise Refusal(
-                f"{base} lacks what becomes {', '.join(missing)} of {application.name}",
-                "Run site.yml, which issues certificates; with tls_provider own put them there",
+                f"Cannot find {', '.join(missing)} for {application.name} at {base}",
+                "Run site.yml to issue the certificates, or provide the files yourself if tls_provider is own.",
             )
         found |= {name: read_if_there(base + ending) for name, ending in OTHER_FORMS.items()}
         return {name: content for name, content in found.items() if content is not None}
 
 
 def logins(application):
-    """Return the places where an application logs in, as endpoint_check takes them."""
+    """Return an application's logins as endpoint_check arguments."""
     found = {"postgresql": [], "valkey": []}
     if application.postgresql:
         postgresql = application.postgresql
@@ -217,22 +222,22 @@ def logins(application):
 
 
 def refuse_others(contents):
-    """Raise a Refusal for a folder with files of these names that are somebody else's, such as an application's own settings."""
+    """Raise Refusal if writing would overwrite unmanaged files, such as an application's own settings."""
     for folder in contents:
         there = [name for name in sorted(KNOWN_FILES) if os.path.lexists(os.path.join(folder, name))]
         first = read_if_there(os.path.join(folder, FIRST)) or b""
         if there and settings.NOTE.encode() not in first:
             raise Refusal(
-                f"{folder} has {', '.join(there)}, which endpoints.yml did not write",
-                "Choose another endpoints_dir, or move these files away",
+                f"{folder} contains {', '.join(there)}, which endpoints.yml did not write",
+                "Choose a different endpoints_dir, or move these files.",
             )
 
 
 def write(contents, check_mode):
-    """Write what differs, delete what an earlier run wrote and nobody needs any more; return the paths."""
+    """Write changed files, delete obsolete ones, and return the affected paths."""
     changed = []
     for folder, files in contents.items():
-        # What tells that the folder is ours comes first, so that a killed run can be repeated.
+        # Write the file with the ownership marker first so that an interrupted run can be repeated.
         for name in sorted(KNOWN_FILES | files.keys(), key=lambda name: (name != FIRST, name)):
             path = os.path.join(folder, name)
             found = read_if_there(path)

@@ -2,7 +2,7 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Action plugin export_inventory: writes the inventory that would keep a running cluster; see the module of its name."""
+"""Action plugin that generates an inventory from a running cluster."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ from ..plugin_utils.model import definitions
 from ..plugin_utils.remote import RemoteAction
 from ..plugin_utils.templates import plain
 
-# How Ansible reaches a host, but for passwords.
+# Ansible connection variables, excluding passwords.
 CONNECTION = (
     "ansible_become",
     "ansible_become_method",
@@ -42,12 +42,12 @@ PASSWORDS = ("ansible_password", "ansible_ssh_pass", "ansible_become_password", 
 
 
 class ActionModule(RemoteAction):
-    """Runs on the controller alone; the task is delegated to localhost, where the files are written."""
+    """Writes files on the controller. The task must be delegated to localhost."""
 
     TRANSFERS_FILES = False
 
     def run(self, tmp=None, task_vars=None):
-        """Plan, and write what differs. Returns folder, changed_paths, notes and stale."""
+        """Generate the inventory and write changed files. Return `folder`, `changed_paths`, `notes` and `stale`."""
         super().run(tmp, task_vars)
         _spec, arguments = self.validate_argument_spec(documented(DOCUMENTATION))
         folder = os.path.abspath(os.path.expanduser(arguments["folder"]))
@@ -70,14 +70,12 @@ class ActionModule(RemoteAction):
         notes = [{"area": note.area, "kind": note.kind, "about": note.about, "text": note.text} for note in found.notes]
         result.update(folder=folder, stale=stale, notes=notes)
         if stale:
-            result["warnings"] = [
-                f"{path} is of an earlier inventory and no longer part of it: delete it" for path in stale
-            ]
+            result["warnings"] = [f"{path} is left over from an earlier export. Delete it." for path in stale]
         return result
 
 
 def read_hosts(loader, task_vars, arguments):
-    """Return what was read of every host of the play. Raises Refusal for one that could not be looked at, and AnsibleError."""
+    """Return the facts for every host in the play. Raises Refusal if a host was not inspected, or AnsibleError."""
     names = task_vars["ansible_play_hosts_all"]
     hosts = []
     for name in names:
@@ -85,7 +83,7 @@ def read_hosts(loader, task_vars, arguments):
         facts, probe = raw.get(arguments["facts"]), raw.get(arguments["probe"])
         if not facts or "valkey" not in facts or not probe or "os" not in probe:
             raise Refusal(
-                f"{name} could not be looked at, see the error of the task before", "Correct it, or leave the host out"
+                f"{name} could not be inspected", "Fix the error from the previous task, or exclude the host."
             )
         templar = template.Templar(loader=loader, variables={**raw, "hostvars": task_vars["hostvars"]})
         connection = {variable: templar.template(raw[variable]) for variable in CONNECTION if variable in raw}
@@ -107,9 +105,9 @@ def read_hosts(loader, task_vars, arguments):
 
 
 def refuse_other_content(folder, files, overwrite):
-    """Refuse a folder with something else in it. Raises Refusal."""
+    """Raise Refusal if the output path is a file or has conflicting content."""
     if os.path.exists(folder) and not os.path.isdir(folder):
-        raise Refusal(f"{folder} is a file, and a folder is wanted", "Give another one as export_inventory_dir")
+        raise Refusal(f"{folder} is a file", "Set export_inventory_dir to a directory.")
     if overwrite or not os.path.isdir(folder) or not os.listdir(folder):
         return
     for name, content in files.items():
@@ -120,18 +118,18 @@ def refuse_other_content(folder, files, overwrite):
             same = False
         if not same:
             raise Refusal(
-                f"{folder} has something in it that is not this inventory ({name} would change)",
-                "Give an empty folder as export_inventory_dir, or replace the files by export_inventory_overwrite=true",
+                f"{folder} is not empty and does not match this inventory ({name} would change)",
+                "Set export_inventory_dir to an empty directory, or replace the files with export_inventory_overwrite=true.",
             )
 
 
 def dump(value):
-    """Return YAML of a value."""
+    """Serialize a value as YAML."""
     return yaml.safe_dump(plain(value), sort_keys=False, width=140, allow_unicode=True)
 
 
 def desired_items(folder, files):
-    """Return the argument of the module `files`: everything is the caller's own."""
+    """Return the `files` argument for _service_apply, with all files owned by the current user."""
     user = pwd.getpwuid(os.getuid()).pw_name
     own = {"owner": user, "group": grp.getgrgid(os.getgid()).gr_name}
     folders = sorted({"", *(os.path.dirname(name) for name in files), *(["group_vars"] if len(files) > 1 else [])})

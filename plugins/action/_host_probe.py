@@ -2,7 +2,7 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Action plugin of the module host_probe: runs it and bounds the host's clock against the controller's."""
+"""Action plugin that runs _host_probe and estimates the host's clock offset from the controller."""
 
 from __future__ import annotations
 
@@ -17,10 +17,10 @@ from ..plugin_utils.remote import RemoteAction
 
 
 class ActionModule(RemoteAction):
-    """Runs the module, then reads the host's clock once more over the warm connection, which bounds it tighter."""
+    """Runs the module, then reads the clock again over the established connection to narrow the offset bounds."""
 
     def run(self, tmp=None, task_vars=None):
-        """Run the module and add `clock`; where the controller's own clock was set meanwhile, null."""
+        """Run the module and add `clock`, which is None if the controller's clock was adjusted during the measurement."""
         result = super().run(tmp, task_vars)
         arguments = {**self._from_inventory(task_vars), **self._task.args}
         before = time.time()
@@ -45,7 +45,7 @@ class ActionModule(RemoteAction):
         return self._execute_module("holdfast.persistence._host_probe", arguments, task_vars=task_vars)
 
     def _from_inventory(self, task_vars):
-        """Return the options that follow from the inventory. The preflight reports variables that cannot be evaluated."""
+        """Derive module options from the inventory. The preflight checks report variables that cannot be evaluated."""
         own, options = variables.of_host(self._loader, task_vars), {}
         for option, name in (
             ("tls_dir", "cluster_tls_dir"),
@@ -71,7 +71,7 @@ class ActionModule(RemoteAction):
         return [{key: target[key] for key in ("host", "address", "port")} for target in listed]
 
     def _second_reading(self):
-        """Return bounds from one small command; none where the shell's date knows no nanoseconds."""
+        """Return offset bounds measured with `date`, or an empty list if it does not support nanoseconds."""
         before = time.time()
         answer = self._low_level_execute_command("date +%s.%N", sudoable=False)
         after = time.time()
@@ -83,7 +83,7 @@ class ActionModule(RemoteAction):
 
 
 def wanted_packages(name, own, validate=True):
-    """Return the option `wanted` for a host. It is empty if apt is not needed, or the preflight is about to reject the host."""
+    """Return the `wanted` option for a host. It is empty if apt is not needed or the host will fail the preflight checks."""
     # apt cannot plan an installation until the role `host` has finished an interrupted one.
     if "cluster_platform" not in own or own.facts.dpkg_interrupted:
         return {}
@@ -108,7 +108,7 @@ def wanted_packages(name, own, validate=True):
 
 
 def _bounds(before, after, first, elapsed=0.0):
-    """Return a list of one pair of bounds; of none if the controller's clock went back between the readings."""
+    """Return a list with one pair of offset bounds, or an empty list if the controller's clock moved backward."""
     try:
         return [clock.offset(before, after, first, elapsed)]
     except ValueError:

@@ -18,7 +18,7 @@ from ..modules._identify import DOCUMENTATION
 from ..plugin_utils.arguments import documented
 from ..plugin_utils.model import variables
 
-# Hosts of release 0.2 have the name only in the configuration of their services, and in certificates from the internal CA.
+# Hosts deployed with release 0.2 store the cluster name only in service configuration and in certificates from the internal CA.
 READ_NAME = r"""(
   sed 's/^/cluster=/' /etc/holdfast/cluster-name && exit
   sed -nE 's/^scope: "(.*)"$/cluster=\1/p; s/^# HAProxy (.*): TCP to.*/cluster=\1/p; s/^tls-server-auth=pgbackrest-.*=/cluster=/p' \
@@ -30,9 +30,9 @@ READ_NAME = r"""(
 # The same check as mounts.missing, without the cost of starting Python.
 READ_MOUNTS = rf"""sed -n 's/%%/%/g; s/^{mounts.ASSERTION}//p' {mounts.DROP_IN.format("*")} 2>/dev/null | sort -u |
   while read -r path; do findmnt --nocanonicalize --mountpoint "$path" >/dev/null || echo "unmounted=$path"; done"""
-# A refused connection also proves that the host is running.
+# A refused connection also shows that the host is up.
 PROBE = "(said=$(LC_ALL=C timeout 5 bash -c {} 2>&1) || case $said in *refused*) ;; *) echo silent={};; esac) &"
-# A port of each group that the firewall opens to the cluster's hosts.
+# One port per group that the firewall opens to cluster hosts.
 PORTS = {"postgresql": "postgresql", "balancer": "pgbouncer", "etcd": "etcd_client"}
 # Seen with ansible-core 2.19.14 and sudo-rs 0.2.5 and 0.2.15.
 SUDO_RS = (
@@ -58,7 +58,7 @@ class ActionModule(ActionBase):
                 )
             if unmounted := ", ".join(values(output, "unmounted")):
                 raise Refusal(f"{unmounted} on {host} held the cluster's data and is not mounted", mounts.REMEDY)
-            # The firewalls of the others do not admit a new host yet.
+            # The other hosts' firewalls do not allow connections from a new host yet.
             if found and options["peers"] and (silent := self._silent(options["peers"], task_vars)):
                 raise Refusal(
                     f"{host} cannot reach {', '.join(silent)}, which --limit excludes. If they are running, remove --limit",
@@ -100,7 +100,7 @@ def values(output, key):
 
 
 def remedy(own, hosts):
-    """Explain how to continue without hosts."""
+    """Return instructions for continuing without the given hosts."""
     listed = ", ".join([*own["cluster_hosts_down"], *hosts])
     return (
         f"To continue without a host that is down, add -e '{{cluster_hosts_down: [{listed}]}}'; see docs/hosts_down.md"

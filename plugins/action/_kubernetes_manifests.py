@@ -2,7 +2,7 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Action plugin kubernetes_manifests: writes the tier of an inventory as manifests for Kubernetes; see the module of its name."""
+"""Action plugin that generates Kubernetes manifests from an inventory."""
 
 from __future__ import annotations
 
@@ -42,22 +42,22 @@ POOLS = {
 
 
 class ActionModule(RemoteAction):
-    """Runs on the controller alone; the task is delegated to localhost, where the files are written."""
+    """Writes files on the controller. The task must be delegated to localhost."""
 
     TRANSFERS_FILES = False
 
     def run(self, tmp=None, task_vars=None):
-        """Render, and write what differs. Returns folder, changed_paths and stale."""
+        """Render the manifests and write changed files. Return `folder`, `changed_paths` and `stale`."""
         super().run(tmp, task_vars)
         if IMPORT_ERROR is not None:
             raise AnsibleActionFail(
-                f"certificates: {IMPORT_ERROR}: install the Python package cryptography, 42 or newer, for ansible-playbook"
+                f"Cannot manage certificates: {IMPORT_ERROR}. Install the Python package cryptography 42 or later on the controller."
             )
         _spec, arguments = self.validate_argument_spec(documented(DOCUMENTATION))
         try:
             inventory = Inventory(self._loader, task_vars, arguments["options"]["kubernetes_release"])
             tier = inventory.tier(arguments["options"])
-            # Once without certificates, so that nothing is issued for what is refused.
+            # Render without certificates first so that none are issued for an invalid configuration.
             render.files(tier, {})
             issued, certificates = provide(inventory, tier, self._task.check_mode)
             files = render.files(tier, certificates)
@@ -76,25 +76,23 @@ class ActionModule(RemoteAction):
         stale = [os.path.join(folder, name) for name in render.FILES if name not in files]
         stale = [path for path in stale if os.path.exists(path)]
         if stale:
-            result["warnings"] = [
-                f"{path} is of an earlier run and no longer part of the tier: delete it" for path in stale
-            ]
+            result["warnings"] = [f"{path} is left over from an earlier run. Delete it." for path in stale]
         result.update(folder=folder, stale=stale, issued=issued, changed=bool(result.get("changed") or issued))
         return result
 
 
 class Inventory:
-    """The inventory, with the roles' defaults where nothing is set, and without asking any host."""
+    """The inventory with role defaults applied, resolved without contacting any host."""
 
     def __init__(self, loader, task_vars, release):
-        # Nothing about a machine matters in Kubernetes except the release.
+        # The OS release is the only host fact that affects the manifests.
         self._cluster, self._release = variables.of_inventory(loader, task_vars, Facts(release)), release
         self._secrets = reveal.Secrets(loader, task_vars)
         self.first = self._cluster.hosts[self._cluster.group("all")[0]]
         self.secrets = self.first["cluster_secrets_dir"]
 
     def tier(self, options):
-        """Return what manifests are made of. Raises AnsibleError, ValueError and OSError."""
+        """Return the model used to render the manifests. Raises AnsibleError, ValueError or OSError."""
         hosts = {
             group: [self._cluster.hosts[name] for name in self._cluster.group(group)]
             for group in ("postgresql", "valkey")
@@ -131,7 +129,7 @@ class Inventory:
     def _valkey(self, hosts):
         host = hosts[0]
         if host.replicates_valkey():
-            raise Refusal("valkey_mode is replication", "The Kubernetes manifests support only cluster mode")
+            raise Refusal("valkey_mode is replication", "The Kubernetes manifests support only cluster mode.")
         return Valkey(
             instances=sum(len(each.valkey_ports) for each in hosts),
             replicas=int(host["valkey_replicas"]),
@@ -157,16 +155,16 @@ class Inventory:
 
 
 def provide(inventory, tier, check_mode):
-    """Return (what is issued and why, certificates by what they are for). Raises Refusals and OSError.
+    """Issue certificates and return (reasons for issuing, certificates by purpose).
 
-    In check mode a certificate that is missing stands in for itself, so that the rest can be shown.
+    In check mode, placeholders replace missing certificates so that the manifests can still be rendered. Raises Refusals or OSError.
     """
     host = inventory.first
     folder = host["tls_folder"]
     if host["tls_provider"] == "own":
         raise Refusal(
-            "tls_provider is own: certificates for Kubernetes are issued by the cluster's own authority only",
-            "Make the Secrets of docs/kubernetes.md by your own PKI",
+            "tls_provider is own, but certificates for Kubernetes can only be issued by the cluster CA",
+            "Use your own PKI to create the Secrets described in docs/kubernetes.md.",
         )
     name = tier.name
     terms = Terms(
@@ -189,13 +187,13 @@ def provide(inventory, tier, check_mode):
 
 
 def parts(authority, pem):
-    """Return a PEM of key and certificate, in this order, as a Secret of the type kubernetes.io/tls has it."""
+    """Split a PEM bundle (key, then certificate) into the fields of a kubernetes.io/tls Secret."""
     key, mark, certificate = (pem or "").partition("-----BEGIN CERTIFICATE-----")
     return {"ca.crt": authority or "", "tls.crt": mark + certificate, "tls.key": key}
 
 
 def desired_items(folder, files):
-    """Return the argument of the module `files`: everything is the caller's own, secrets are nobody else's."""
+    """Return the `files` argument for _service_apply. The current user owns all files and has sole access to the secrets."""
     owner = pwd.getpwuid(os.getuid()).pw_name
     found = [{"path": folder, "owner": owner, "mode": "0700"}]
     for name, manifests in files.items():

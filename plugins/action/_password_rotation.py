@@ -49,7 +49,7 @@ class ActionModule(ActionBase):
 
 
 def read(path):
-    """Return the content of a secret's file."""
+    """Return the contents of a secret file."""
     return path.read_text(encoding="utf-8")
 
 
@@ -58,12 +58,12 @@ def validate(passwords):
     if weak := password_rotation.weak_passwords(passwords):
         raise Refusal(
             f"Nothing was changed. {'; '.join(weak)}",
-            "Use a stronger password, or delete the file to have one generated",
+            "Use a stronger password, or delete the file to generate one.",
         )
 
 
 def apply(change, directory):
-    """Make one change durably, so that a crash cannot reorder it with the next."""
+    """Apply and sync one change so that a crash cannot reorder it with the next."""
     target, source = directory / change.target, directory / change.source
     if change.verb == "generate":
         read_or_create(str(directory), change.target)

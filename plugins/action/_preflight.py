@@ -2,7 +2,7 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Action plugin preflight: judges the whole inventory on the controller, and fails once with everything it found."""
+"""Action plugin that validates the inventory on the controller and reports all problems in a single failure."""
 
 from __future__ import annotations
 
@@ -26,18 +26,18 @@ from ..plugin_utils.model.cluster import VariableError
 from ..plugin_utils.preflight import validation
 from ..plugin_utils.preflight.model import KNOWN_GROUPS, Collection, Host, Inventory, Probe, Problem
 
-# The tag with which remove_node.yml takes a host out of each group.
+# The remove_node.yml tag for each inventory group.
 TAGS = {"etcd": "etcd", "postgresql": "patroni", "balancer": "balancer", "valkey": "valkey", "backup": "pgbackrest"}
 
 
 class ActionModule(ActionBase):
-    """Runs on the controller alone: it needs no connection and changes nothing."""
+    """Read-only action that runs on the controller without a connection."""
 
     TRANSFERS_FILES = False
     _requires_connection = False
 
     def run(self, tmp=None, task_vars=None):
-        """Judge the inventory. Returns problems, advice and accepted problems; failed if there are problems."""
+        """Validate the inventory and return `problems`, `advice` and `accepted`. The task fails if there are problems."""
         result = super().run(tmp, task_vars)
         _validation, arguments = self.validate_argument_spec(
             documented(DOCUMENTATION),
@@ -66,10 +66,9 @@ class ActionModule(ActionBase):
 
 
 def read_inventory(loader, task_vars, arguments):
-    """Read everything that rules need.
+    """Build the inventory model for the preflight rules.
 
-    Parameters: loader, a DataLoader; task_vars, of which groups and hostvars count;
-    arguments, of the action.
+    `loader` is a DataLoader, and `arguments` contains the action's options. Only `groups` and `hostvars` are read from `task_vars`.
     """
     groups = without_strangers(task_vars["groups"])
     major, minor = __version__.split(".")[:2]
@@ -86,7 +85,7 @@ def read_inventory(loader, task_vars, arguments):
 
 @functools.cache
 def collection():
-    """Return what the roles define."""
+    """Return the platforms, ports, timings and options defined by the roles."""
     defaults, constants, prefix = definitions.defaults(), definitions.constants(), "cluster_port_"
     options = {name: option for role in definitions.options().values() for name, option in role.items()}
     return Collection(
@@ -103,7 +102,7 @@ def collection():
 
 
 def without_strangers(groups):
-    """Return the groups without hosts that are left alone: a server that adopt.yml takes over, and those that applications alone run on."""
+    """Return the groups without unmanaged hosts (the standalone server for adopt.yml and application-only hosts)."""
     ours = {name for group in KNOWN_GROUPS for name in groups.get(group, ())}
     strangers = {*groups.get("standalone", ()), *(set(groups.get(GROUP, ())) - ours)}
     return {
@@ -114,7 +113,7 @@ def without_strangers(groups):
 
 
 def _read_host(name, groups, hostvars, *, loader):
-    """Read one host: the variables that rules need and those of ours that the operator set."""
+    """Build a Host from the variables needed by the rules and any collection variables set by the operator."""
     own = variables.of_inventory_host(loader, hostvars, name)
     set_by_tasks = (variables.PROBE, variables.PLAN, *variables.READ_ONLY)
     given = frozenset(key for key in own.raw if isinstance(key, str) and key not in set_by_tasks)
@@ -123,10 +122,10 @@ def _read_host(name, groups, hostvars, *, loader):
         try:
             values[variable] = own[variable]
         except VariableError as error:
-            # A default may need what only the installation finds out; the operator's own values must be sound now.
+            # Defaults may depend on facts gathered during installation, but operator-supplied values must already be valid.
             if variable in given:
                 failed[variable] = error.reason
-    # The rules treat the users and databases of applications like the operator's own.
+    # Validate application users and databases in the same way as explicitly declared ones.
     values.update((name, found) for name, found in declare(values).lists.items() if found or name in values)
     folder = values.get("tls_folder") or ""
     return Host(
@@ -147,13 +146,13 @@ def _read_host(name, groups, hostvars, *, loader):
 
 
 def _unavailable(result):
-    """Return what the host's apt can't install, out of the result of host_probe."""
+    """Extract the packages that apt cannot install from a _host_probe result."""
     found = result.get("unavailable", ()) if isinstance(result, Mapping) else ()
     return tuple(Unavailable(str(item["package"]), str(item["reason"])) for item in found)
 
 
 def read_authorities(path):
-    """Return the digests of the certificates in a file, none where there is no file."""
+    """Return the digests of the certificates in a file, or an empty set if it does not exist."""
     try:
         with open(path, encoding="utf-8") as stream:
             return frozenset(digests(stream.read()))
@@ -162,7 +161,7 @@ def read_authorities(path):
 
 
 def read_names(folder):
-    """Return the names of the files in a folder, none where there is no folder."""
+    """Return the file names in a directory, or an empty set if it does not exist."""
     if not folder or not os.path.isdir(folder):
         return frozenset()
     return frozenset(entry.name for entry in os.scandir(folder) if entry.is_file())
@@ -170,7 +169,7 @@ def read_names(folder):
 
 @functools.cache
 def read_exposed(folder):
-    """Return what others than the owner may open in a folder: the folder itself, or files if it is open."""
+    """Return the directory and any files in it with group or world permissions. A private directory yields no paths."""
     if not folder or not os.path.isdir(folder) or not os.stat(folder).st_mode & 0o077:
         return ()
     paths = [os.path.join(parent, name) for parent, _folders, names in os.walk(folder) for name in names]
@@ -182,7 +181,7 @@ def read_exposed(folder):
 
 @functools.cache
 def read_tracked(folder):
-    """Return the files of a folder that git keeps, none without git or a repository."""
+    """Return the files in a directory that are tracked by Git. The result is empty without Git or a repository."""
     git = shutil.which("git")
     if not folder or not os.path.isdir(folder) or git is None:
         return ()
@@ -191,7 +190,7 @@ def read_tracked(folder):
 
 
 def read_unwritable(folder):
-    """Return what keeps this user from writing a folder and its `dashboards`, empty if nothing does."""
+    """Return the path that prevents writing to a directory or its `dashboards` subdirectory, or an empty string."""
     if not folder or not isinstance(folder, str):
         return ""
     for inner in ("", "dashboards"):
@@ -204,7 +203,7 @@ def read_unwritable(folder):
 
 
 def not_probed(inventory, task_vars):
-    """Yield a problem for every host of the play that could not be looked at."""
+    """Yield a problem for every host in the play that could not be probed."""
     playing = set(task_vars.get("ansible_play_hosts_all", []))
     for host in inventory.stack:
         if host.probe is None and host.name in playing:
@@ -212,27 +211,27 @@ def not_probed(inventory, task_vars):
                 rule="host_unreachable",
                 hosts=(host.name,),
                 subject="",
-                found="a host that the preflight could not look at",
-                allowed="hosts that Ansible reaches, with Python and root's rights",
-                remedy="see the error above; correct ansible_host, the key or become, or list the host in cluster_hosts_down",
+                found="the host could not be probed",
+                allowed="a reachable host with Python and root privileges",
+                remedy="See the error above. Correct ansible_host, the SSH key or become, or add the host to cluster_hosts_down.",
             )
 
 
 def _message_left(leaving, tiers, verdict):
-    """Return the text about the inventory that a host leaves."""
+    """Format the validation result for the inventory without the host being removed."""
     place = f"{leaving} in {', '.join(tiers)}"
     if not verdict.problems:
-        return f"Without {place} the inventory is as sound as it was."
+        return f"The inventory has no new problems without {place}."
     rules = ", ".join(f'"{problem.rule}"' for problem in verdict.problems)
     return (
-        f"Nothing was changed. Without {place} site.yml would refuse the inventory:\n{validation.render(verdict.problems)}\n"
-        "Mend that first (change the inventory and run site.yml). Where a further step mends it, run this playbook again with"
-        f""" -e '{{"preflight_skip_rules": [{rules}]}}'; site.yml runs again once the inventory is sound."""
+        f"Nothing was changed. Without {place}, site.yml would reject the inventory:\n{validation.render(verdict.problems)}\n"
+        "Fix the inventory and run site.yml first. If a later step will resolve these problems, rerun this playbook with"
+        f""" -e '{{"preflight_skip_rules": [{rules}]}}'. site.yml will fail until the inventory is valid."""
     )
 
 
 def _message(inventory, verdict):
-    """Return the text that an operator reads."""
+    """Format the validation result for display."""
     accepted = f" {len(verdict.accepted)} accepted by preflight_skip_rules." if verdict.accepted else ""
     if not verdict.problems:
         hosts = f"{len(inventory.stack)} host{'' if len(inventory.stack) == 1 else 's'}"

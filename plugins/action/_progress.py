@@ -2,7 +2,7 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Action plugin: run a module, and tell every few seconds how far the work on its host is."""
+"""Action plugin that runs a module and periodically reports its progress."""
 
 from __future__ import annotations
 
@@ -20,9 +20,9 @@ from ..module_utils.status.targets import single_query
 from ._module import ActionModule as Normal
 
 DISPLAY = Display()
-# From one question to the next. A line comes at least every 10 s: an answer takes a moment.
+# Polling interval. Allows for query latency so that a line is printed at least every 10 s.
 SECONDS = 8.0
-# Reads what is under way, and nothing else of a host.
+# Queries only the operations in progress on a host.
 WORK_QUERY = {"module_name": "holdfast.persistence._status", "module_args": single_query("host", certificates="")}
 
 
@@ -40,7 +40,7 @@ class ActionModule(Normal):
 
     @contextlib.contextmanager
     def _publishing(self, task_vars):
-        """Tell how far work is while the block runs."""
+        """Report progress while the context is active."""
         host = self._task.delegate_to or task_vars.get("inventory_hostname", "")
         over, begun = Event(), time.monotonic()
 
@@ -48,7 +48,7 @@ class ActionModule(Normal):
             turn = begun + SECONDS
             while not over.wait(max(0.0, turn - time.monotonic())):
                 turn = time.monotonic() + SECONDS
-                for line in self._aside()._inspect(task_vars) or [f"at work for {span(time.monotonic() - begun)}"]:
+                for line in self._aside()._inspect(task_vars) or [f"running for {span(time.monotonic() - begun)}"]:
                     if not over.is_set():
                         DISPLAY.display(f"  {host}: {line}")
 
@@ -61,7 +61,7 @@ class ActionModule(Normal):
             publisher.join()
 
     def _aside(self):
-        """Return a twin that may run another module at the same time: what connections keep of a command is its own."""
+        """Return a copy of this action with separate connection state so that it can run a module concurrently."""
         twin = copy.copy(self)
         twin._connection = copy.copy(self._connection)
         twin._connection._shell = copy.copy(self._connection._shell)
@@ -70,12 +70,12 @@ class ActionModule(Normal):
         return twin
 
     def _inspect(self, task_vars):
-        """Return a line for each work under way on the host, or why nobody knows."""
+        """Return a progress line for each operation on the host, or an error line if the query fails."""
         try:
             answer = self._execute_module(**copy.deepcopy(WORK_QUERY), task_vars=task_vars)
             self.cleanup(force=True)
         except AnsibleError as error:
             answer = {"failed": True, "msg": str(error)}
         if answer.get("failed"):
-            return [f"at work; how far can't be read: {answer.get('msg', 'no answer')}"]
+            return [f"running; progress unavailable: {answer.get('msg', 'no response')}"]
         return [work["text"] for work in answer["answers"]["host"]["result"].get("work", ())]

@@ -2,7 +2,7 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Action plugin: ask one member of a cluster after the other until one answers."""
+"""Action plugin that queries cluster members in turn until one responds."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from ..plugin_utils.remote import RemoteAction
 
 
 class ActionModule(RemoteAction):
-    """Runs a reading module with the options of each candidate until it succeeds; see the module `_query`."""
+    """Runs a read-only module against each candidate until it succeeds. See the `_query` module."""
 
     def run(self, tmp=None, task_vars=None):
         result = super().run(tmp, task_vars)
@@ -36,10 +36,10 @@ class ActionModule(RemoteAction):
 
 
 def reason(name, answer):
-    """Tell in one line why a module failed.
+    """Return a one-line error message for the module result `answer`.
 
-    Parameters: name, of the candidate, which is put in front unless the message has it; answer, what the module returned.
-    Where the module could not run at all, its last line on standard error says more than Ansible's message.
+    The message is prefixed with the candidate's `name` unless it already contains it. If the module failed to start, the last line of
+    stderr is used because it is more informative than Ansible's message.
     """
     said = str(answer.get("module_stderr", "")).strip().splitlines()
     message = " ".join((said[-1] if said else str(answer.get("msg", "failed"))).split())
@@ -47,13 +47,13 @@ def reason(name, answer):
 
 
 def rows(candidates):
-    """Turn lists of values by option into one dict for each candidate; no option at all is one candidate.
+    """Convert per-option value lists into one dict per candidate.
 
-    Raises AnsibleActionFail when the lists have different lengths.
+    Empty input yields a single candidate without options. Raises AnsibleActionFail if the lists differ in length.
     """
     if not candidates:
         return [{}]
     if len({len(values) for values in candidates.values()}) > 1:
         lengths = ", ".join(f"{name}: {len(values)}" for name, values in candidates.items())
-        raise AnsibleActionFail(f"candidates: give as many values for each option, not {lengths}")
+        raise AnsibleActionFail(f"All lists in candidates must have the same length, got {lengths}.")
     return [dict(zip(candidates, values, strict=True)) for values in zip(*candidates.values(), strict=True)]

@@ -61,27 +61,31 @@ def read(path):
     with contextlib.suppress(AnsibleError, ValueError, LookupError, TypeError):
         kit = json.loads(vault().decrypt(Path(path).read_bytes()))
         return {key: kit[key] for key in ("cluster_name", "secrets", *recovery_kit.STORES)}
-    raise Refusal(f"{path} is not a recovery kit, or {PASSPHRASE} is not its passphrase", "Correct one of them")
+    raise Refusal(
+        f"{path} is not a recovery kit, or {PASSPHRASE} is not its passphrase", "Check the path and passphrase"
+    )
 
 
 def write(path, directory, inventory):
     """Return the files to write for a current kit. Raises Refusal, OSError."""
     if not path:
-        raise Refusal("recovery_kit is not set", "Name the file to write with -e recovery_kit=PATH")
+        raise Refusal("recovery_kit is not set", "Specify the output file with -e recovery_kit=PATH")
     if not inventory["pgbackrest_repositories"]:
         raise Refusal("The cluster has no backup repository", "Set pgbackrest_repositories, and run site.yml")
     if missing := [name for name, value in inventory["secrets"].items() if not value]:
         raise Refusal(f"{directory} has no {', '.join(missing)}", "Run site.yml first")
     old = read(path) if os.path.exists(path) else None
-    # The old kit may be all that opens some backups.
+    # The old kit may contain the only copy of a backup passphrase.
     if old and (list(recovery_kit.conflicts(old, inventory)) or old["secrets"].keys() - inventory["secrets"].keys()):
-        raise Refusal(f"{path} is the kit of other backups, and was not replaced", "Name another file in recovery_kit")
+        raise Refusal(
+            f"{path} is the kit for other backups and was not replaced", "Set recovery_kit to a different file"
+        )
     text = read_text(path) if old == inventory else vault().encrypt(json.dumps(inventory, indent=2)).decode()
     return {Path(path).absolute(): text, directory / recovery_kit.RECORD: recovery_kit.digest(inventory)}
 
 
 def restore(path, directory, inventory):
-    """Return the files that give the secrets directory every passphrase of the backups. Raises Refusal, OSError."""
+    """Return the files needed to restore all backup passphrases to the secrets directory. Raises Refusal, OSError."""
     kit = read(path) if path else inventory
     if found := list(recovery_kit.conflicts(kit, inventory)):
         raise Refusal(
@@ -91,7 +95,7 @@ def restore(path, directory, inventory):
     if missing := [name for name in needed if not kit["secrets"].get(name)]:
         raise Refusal(
             f"The backups cannot be read without {', '.join(missing)}",
-            f"Restore the directory {directory}, or name a current kit with -e recovery_kit=PATH",
+            f"Restore the directory {directory}, or specify a current kit with -e recovery_kit=PATH",
         )
     files = {directory / name: f"{kit['secrets'][name]}\n" for name in needed}
     return {**files, directory / recovery_kit.RECORD: recovery_kit.digest(kit)} if path else {}

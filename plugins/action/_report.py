@@ -2,7 +2,7 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Action plugin: show a cluster, or what is wrong with it, to a person or a program."""
+"""Action plugin that reports cluster status and findings as text, JSON or HTML."""
 
 from __future__ import annotations
 
@@ -30,12 +30,12 @@ from ..plugin_utils.report import page, terminal
 from ..plugin_utils.templates import plain
 
 DISPLAY = Display()
-# The question with an engine's own rules, and what the inventory has where they apply.
+# Maps each engine-specific query to its check name and the engine that must be in the inventory.
 CHECKS = {"replication": ("postgresql", "patroni"), "shards": ("valkey", "valkey")}
 
 
 class ActionModule(ActionBase):
-    """Prints through Ansible's display, past the callback, so that lines stay lines."""
+    """Prints directly to Ansible's display, bypassing the callback to preserve line breaks."""
 
     _requires_connection = False
 
@@ -74,26 +74,28 @@ class ActionModule(ActionBase):
         show(options["format"], {"cluster": plan["name"], **summary}, verdict.text(plan["name"], findings))
         grave = at_least(findings, options["fail_on"])
         if grave:
-            message = f"{plan['name']}: {verdict.headline(grave)}; each is listed above with its remedy"
+            message = f"{plan['name']}: {verdict.headline(grave)}. See the findings and remedies above."
             return {**result, "changed": False, "failed": True, "msg": message}
         return {**result, "changed": False}
 
     def _write(self, file, seen, findings):
-        """Write the page; in check mode only say so. Its time makes every page a new one."""
+        """Write the HTML report unless in check mode. The result is always changed because the report has a timestamp."""
         path = os.path.abspath(file)
         reported = f"{seen['cluster']}: {verdict.headline(findings)}"
         if self._task.check_mode:
             return {"changed": True, "path": path, "msg": f"Would write {path}. {reported}"}
         try:
-            # It names addresses and databases: whoever made it decides who reads it.
+            # The report contains addresses and database names, so restrict it to its owner.
             replace_file(path, page.render(seen, findings), mode=0o600)
         except OSError as error:
-            raise AnsibleActionFail(f"{path}: {error.strerror}; name another file in report_file") from error
+            raise AnsibleActionFail(
+                f"Cannot write {path}: {error.strerror}. Choose a different report_file."
+            ) from error
         return {"changed": True, "path": path, "msg": f"Wrote {path}. {reported}"}
 
 
 def read_authorities(path):
-    """Return the digests of the authorities in the controller's file, none where there is no file."""
+    """Return the digests of the CA certificates in a controller file, or an empty list if it does not exist."""
     if not path or not os.path.exists(path):
         return []
     with open(path, encoding="utf-8") as stream:
@@ -101,7 +103,7 @@ def read_authorities(path):
 
 
 def evaluated(answer):
-    """Return how the collection's programs on a host compare with those that this controller would install."""
+    """Compare the agents installed on a host with the versions that this controller would install."""
     found = [
         asdict(folder.state_of(name, path_of(name), collection.folder_of(name), seen))
         for name, seen in answer.get("result", {}).items()
@@ -110,13 +112,13 @@ def evaluated(answer):
 
 
 def evaluate(seen, answers, plan, options):
-    """Return the findings of the model, of the engines' own rules, and of what pools and their primary tell only together."""
+    """Return the findings from the status model, the engine checks, and the comparison of pools with primary sessions."""
     checks = {
         name: next(filter(None, answers[question]), {}) if engine in plan["checks"]["engines"] else None
         for question, (name, engine) in CHECKS.items()
     }
     checks |= {
-        f"PostgreSQL of {name}": one for name, one in zip(plan["addresses"], answers["member"], strict=True) if one
+        f"PostgreSQL on {name}": one for name, one in zip(plan["addresses"], answers["member"], strict=True) if one
     }
     days = options["certificate_days_warning"], options["certificate_days_critical"]
     primary = (checks["postgresql"] or {}).get("result", {})
@@ -130,5 +132,5 @@ def evaluate(seen, answers, plan, options):
 
 
 def show(form, data, lines):
-    """Print data as JSON or the lines as they are."""
+    """Print `data` as JSON or `lines` as text, depending on the format."""
     DISPLAY.display(json.dumps(data, indent=2) if form == "json" else "\n".join(lines))

@@ -40,7 +40,7 @@ class ActionModule(ActionBase):
             for name in playing:
                 plans[name] = plan.plan(cluster, cluster.hosts[name], definitions.options(), applications)
         except Refusal as error:
-            raise AnsibleActionFail(f"{name}: {error}. Nothing was changed.") from None
+            raise AnsibleActionFail(f"{name}: {str(error).removesuffix('.')}. Nothing was changed.") from None
         except (AttributeError, LookupError, TypeError, ValueError) as error:
             raise AnsibleActionFail(
                 f"{name}: the inventory has a malformed variable. Run preflight.yml to find it."

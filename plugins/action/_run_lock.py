@@ -2,7 +2,7 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Action plugin of the module run_lock: takes the lock and keeps it for as long as ansible-playbook lives."""
+"""Action plugin that acquires the run lock and holds it until ansible-playbook exits."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ RENEWED_AFTER = 10
 
 
 class ActionModule(RemoteAction):
-    """Runs the module as this run; where it took the lock now, a process of its own renews it until the run is over."""
+    """Acquires the lock and, if it is newly acquired, starts a background process that renews it until the run ends."""
 
     def run(self, tmp=None, task_vars=None):
         result = super().run(tmp, task_vars)
@@ -50,7 +50,7 @@ class ActionModule(RemoteAction):
         )
 
     def _keep(self, main, identity, path):
-        """Leave a process behind that no terminal and no signal to the run's group reaches."""
+        """Start the renewal process, detached from the terminal and the playbook's process group."""
         child = os.fork()
         if child:
             os.waitpid(child, 0)
@@ -78,7 +78,7 @@ class ActionModule(RemoteAction):
             time.sleep(0.5)
             if time.monotonic() >= due:
                 due = time.monotonic() + RENEWED_AFTER
-                # A host that is away for a moment is asked again; one that is away for longer has let the lock go.
+                # Ignore errors and retry at the next interval. The lock expires on a host that stays unreachable.
                 with contextlib.suppress(Exception):
                     self._low_level_execute_command(f"if {mine}; then touch {shlex.quote(path)}; else {restore}; fi")
         with contextlib.suppress(Exception):
@@ -86,18 +86,18 @@ class ActionModule(RemoteAction):
 
 
 def identity_of(main):
-    """Return what tells a run from all others."""
+    """Return a unique identifier for the run."""
     return f"{socket.gethostname()}:{main}:{started(main)}"
 
 
 def who(main):
-    """Tell people who runs what."""
+    """Describe the user, controller, playbooks and process that hold the lock."""
     playbooks = " ".join(os.path.basename(name) for name in context.CLIARGS.get("args", ()))
     return f"{getpass.getuser()} on {socket.gethostname()} ({playbooks}, process {main})"
 
 
 def started(process):
-    """Return what tells a process from a later one of the same number, empty where the system does not say."""
+    """Return the process start time, used to detect PID reuse, or an empty string if it is unavailable."""
     try:
         with open(f"/proc/{process}/stat", encoding="utf-8", errors="replace") as stream:
             return stream.read().rpartition(")")[2].split()[19]
@@ -106,14 +106,14 @@ def started(process):
 
 
 def is_dead(identity):
-    """Return whether a run is known to be over: one of this controller whose process is gone."""
+    """Return whether a run was started on this controller and its process has exited."""
     machine, _colon, rest = identity.partition(":")
     process, _colon, begun = rest.partition(":")
     return machine == socket.gethostname() and process.isdigit() and bool(begun) and started(int(process)) != begun
 
 
 def lives(process):
-    """Return whether a process of this user is there."""
+    """Return whether a process owned by the current user exists."""
     try:
         os.kill(process, 0)
     except ProcessLookupError:

@@ -2,7 +2,7 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Action that writes into the controller's folder which secrets and certificates a host has."""
+"""Action plugin that copies a host's secrets and certificates to the secrets directory on the controller."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from ..plugin_utils.tls.store import Terms, read_if_there, write_whole
 
 
 def keep(folder: str, found: dict[str, str], check_mode: bool) -> list[str]:
-    """Write the secrets that the folder lacks. Returns their names. Raises Refusal where it has another one, after all others."""
+    """Write missing secrets and return their names. Raises Refusal afterward if any existing secret differs."""
     written, other = [], []
     for name, value in sorted(found.items()):
         path = os.path.join(folder, name)
@@ -33,14 +33,14 @@ def keep(folder: str, found: dict[str, str], check_mode: bool) -> list[str]:
             other.append(name)
     if other:
         raise Refusal(
-            f"{folder} has another {', '.join(other)} than this host, as after a rotation of passwords that was killed",
-            "Write the valid one into the file, or delete the file to take this host's, then run again with --limit this host",
+            f"{folder} and this host have different values for {', '.join(other)}, possibly after an interrupted password rotation",
+            "Write the valid value to the file, or delete the file to use this host's value. Then rerun with --limit for this host.",
         )
     return written
 
 
 class ActionModule(RemoteAction):
-    """The action plugin."""
+    """Recovers the secrets stored on one host."""
 
     TRANSFERS_FILES = False
     _requires_connection = True
@@ -48,7 +48,7 @@ class ActionModule(RemoteAction):
     def run(self, tmp=None, task_vars=None):
         result = super().run(tmp, task_vars)
         _checked, params = self.validate_argument_spec(ARGUMENTS)
-        # The answer has secrets, which a connection would print with -vvv; the task's own result has none.
+        # The module output contains secrets, which the connection plugin would print with -vvv. The task result contains none.
         self._play_context.no_log = True
         answer = self._execute_module(
             module_name="holdfast.persistence._secrets_recovery", module_args=self._task.args, task_vars=task_vars
@@ -58,7 +58,7 @@ class ActionModule(RemoteAction):
         files, check_mode = answer["files"], self._task.check_mode
         inside = {os.path.basename(path): text for path, text in files.items() if path.startswith(params["tls_dir"])}
         now = datetime.datetime.now(datetime.UTC)
-        # Nothing is issued here, so how long certificates last does not matter.
+        # No certificates are issued here, so their validity period is irrelevant.
         terms = Terms(params["organization"], now, 0, 0, params["ca_days"])
         try:
             found = secrets(files, params["valkey_users"])

@@ -2,7 +2,7 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Action plugin `_service`: renders templates and collects the code of helper programs, then runs service_apply."""
+"""Action plugin that renders templates, bundles agent code and runs _service_apply."""
 
 from __future__ import annotations
 
@@ -63,13 +63,13 @@ class ActionModule(RemoteAction):
 
 
 def entries(listed):
-    """Return the entries of a list and of the lists in it, without those whose only_if is false."""
+    """Flatten a list by one level and drop the entries whose only_if is false."""
     flat = [entry for item in listed for entry in (item if isinstance(item, list) else [item])]
     return [{key: entry[key] for key in entry if key != "only_if"} for entry in flat if entry.get("only_if", True)]
 
 
 def add_program(arguments, program):
-    """Add a helper program's code, files and units to the arguments of service_apply. Raises Refusal."""
+    """Add an agent's code, files and units to the _service_apply arguments. Raises Refusal."""
     name, command, units = program["name"], program.get("command"), collection.units_of(program["name"])
     files = [*program.get("files", ()), *({"path": f"{UNITS}/{unit}", "content": text} for unit, text in units.items())]
     if "settings" in program:
@@ -96,7 +96,7 @@ def add_program(arguments, program):
     arguments["files"] += files
     if units:
         first, *others = units
-        # A service has loaded its code and settings; a timer or a path unit only its unit files.
+        # A service must also restart when its code or settings change. Timers and path units depend only on their unit files.
         loaded = (UNITS, "/etc/holdfast/", path_of(name)) if first.endswith(".service") else (UNITS,)
         restart_on = [path for path in (*paths, f"{path_of(name)}/{VERSION}") if path.startswith(loaded)]
         arguments["units"].append({"name": first, "enabled": True, "restart_on": restart_on, "starts": others})

@@ -2,7 +2,7 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Action plugin of the module status: chooses the questions for a host, and lives with one that is away."""
+"""Action plugin that selects the status queries for a host and tolerates unreachable hosts."""
 
 from __future__ import annotations
 
@@ -20,11 +20,11 @@ from ._query import reason, rows
 
 
 class ActionModule(RemoteAction):
-    """Runs the module once with all questions that are this host's."""
+    """Runs all of a host's queries in a single module invocation."""
 
     def run(self, tmp=None, task_vars=None):
         result = {**super().run(tmp, task_vars), "changed": False, "answers": {}, "errors": []}
-        # This process is a fork of the controller's. Packing the large module would make the collector go through all that it inherited.
+        # This worker is forked from the main process. Packaging the large module would trigger a GC scan of all inherited objects.
         gc.freeze()
         _spec, options = self.validate_argument_spec(
             {

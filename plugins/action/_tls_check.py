@@ -2,7 +2,7 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Action that gives the module tls_check, during a rotation, the certificates that show what servers trust."""
+"""Action plugin that passes test certificates to _tls_check to verify which CAs the servers trust during a rotation."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from ..plugin_utils.tls.rotation import strangers
 
 
 class ActionModule(RemoteAction):
-    """The action plugin."""
+    """Adds the test certificates to the module arguments."""
 
     def run(self, tmp=None, task_vars=None):
         super().run(tmp, task_vars)
@@ -26,7 +26,7 @@ class ActionModule(RemoteAction):
         if folder:
             if IMPORT_ERROR is not None:
                 raise AnsibleActionFail(
-                    f"certificates: {IMPORT_ERROR}: install the Python package cryptography, 42 or newer, for ansible-playbook"
+                    f"Cannot manage certificates: {IMPORT_ERROR}. Install the Python package cryptography 42 or later on the controller."
                 )
             try:
                 now = datetime.datetime.now(datetime.UTC)

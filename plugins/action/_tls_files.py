@@ -2,7 +2,7 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Action that issues certificates on the controller and places them on the host."""
+"""Action plugin that issues certificates on the controller and installs them on the host."""
 
 from __future__ import annotations
 
@@ -20,28 +20,27 @@ from ..plugin_utils.tls.store import Outcome, Store, Terms, foreign
 
 
 def to_desired(organization: str, element: dict) -> DesiredState:
-    """Return the wish of one element of the option certificates."""
+    """Return the desired state for an entry in the `certificates` option."""
     return DesiredState(organization, element["common_name"], tuple(element["names"]), tuple(element["usages"]))
 
 
 def collect(params: dict, check_mode: bool, now: datetime.datetime, new_authority: bool = False) -> Outcome:
-    """Return the host's certificates, issued where needed.
+    """Return the host's certificates, issuing them if necessary.
 
-    Parameters: new_authority, whether one may be made where the folder has none.
-    Raises Refusals and OSError.
+    If `new_authority` is true, a missing CA may be created. Raises Refusals or OSError.
     """
     organization = params["organization"]
     desired_items = {element["service"]: to_desired(organization, element) for element in params["certificates"]}
     if params["provider"] == "own":
         if params["revoked"]:
-            remedy = "empty it, and give PostgreSQL your authorities' lists by ssl_crl_file in patroni_host_parameters"
-            raise Refusals([f"tls_revoked needs the authorities' keys, and tls_provider is own: {remedy}"])
+            remedy = "Clear tls_revoked and supply your own CRLs through ssl_crl_file in patroni_host_parameters."
+            raise Refusals([f"tls_revoked requires the CA keys, but tls_provider is own. {remedy}"])
         return foreign(params["folder"], params["host"], desired_items, now)
     if not check_mode and not new_authority and not os.path.exists(os.path.join(params["folder"], "ca.crt")):
         raise Refusals(
             [
-                f"{os.path.join(params['folder'], 'ca.crt')} is missing, and only site.yml makes an authority, after a look at the "
-                "hosts: bring the folder from the controller that has it; for a new cluster run site.yml"
+                f"{os.path.join(params['folder'], 'ca.crt')} is missing, and only site.yml creates a CA, after checking the "
+                "hosts. Copy the directory from the controller that has it, or run site.yml for a new cluster."
             ]
         )
     days = {name: params[name] for name in ("days", "renew_days", "ca_days", "client_days")}
@@ -53,7 +52,7 @@ def collect(params: dict, check_mode: bool, now: datetime.datetime, new_authorit
 
 
 def to_files(params: dict, outcome: Outcome) -> tuple[list[dict], list[str]]:
-    """Return (arguments of the module files, paths whose content only a real run would know)."""
+    """Return the `files` argument for _service_apply and the paths whose content is unknown in check mode."""
     dest = params["dest"]
     owners = {element["service"]: element["owner"] for element in params["certificates"]}
     files: list[dict] = [{"path": dest, "mode": "0755"}]
@@ -72,7 +71,7 @@ def to_files(params: dict, outcome: Outcome) -> tuple[list[dict], list[str]]:
 
 
 class ActionModule(RemoteAction):
-    """The action plugin."""
+    """Issues and installs the certificates for one host."""
 
     TRANSFERS_FILES = False
     _requires_connection = True
@@ -81,16 +80,16 @@ class ActionModule(RemoteAction):
         super().run(tmp, task_vars)
         if IMPORT_ERROR is not None:
             raise AnsibleActionFail(
-                f"certificates: {IMPORT_ERROR}: install the Python package cryptography, 42 or newer, for ansible-playbook"
+                f"Cannot manage certificates: {IMPORT_ERROR}. Install the Python package cryptography 42 or later on the controller."
             )
         _checked, params = self.validate_argument_spec(ARGUMENTS)
         now = datetime.datetime.now(datetime.UTC)
         try:
-            # As secrets are: only in a run in which preflight has looked at the hosts.
+            # Like secrets, a CA may be created only after the preflight checks have inspected the hosts.
             evaluated = "__preflight_verdict" in (task_vars or {})
             outcome = collect(params, self._task.check_mode, now, evaluated)
         except Refusals as error:
-            # Without its cause, whose text Ansible would append and so tell everything twice.
+            # Suppress the cause. Ansible would append it and print every problem twice.
             raise AnsibleActionFail("certificates: " + "\n".join(error.problems)) from None
         except OSError as error:
             raise AnsibleActionFail(f"certificates: {error}") from None

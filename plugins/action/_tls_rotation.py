@@ -2,7 +2,7 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Action that takes a step of a rotation of certificates in their folder on the controller."""
+"""Action plugin that applies a certificate rotation step to the TLS directory on the controller."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from ..plugin_utils.tls.rotation import Rotation
 
 
 class ActionModule(ActionBase):
-    """The action plugin."""
+    """Runs on the controller, without a connection."""
 
     _requires_connection = False
 
@@ -26,7 +26,7 @@ class ActionModule(ActionBase):
         result = super().run(tmp, task_vars)
         if IMPORT_ERROR is not None:
             raise AnsibleActionFail(
-                f"certificates: {IMPORT_ERROR}: install the Python package cryptography, 42 or newer, for ansible-playbook"
+                f"Cannot manage certificates: {IMPORT_ERROR}. Install the Python package cryptography 42 or later on the controller."
             )
         _checked, params = self.validate_argument_spec(ARGUMENTS)
         now = datetime.datetime.now(datetime.UTC)

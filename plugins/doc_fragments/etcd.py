@@ -2,39 +2,39 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Options of every module that talks to etcd."""
+"""Options shared by the etcd modules."""
 
 from __future__ import annotations
 
 
 class ModuleDocFragment:
-    """The fragment holdfast.persistence.etcd."""
+    """The holdfast.persistence.etcd documentation fragment."""
 
     DOCUMENTATION = r"""
 options:
   endpoints:
-    description: URLs of the members, for example V(https://192.0.2.11:2379). The first that answers is asked.
+    description: Client URLs of the etcd members, for example V(https://192.0.2.11:2379). The first reachable member is used.
     type: list
     elements: str
     required: true
   username:
-    description: Name of the user. No user logs in if not given.
+    description: User to authenticate as. If omitted, the module does not log in.
     type: str
   password:
-    description: Password of O(username).
+    description: Password for O(username).
     type: str
   ca_cert:
-    description: File with the certificates that the members' certificates must lead to.
+    description: Path to the CA bundle used to verify the member certificates.
     type: path
     required: true
   client_cert:
     description:
-      - File with private key and certificate of the client.
-      - Where authentication is on, its subject must not have a common name, or etcd's JSON gateway refuses it.
+      - Path to a file containing the client certificate and its private key.
+      - If authentication is enabled, etcd's JSON gateway rejects certificates whose subject has a common name.
     type: path
     required: true
   timeout:
-    description: Seconds for one request to one member.
+    description: Timeout in seconds for each request to a member.
     type: float
     default: 5
 """

@@ -2,70 +2,70 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Options of every module that reads or writes event stores."""
+"""Options shared by the event store modules."""
 
 from __future__ import annotations
 
 
 class ModuleDocFragment:
-    """The fragment holdfast.persistence.events."""
+    """The holdfast.persistence.events documentation fragment."""
 
     DOCUMENTATION = r"""
 options:
   login_host:
-    description: Address of the server, or the folder of its Unix socket.
+    description: Server address or Unix socket directory.
     type: str
     default: /var/run/postgresql
   login_port:
-    description: Port of the server.
+    description: Port to connect to.
     type: int
     default: 5432
   login_user:
-    description: User of the database.
+    description: Database user to connect as.
     type: str
     default: postgres
   login_password:
-    description: Password of O(login_user). No password is sent if not given.
+    description: Password for O(login_user). If omitted, no password is sent.
     type: str
   login_db:
-    description: Database of the store.
+    description: Database that contains the event store.
     type: str
     required: true
   session_role:
-    description: Role to act as. O(login_user) itself if not given.
+    description: Role to switch to after connecting. By default, the session runs as O(login_user).
     type: str
     default: ''
   ssl_mode:
-    description: How the connection is protected, as libpq's C(sslmode) says it.
+    description: TLS mode for the connection. See libpq's C(sslmode) parameter.
     type: str
     choices: [disable, allow, prefer, require, verify-ca, verify-full]
     default: prefer
   ca_cert:
-    description: File with the certificates that the server's must lead to.
+    description: Path to the CA bundle used to verify the server certificate.
     type: path
   client_cert:
-    description: File with private key and certificate of the client.
+    description: Path to a file containing the client certificate and its private key.
     type: path
   bin_dir:
-    description: Folder of C(psql). The one in the search path if not given.
+    description: Directory that contains C(psql). By default, C(psql) is looked up in the search path.
     type: path
     default: ''
   folder:
-    description: Folder of backups, in which archives lie as C(events/LABEL).
+    description: Backup directory. Archives are stored under C(events/LABEL).
     type: path
     default: /var/lib/holdfast/backup
   archive:
     description:
-      - Name of the archive, up to 63 lower case letters, digits, - and _. An import also takes a label of the catalogue.
+      - Archive name of up to 63 lowercase letters, digits, hyphens and underscores. Imports also accept a label from the backup catalog.
     type: str
     required: true
 requirements:
   - psql and zstd on the host
 attributes:
   check_mode:
-    description: Tells what would be written, and writes nothing.
+    description: Reports what would be written without changing anything.
     support: full
   diff_mode:
-    description: Shows what is there before and after.
+    description: Shows the state before and after the change.
     support: full
 """

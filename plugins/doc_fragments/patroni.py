@@ -2,7 +2,7 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Documentation that the modules for Patroni share."""
+"""Options shared by the Patroni modules."""
 
 from __future__ import annotations
 
@@ -13,25 +13,25 @@ class ModuleDocFragment:
     DOCUMENTATION = r"""
 options:
   url:
-    description: Address of a member's REST API, for example V(https://192.0.2.11:8008). Any member of the cluster knows all of it.
+    description: REST API URL of any cluster member, for example V(https://192.0.2.11:8008).
     type: str
     required: true
   ca_cert:
-    description: File with the CA certificate that the member's certificate is verified by.
+    description: Path to the CA certificate used to verify the member's certificate.
     type: path
     required: true
   client_cert:
-    description: PEM file with private key and certificate to show to the member.
+    description: Path to a PEM file containing the client certificate and its private key.
     type: path
     required: true
   config_file:
     description:
-      - Patroni's configuration on this host. What changes something sends the user and password that C(restapi) has there.
-      - None are sent where the file does not exist.
+      - Path to the local Patroni configuration file. Write requests use the credentials from its C(restapi) section.
+      - If the file does not exist, no credentials are sent.
     type: path
     default: /etc/patroni/config.yml
   timeout:
-    description: How long to wait for each answer, in seconds.
+    description: Timeout in seconds for each request.
     type: float
     default: 5.0
 """

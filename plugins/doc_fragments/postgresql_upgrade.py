@@ -2,71 +2,71 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Documentation that the modules with the steps of an upgrade share."""
+"""Options shared by the PostgreSQL upgrade modules."""
 
 from __future__ import annotations
 
 
 class ModuleDocFragment:
-    """Both versions of one host, and how Patroni runs there."""
+    """Options that describe a host's old and new PostgreSQL installations and its Patroni service."""
 
     DOCUMENTATION = r"""
 options:
   old:
-    description: The version that the cluster has. Only V(inspect) does without it.
+    description: The installation to upgrade from. Required for every step except V(inspect).
     type: dict
     suboptions: &version
       version:
-        description: The major version.
+        description: PostgreSQL major version.
         type: int
         required: true
       data_dir:
-        description: Its data directory.
+        description: Path to the data directory.
         type: path
         required: true
       bin_dir:
-        description: Folder of its programs.
+        description: Directory that contains the PostgreSQL binaries.
         type: path
         required: true
   new:
-    description: The version that the cluster gets. Only V(inspect) does without it.
+    description: The installation to upgrade to. Required for every step except V(inspect).
     type: dict
     suboptions: *version
   wal_dir:
-    description: Folder of the WAL, to which C(pg_wal) in the data directory is a link; empty where WAL is in the data directory.
+    description: Directory that the C(pg_wal) symbolic link points to. Leave empty if WAL is stored in the data directory.
     type: path
     default: ""
   user:
-    description: System user of PostgreSQL, whose name the superuser has.
+    description: Operating system user that runs PostgreSQL. The database superuser must have the same name.
     type: str
     default: postgres
   socket_dir:
-    description: Folder of PostgreSQL's socket.
+    description: PostgreSQL Unix socket directory.
     type: path
     default: /var/run/postgresql
   port:
-    description: PostgreSQL's port.
+    description: Port that PostgreSQL listens on.
     type: int
     default: 5432
   folder:
-    description: Folder for the state of the upgrade and what replicas get from the primary. Only root reads it.
+    description: Directory for the upgrade state and the files transferred from the primary to the replicas. Readable only by root.
     type: path
     default: /var/lib/holdfast/upgrade
   config_file:
-    description: Patroni's configuration.
+    description: Path to the Patroni configuration file.
     type: path
     default: /etc/patroni/config.yml
   unit:
-    description: Patroni's systemd unit. Empty where none runs.
+    description: Name of the Patroni systemd unit. Set to an empty string if there is none.
     type: str
     default: patroni.service
   accept:
-    description: Problems that the step does not refuse, by the word that stands in them.
+    description: Problems to ignore, each identified by the keyword shown in its error message.
     type: list
     elements: str
     default: []
   jobs:
-    description: How many tables or databases are worked on at once. 0 means one for each core.
+    description: Number of tables or databases to process in parallel. V(0) runs one job per CPU core.
     type: int
     default: 0
 """

@@ -2,62 +2,62 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Documentation of the options that all Valkey modules share."""
+"""Options shared by the Valkey modules."""
 
 from __future__ import annotations
 
 
 class ModuleDocFragment:
-    """The fragment holdfast.persistence.valkey, and its parts server, sentinel and moves."""
+    """The holdfast.persistence.valkey documentation fragment and its server, sentinel and moves sections."""
 
     DOCUMENTATION = r"""
 options:
   username:
-    description: ACL user to log in as. The server's default user if not given.
+    description: ACL user to authenticate as. If omitted, the server's default user is used.
     type: str
   password:
-    description: Password of the user.
+    description: Password to authenticate with.
     type: str
   tls:
-    description: Whether the servers' client ports speak TLS. Certificates and names are always verified.
+    description: Whether to connect over TLS. Certificates and host names are always verified.
     type: bool
     default: false
   ca_cert:
-    description: PEM file of the certificate authorities that servers' certificates are checked against, in place of the system's.
+    description: Path to a PEM CA bundle used to verify server certificates instead of the system trust store.
     type: path
   client_cert:
-    description: PEM file of the client's certificate, for servers that demand one. It may hold the private key too.
+    description: Path to the PEM client certificate, if the servers require one. The file may also contain the private key.
     type: path
   client_key:
-    description: PEM file of the client's private key, unless O(client_cert) holds it.
+    description: Path to the client's PEM private key. Not required if the key is included in O(client_cert).
     type: path
   server_name:
     description:
-      - Name that every server's certificate is checked for. The address of the connection if not given.
-      - For servers whose addresses change, such as pods of Kubernetes.
+      - Host name to verify server certificates against. Defaults to the address used for the connection.
+      - Useful for servers without stable addresses, such as Kubernetes pods.
     type: str
     version_added: 0.2.0
   timeout:
     description:
-      - Seconds to wait for a connection and for each reply.
-      - A server stands still for up to 5 s while it begins to follow a primary that does not answer, so less than that takes a
-        busy server for a dead one.
+      - Timeout in seconds for connecting and for each reply.
+      - A server can block for up to 5 seconds when it starts replicating from an unreachable primary. With a shorter timeout,
+        a busy server may be reported as down.
     type: float
     default: 10.0
 requirements:
-  - Python library valkey (C(python3-valkey)) or redis (C(python3-redis)), on the host that runs the module
+  - The valkey (C(python3-valkey)) or redis (C(python3-redis)) Python library on the host that runs the module
 notes:
-  - The module runs on a host that reaches the servers' client ports, usually one of them, once per cluster.
+  - Run the module once per cluster, on a host that can reach the client ports of all servers. This is usually one of the Valkey hosts.
 """
 
     SERVER = r"""
 options:
   host:
-    description: Address or name of the server.
+    description: IP address or host name of the server.
     type: str
     default: 127.0.0.1
   port:
-    description: Client port of the server, its TLS port with O(tls).
+    description: Port to connect to. If O(tls) is enabled, specify the TLS port.
     type: int
     default: 6379
 """
@@ -67,7 +67,7 @@ options:
   sentinel_port:
     description:
       - In replication mode, the port of the Sentinel that runs on each server's host. All servers must then be listed.
-      - V(0) for cluster mode.
+      - Set to V(0) in cluster mode.
     type: int
     default: 0
     version_added: 0.3.0
@@ -77,44 +77,44 @@ options:
 options:
   time_budget:
     description:
-      - Seconds after which no further slots are moved. RV(remaining) tells how many are left, the next run continues.
-      - V(0) is unlimited.
+      - Time limit in seconds for slot migration. RV(remaining) reports the number of slots left, and the next run resumes the migration.
+      - V(0) disables the limit.
     type: float
     default: 0.0
   migration:
     description:
-      - How slots are moved. V(atomic) lets the servers move whole ranges (Valkey 9.0 and later), V(keys) moves key by key.
-      - V(auto) is atomic where both servers can, and key by key for what servers fail to move; with several databases
-        (C(cluster-databases) above 1), which Valkey 9.1.2 can't move atomically without losing writes, or with
-        O(keys_per_second) or O(max_p99), which only moving key by key can keep, it is key by key.
+      - Slot migration method. V(atomic) migrates entire ranges on the server side (Valkey 9.0 and later). V(keys) migrates key by key.
+      - V(auto) uses atomic migration if both servers support it, and falls back to V(keys) for any slots that fail.
+      - V(auto) always migrates key by key if C(cluster-databases) is greater than 1, because atomic migration in Valkey 9.1.2 loses
+        writes with multiple databases. The same applies with O(keys_per_second) or O(max_p99), which atomic migration cannot enforce.
     type: str
     choices: [auto, keys, atomic]
     default: auto
   keys_per_second:
-    description: Limit of keys moved in a second, for all nodes together. No limit if not given.
+    description: Maximum number of keys to migrate per second across all nodes. Unlimited by default.
     type: int
   max_p99:
     description:
-      - Milliseconds that the 99th percentile of a probe of the servers that give and take may last; the movers slow down
-        to keep it.
-      - If not given, slots move as fast as the servers allow.
+      - Maximum 99th percentile probe latency on the source and target servers, in milliseconds. Migration is throttled to stay below it.
+      - If omitted, slots are migrated as fast as the servers allow.
     type: float
   max_key_mib:
     description:
-      - Size in MiB of the largest key that may be moved. Moving a key blocks its server, which fails over after C(cluster-node-timeout).
-      - Servers that hold more data than this are scanned first, which needs the command C(EVAL_RO). V(0) or O(migration=atomic) skips that.
+      - Maximum size of a migrated key, in MiB. Migrating a key blocks the server, which triggers a failover after C(cluster-node-timeout).
+      - Servers with more data than this are first scanned for large keys, which requires the C(EVAL_RO) command.
+        Set this option to V(0) or use O(migration=atomic) to skip the scan.
     type: int
     default: 64
     version_added: 0.3.0
   check_room:
     description:
-      - Whether to refuse moves to a server whose C(maxmemory) has no room for the keys, estimated by their number and the
-        average size of a key of their server.
-      - V(false) is for caches, whose servers may evict.
+      - Whether to fail if the migrated keys would exceed C(maxmemory) on the target server. The estimate is based on the number of keys
+        and the average key size on the source server.
+      - Set to V(false) for caches, where eviction is acceptable.
     type: bool
     default: true
   wait_timeout:
-    description: Seconds in which all nodes have to agree after a change.
+    description: Maximum number of seconds to wait for all nodes to converge after a change.
     type: float
     default: 120.0
 """

@@ -2,49 +2,49 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Filter that makes Prometheus' alerts out of a timing profile."""
+"""Filter that generates Prometheus alerting rules from a timing profile."""
 
 from __future__ import annotations
 
 DOCUMENTATION = r"""
 name: _alert_rules
-short_description: Alerts for Prometheus, sized to a timing profile
+short_description: Generate Prometheus alerting rules for a timing profile
 version_added: 0.3.0
 author: The holdfast.persistence authors (@holdfast)
 description:
   - This filter is private to the collection. It can change or be removed in any release.
-  - How long a state has to last before an alert fires follows from Patroni's and etcd's timings, so that planned work raises nothing.
+  - Alert durations are derived from the Patroni and etcd timings so that planned maintenance does not trigger alerts.
 positional: interval, runbooks
 options:
   _input:
-    description: Timings as V(cluster_timings) has them, with the keys C(patroni) and C(etcd).
+    description: A timing profile from V(cluster_timings), with the keys C(patroni) and C(etcd).
     type: dict
     required: true
   interval:
-    description: Seconds between two scrapes.
+    description: Scrape interval in seconds.
     type: int
     default: 15
   runbooks:
-    description: Base URL of the runbooks. The default is their path in the collection.
+    description: Base URL of the runbooks. Defaults to the path of the runbooks in the collection.
     type: str
     default: docs/runbooks
 """
 
 EXAMPLES = r"""
-- name: Write the alerts for a Prometheus elsewhere
+- name: Write the alerting rules for an external Prometheus server
   ansible.builtin.copy:
     content: "{{ cluster_timings['fast'] | holdfast.persistence._alert_rules | to_nice_yaml }}"
     dest: /etc/prometheus/holdfast.yml
     mode: "0644"
 
-- name: Show the alerts' names
+- name: List the alert names
   ansible.builtin.debug:
     msg: "{{ (cluster_timings['fast'] | holdfast.persistence._alert_rules(30)).groups[0].rules | map(attribute='alert') }}"
 """
 
 RETURN = r"""
 _value:
-  description: Content of a file of rules.
+  description: Contents of a Prometheus rule file.
   type: dict
   sample: {"groups": [{"name": "holdfast", "rules": []}]}
 """
@@ -58,13 +58,13 @@ RUNBOOKS = "docs/runbooks"
 
 
 def alert_rules(timings: Mapping[str, Any], interval: int = 15, runbooks: str = RUNBOOKS) -> dict[str, Any]:
-    """Return the content of a file of rules."""
+    """Return the contents of a Prometheus rule file."""
     return rule_file(timing_of(timings, int(interval)), runbooks)
 
 
 class FilterModule:
-    """The filters of this file, by name."""
+    """Ansible filter plugin."""
 
     def filters(self) -> dict[str, Callable[..., Any]]:
-        """Return them."""
+        """Return the filters by name."""
         return {"_alert_rules": alert_rules}

@@ -16,11 +16,13 @@ description:
 positional: host
 options:
   _input:
-    description: The value of E(SSH_CONNECTION), which is the client's address and port followed by the server's. Empty without SSH.
+    description: >-
+      The value of E(SSH_CONNECTION), which is the client's address and port followed by the server's. Empty if the connection does not use
+      SSH.
     type: str
     required: true
   host:
-    description: The section C(host) of the host's plan.
+    description: The C(host) section of the host's plan.
     type: dict
     required: true
 """
@@ -54,14 +56,14 @@ def lockout(connection: str, host: Mapping[str, Any]) -> str:
     if in_networks(source, networks):
         return ""
     return (
-        f"this run comes from {source} to port {port}, and host_firewall would admit only"
-        f" {', '.join(host['firewall_management']) or 'nobody'} to the ports {', '.join(map(str, host['management_ports']))}."
+        f"Ansible is connecting from {source} to port {port}, but host_firewall would allow only"
+        f" {', '.join(host['firewall_management']) or 'localhost'} on ports {', '.join(map(str, host['management_ports']))}."
         " Add the address to host_firewall_management, or the port to host_firewall_management_ports."
     )
 
 
 def in_networks(address: str, networks: Iterable[str]) -> bool:
-    """Return whether one of the networks holds the address."""
+    """Return whether any of the networks contains the address."""
     return any(_holds(str(network), str(address)) for network in networks)
 
 
@@ -73,7 +75,7 @@ def _holds(network: str, address: str) -> bool:
 
 
 class FilterModule:
-    """The filters of this file, by name."""
+    """Ansible filter plugin."""
 
     def filters(self) -> dict[str, Callable[..., Any]]:
         return {"_lockout": lockout}

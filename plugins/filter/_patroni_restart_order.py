@@ -2,32 +2,33 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Filter that orders the steps of a rolling update of PostgreSQL."""
+"""Filter that plans a rolling PostgreSQL update."""
 
 from __future__ import annotations
 
 DOCUMENTATION = r"""
 name: _patroni_restart_order
-short_description: Steps of a rolling update of PostgreSQL
+short_description: Plan a rolling PostgreSQL update
 version_added: 0.3.0
 author: The holdfast.persistence authors (@holdfast)
 description:
   - This filter is private to the collection. It can change or be removed in any release.
-  - Orders the members that are to be upgraded or restarted, replicas first and the leader last.
+  - Orders the members that need an upgrade or restart, with replicas first and the leader last.
 positional: status
 options:
   _input:
-    description: The result C(members) of M(holdfast.persistence.patroni_cluster_info).
+    description: The C(members) list returned by M(holdfast.persistence.patroni_cluster_info).
     type: list
     elements: dict
     required: true
   status:
-    description: By member the result of M(holdfast.persistence._package_status).
+    description: Results of M(holdfast.persistence._package_status), keyed by member name.
     type: dict
     required: true
 """
 
 EXAMPLES = r"""
+# cluster and node1_status are the registered results of patroni_cluster_info and _package_status.
 - name: Show the order
   ansible.builtin.debug:
     msg: "{{ cluster.members | holdfast.persistence._patroni_restart_order({'node1': node1_status}) }}"
@@ -36,8 +37,8 @@ EXAMPLES = r"""
 RETURN = r"""
 _value:
   description:
-    - One dict a step with C(name), C(why) (a list), C(upgrade) (packages), C(restart) (V(patroni) with PostgreSQL, or only
-      V(postgresql)) and C(leads).
+    - One dictionary per step, with the keys C(name), C(why) (list of reasons), C(upgrade) (packages), C(restart) (V(patroni) to restart
+      both services, or V(postgresql) for PostgreSQL only) and C(leads).
   type: list
   elements: dict
 """
@@ -46,16 +47,15 @@ from ..plugin_utils.operations.patroni_restart import order
 
 
 def patroni_restart_order(members, status):
-    """Order steps.
+    """Return the update steps in order.
 
-    Parameters: members, result `members` of patroni_cluster_info; status, by member the result of package_status.
-    Returns a list of steps.
+    `members` comes from patroni_cluster_info. `status` maps member names to _package_status results.
     """
     return order(members, status)
 
 
 class FilterModule:
-    """The filters of this file, by name."""
+    """Ansible filter plugin."""
 
     def filters(self):
         return {"_patroni_restart_order": patroni_restart_order}

@@ -8,21 +8,21 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 name: _valkey_restart_order
-short_description: Steps of a rolling restart of Valkey instances
+short_description: Plan a rolling restart of Valkey instances
 version_added: 0.3.0
 author: The holdfast.persistence authors (@holdfast)
 description:
   - This filter is private to the collection. It can change or be removed in any release.
-  - Orders the instances that wait for a restart shard by shard, in each shard replicas first and the primary last.
+  - Orders instances with a pending restart by shard. Within each shard, replicas are restarted before the primary.
 positional: waiting
 options:
   _input:
-    description: The result C(nodes) of M(holdfast.persistence.valkey_cluster).
+    description: The C(nodes) list returned by M(holdfast.persistence.valkey_cluster).
     type: list
     elements: dict
     required: true
   waiting:
-    description: By host the result C(instances) of M(holdfast.persistence._valkey_config).
+    description: The C(instances) lists returned by M(holdfast.persistence._valkey_config), keyed by host name.
     type: dict
     required: true
   primary:
@@ -32,6 +32,7 @@ options:
 """
 
 EXAMPLES = r"""
+# cluster and configured are the registered results of valkey_cluster and _valkey_config.
 - name: Show the order
   ansible.builtin.debug:
     msg: "{{ cluster.nodes | holdfast.persistence._valkey_restart_order({'node1': configured.instances}) }}"
@@ -40,8 +41,8 @@ EXAMPLES = r"""
 RETURN = r"""
 _value:
   description:
-    - One dict a step with C(name), C(host), C(port), C(why) (a list) and C(hand_over), whether a replica has to take over
-      before the restart.
+    - One dictionary per step, with the keys C(name), C(host), C(port), C(why) (list of reasons) and C(hand_over) (whether a replica must be
+      promoted before the restart).
   type: list
   elements: dict
 """
@@ -50,10 +51,9 @@ from ..plugin_utils.operations.valkey_restart import order, with_roles
 
 
 def valkey_restart_order(nodes, waiting, primary=""):
-    """Order restarts.
+    """Return the restart steps in order.
 
-    Parameters: nodes, result of valkey_cluster; waiting, by host the result `instances` of valkey_config.
-    Returns a list of steps.
+    `nodes` comes from valkey_cluster. `waiting` maps host names to the `instances` returned by _valkey_config.
     """
     reasons = {
         f"{host}:{instance['port']}": instance["restart"]
@@ -64,7 +64,7 @@ def valkey_restart_order(nodes, waiting, primary=""):
 
 
 class FilterModule:
-    """The filters of this file, by name."""
+    """Ansible filter plugin."""
 
     def filters(self):
         return {"_valkey_restart_order": valkey_restart_order}

@@ -8,22 +8,22 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 name: addresses
-short_description: Address of each host, as its peers reach it
+short_description: Map host names to cluster addresses
 version_added: 0.1.0
 author: The holdfast.persistence authors (@holdfast)
 description:
-  - Role defaults are not part of C(hostvars), so a host cannot read another host's O(_input) default.
-    This filter repeats the rule in one place.
-  - For each host it takes C(cluster_address), else C(ansible_host), else the host's name.
+  - Role defaults are not part of C(hostvars), so a host cannot read another host's default address. This filter applies the same default to
+    each host in O(_input).
+  - Uses C(cluster_address) if set, falling back to C(ansible_host) and then the host name.
 positional: hostvars
 options:
   _input:
-    description: Names of hosts.
+    description: Inventory host names.
     type: list
     elements: str
     required: true
   hostvars:
-    description: The variable C(hostvars).
+    description: The C(hostvars) variable.
     type: dict
     required: true
 """
@@ -45,11 +45,7 @@ from typing import Any
 
 
 def addresses(hosts: Iterable[str], hostvars: Mapping[str, Mapping[str, Any]]) -> dict[str, str]:
-    """Map each host name to the address its peers use.
-
-    Parameters: hosts, names; hostvars, a mapping of name to variables.
-    Returns a dict in the order of hosts.
-    """
+    """Map each host name to the address its peers use, preserving the order of `hosts`."""
     return {host: _address(host, hostvars[host]) for host in hosts}
 
 
@@ -58,7 +54,7 @@ def _address(host: str, variables: Mapping[str, Any]) -> str:
 
 
 class FilterModule:
-    """The filters of this file, by name."""
+    """Ansible filter plugin."""
 
     def filters(self) -> dict[str, Callable[..., Any]]:
         return {"addresses": addresses}

@@ -2,20 +2,20 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Filter that writes an address as a URL has it."""
+"""Filter that formats an address for use in a URL."""
 
 from __future__ import annotations
 
 DOCUMENTATION = r"""
 name: uri_host
-short_description: Address in the form that a URL needs
+short_description: Format an address for use in a URL
 version_added: 0.2.0
 author: The holdfast.persistence authors (@holdfast)
 description:
-  - An IPv6 address is put in brackets, anything else stays as it is.
+  - Encloses IPv6 addresses in brackets and returns other values unchanged.
 options:
   _input:
-    description: Address or name of a host.
+    description: Host name or IP address.
     type: str
     required: true
 seealso:
@@ -24,14 +24,14 @@ seealso:
 """
 
 EXAMPLES = r"""
-- name: Show where Valkey listens
+- name: Show the Valkey listen address
   ansible.builtin.debug:
     msg: "{{ cluster_address | holdfast.persistence.uri_host }}:7001"
 """
 
 RETURN = r"""
 _value:
-  description: The address, in brackets where it is IPv6.
+  description: The address, enclosed in brackets if it is an IPv6 address.
   type: str
 """
 
@@ -41,7 +41,7 @@ from ..plugin_utils.urls import uri_host
 
 
 class FilterModule:
-    """The filters of this file, by name."""
+    """Ansible filter plugin."""
 
     def filters(self) -> dict[str, Callable[..., str]]:
         return {"uri_host": uri_host}

@@ -2,29 +2,29 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Filter that makes the URL of a port of a host."""
+"""Filter that builds a URL from a host and port."""
 
 from __future__ import annotations
 
 DOCUMENTATION = r"""
 name: url
-short_description: URL of a port of a host
+short_description: Build a URL from a host and port
 version_added: 0.2.0
 author: The holdfast.persistence authors (@holdfast)
 description:
-  - An IPv6 address is put in brackets.
+  - IPv6 addresses are enclosed in brackets.
 positional: port, scheme
 options:
   _input:
-    description: Address or name of the host.
+    description: Host name or IP address.
     type: str
     required: true
   port:
-    description: Number of the port.
+    description: Port number.
     type: int
     required: true
   scheme:
-    description: Scheme of the URL.
+    description: URL scheme.
     type: str
     default: https
 seealso:
@@ -33,11 +33,11 @@ seealso:
 """
 
 EXAMPLES = r"""
-- name: Show the URL of this host's Patroni
+- name: Show the Patroni REST API URL
   ansible.builtin.debug:
     msg: "{{ cluster_address | holdfast.persistence.url(cluster_port_patroni) }}"
 
-- name: Show the URLs of all members of etcd
+- name: Show the URLs of all etcd members
   ansible.builtin.debug:
     msg: "{{ groups['etcd'] | map('extract', cluster_addresses) | map('holdfast.persistence.url', cluster_port_etcd_client) }}"
 """
@@ -55,7 +55,7 @@ from ..plugin_utils.urls import url
 
 
 class FilterModule:
-    """The filters of this file, by name."""
+    """Ansible filter plugin."""
 
     def filters(self) -> dict[str, Callable[..., str]]:
         return {"url": url}

@@ -15,11 +15,10 @@ description:
   - This lookup is private to the collection. It can change or be removed in any release.
   - Passes the results that the playbook has registered on all hosts to the operation's planner,
     and returns its decision for the current host.
-  - A play variable with this lookup is evaluated for each task,
-    so the decision always includes the latest results.
+  - A play variable that uses this lookup is evaluated for each task, so the decision always includes the latest results.
 options:
   _terms:
-    description: The operation.
+    description: Name of the operation.
     choices: [balancer_update, clone, disaster_recovery, postgresql_upgrade, primary_restart, reboot, release_upgrade, renumber, switchover]
     required: true
 """
@@ -32,7 +31,7 @@ EXAMPLES = r"""
 
 RETURN = r"""
 _raw:
-  description: C(steps), the names of the steps that apply to the host, and the values that they need.
+  description: The names of the steps that apply to the host, in C(steps), and the values those steps need.
   type: list
   elements: dict
 """
@@ -66,7 +65,7 @@ OPERATIONS = {
         switchover,
     )
 }
-# An operation gets the variables that start with its prefix, and these.
+# Variables passed to every operation, in addition to those with its own prefix.
 SHARED = ("cluster_plan", "cluster_probe", "__asked_patroni", "__patroni_now", "__restore_served")
 
 

@@ -2,19 +2,19 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Lookup that fills in the secrets that a part of the host's plan refers to."""
+"""Lookup that resolves secret references in a host's plan."""
 
 from __future__ import annotations
 
 DOCUMENTATION = r"""
 name: _reveal
-short_description: Fill in the secrets that a part of the host's plan refers to
+short_description: Resolve secret references in a host's plan
 version_added: 0.3.0
 author: The holdfast.persistence authors (@holdfast)
 description:
   - This lookup is private to the collection. It can change or be removed in any release.
-  - The variable C(cluster_plan) holds references in place of secrets. This lookup returns a copy of its argument with their current values.
-  - A missing secret is generated as by P(holdfast.persistence.secret#lookup).
+  - C(cluster_plan) contains references instead of secrets. This lookup returns a copy of its argument with the references resolved.
+  - Missing secrets are generated in the same way as with P(holdfast.persistence.secret#lookup).
 options:
   _terms:
     description: Parts of C(cluster_plan).
@@ -30,7 +30,7 @@ EXAMPLES = r"""
 
 RETURN = r"""
 _raw:
-  description: The arguments with their secrets.
+  description: The arguments with all secret references resolved.
   type: list
   elements: raw
 """

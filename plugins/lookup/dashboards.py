@@ -8,27 +8,27 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 name: dashboards
-short_description: The dashboards, as files for Grafana or for Prometheus itself
+short_description: Generate dashboard files for Grafana or Prometheus
 version_added: 0.2.0
 author: The holdfast.persistence authors (@holdfast)
 description:
-  - Returns files, each with C(path) and C(content).
-  - C(grafana) is a JSON file for each dashboard, to import or to provision.
-  - C(console) is a page for each, with a script and a style sheet, for the folder whose C(consoles) and C(user) are Prometheus'
-    C(--web.console.templates) and C(--web.user-assets).
+  - Returns a list of files, each a dictionary with the keys C(path) and C(content).
+  - C(grafana) returns one JSON file per dashboard, ready to import or provision.
+  - C(console) returns one Prometheus console page per dashboard, plus a script and a style sheet. Point C(--web.console.templates) at the
+    C(consoles) subdirectory and C(--web.user-assets) at the C(user) subdirectory.
 options:
   _terms:
     description: C(grafana) or C(console).
     required: true
   prefix:
-    description: Text to put in front of each path, such as a directory and a slash.
+    description: Prefix to add to each path, such as a directory with a trailing slash.
     type: str
     default: ""
     version_added: 0.3.0
 """
 
 EXAMPLES = r"""
-- name: Write the dashboards into a folder that Grafana provisions
+- name: Write the dashboards to a Grafana provisioning directory
   ansible.builtin.copy:
     content: "{{ item.content }}"
     dest: "/var/lib/grafana/dashboards/{{ item.path }}"
@@ -40,7 +40,7 @@ EXAMPLES = r"""
 
 RETURN = r"""
 _raw:
-  description: The files.
+  description: The generated dashboard files.
   type: list
   elements: dict
 """
@@ -58,13 +58,13 @@ KINDS = {
 
 
 class LookupModule(LookupBase):
-    """Returns a file for each path."""
+    """Renders the dashboard files."""
 
     def run(self, terms, variables=None, **kwargs):
-        """Return the files of each kind that is asked for."""
+        """Return the files for each requested format."""
         unknown = [term for term in terms if term not in KINDS]
         if unknown:
-            raise AnsibleError(f"dashboards: {unknown[0]!r} is not known; allowed are {' and '.join(KINDS)}")
+            raise AnsibleError(f"Unknown dashboard format {unknown[0]!r}. Choose from {', '.join(KINDS)}.")
         prefix = kwargs.get("prefix", "")
         return [
             {"path": prefix + path, "content": content} for term in terms for path, content in KINDS[term]().items()

@@ -2,32 +2,32 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Lookup that makes a secret once and remembers it on the controller."""
+"""Lookup that generates a secret on first use and stores it on the controller."""
 
 from __future__ import annotations
 
 DOCUMENTATION = r"""
 name: secret
-short_description: A random secret, made once, kept in a private folder on the controller
+short_description: Retrieve or generate a random secret stored on the controller
 version_added: 0.1.0
 author: The holdfast.persistence authors (@holdfast)
 description:
-  - Returns the content of the file O(_terms) in O(dir). Where the file is missing it is made first, of mode 0600.
-  - It is made only in a run in which the role P(holdfast.persistence.preflight#role) has looked at the hosts, as in C(site.yml), and has
-    found no cluster that uses another one; any other run fails.
-  - In check mode nothing is made; a secret that a real run would make is a text of the same length.
-  - Where the folder is missing it is made too, of mode 0700 and with a C(.gitignore) that covers all of it.
-  - Several processes may ask at once, all get the same secret. A killed run leaves either no file or a whole one.
+  - Returns the contents of the file O(_terms) in O(dir). A missing file is created with mode 0600.
+  - A secret is generated only if the P(holdfast.persistence.preflight#role) role has checked the hosts in the same run, as in C(site.yml),
+    and found no cluster already using a different value. Otherwise, the lookup fails.
+  - In check mode, no files are created and a placeholder of the same length is returned for a missing secret.
+  - A missing directory is created with mode 0700 and a C(.gitignore) file that excludes all of its contents.
+  - Concurrent lookups return the same secret. An interrupted run never leaves a partial file.
 options:
   _terms:
-    description: Names of secrets; each is a file name.
+    description: Secret names, which are also used as file names.
     required: true
   dir:
-    description: Folder of the secrets.
+    description: Directory in which the secrets are stored.
     type: path
     required: true
   length:
-    description: Number of characters of a new secret, out of letters and digits.
+    description: Length of a generated secret. Only letters and digits are used.
     type: int
     default: 32
 """

@@ -2,9 +2,9 @@
 """A bytecode cache for module payloads, which Python does not keep for ZIP archives.
 
 Ansible sends a module and its imports as source code in a ZIP archive. zipimport compiles each file twice, once to find its name and
-once to run it (CPython 3.11 to 3.13). That is 40 percent of what a short module costs on a host.
+once to run it (CPython 3.11 to 3.13). This accounts for 40% of a short module's run time on a host.
 
-plugin_utils/remote.py puts this file in front of the payload, so it can import only the standard library.
+plugin_utils/remote.py prepends this file to the payload, so it can import only the standard library.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ GC_THRESHOLD = 100_000
 
 
 class Importer(zipimport.zipimporter):
-    """Imports from a payload, compiling only source code that the cache does not have."""
+    """A payload importer that compiles source code only on a cache miss."""
 
     directory: str | None = None
 
@@ -45,7 +45,7 @@ class Importer(zipimport.zipimporter):
 def compiled(source: bytes, path: str, directory: str | None) -> types.CodeType:
     """Compile the source code of the file at path, or read the result from the cache directory. Raises SyntaxError.
 
-    An entry is named after its content, so it never becomes stale. A cache that cannot be read or written costs only time.
+    Entries are keyed by content hash, so they never become stale. Cache read and write errors are ignored.
     """
     if directory is None:
         return compile(source, path, "exec", dont_inherit=True)
@@ -68,7 +68,7 @@ def relocated(code: types.CodeType, path: str) -> types.CodeType:
 
 
 def private(directory: str) -> str | None:
-    """Create a directory and return it, or None unless it belongs to this user and nobody else has access."""
+    """Create a directory and return its path, or None if it is not private to the current user."""
     with contextlib.suppress(OSError):
         os.makedirs(directory, mode=0o700, exist_ok=True)
         status = os.lstat(directory)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Figures as people read them: sizes and durations. No I/O."""
+"""Human-readable sizes and durations. No I/O."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ MINUTE, HOUR, DAY = 60, 3600, 86_400
 
 
 def size(count: float | None) -> str:
-    """Return bytes for people: 0 B, 1.5 KiB, 20 MiB; `-` where nobody knows."""
+    """Format a byte count, such as 0 B, 1.5 KiB or 20 MiB. Return `-` for None."""
     if count is None:
         return "-"
     value, units = float(count), ["B", "KiB", "MiB", "GiB", "TiB"]

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Findings: what a check saw that is not as it should be, and what to do about it. No I/O."""
+"""Problems detected by health checks, and their remedies. No I/O."""
 
 from __future__ import annotations
 
@@ -12,14 +12,14 @@ FAIL_ON = ("none", "warning", "critical")
 
 @dataclass(frozen=True)
 class Finding:
-    """One broken rule.
+    """A rule violation.
 
-    rule: the rule's name, lower case with underscores, stable between releases.
+    rule: the rule ID, in snake_case and stable across releases.
     severity: one of SEVERITIES.
-    where: host, node, slot range or database that the finding is about.
-    found: what was read there, with its unit.
-    allowed: what the rule allows, with its unit.
-    remedy: what a person does about it, as one sentence.
+    where: the affected host, node, slot range or database.
+    found: the observed value, with its unit.
+    allowed: the expected value, with its unit.
+    remedy: instructions for the operator.
     """
 
     rule: str
@@ -31,22 +31,22 @@ class Finding:
 
     def __post_init__(self) -> None:
         if self.severity not in SEVERITIES:
-            raise ValueError(f"severity {self.severity!r} is none of {', '.join(SEVERITIES)}")
+            raise ValueError(f"Unknown severity {self.severity!r}. Choose from {', '.join(SEVERITIES)}.")
 
     def __str__(self) -> str:
-        return f"{self.severity}: {self.rule}: {self.where}: {self.found} (allowed: {self.allowed}). {self.remedy}"
+        return f"{self.severity}: {self.rule}: {self.where}: {self.found} (expected: {self.allowed}). {self.remedy}"
 
 
 def worst(findings: Iterable[Finding]) -> str | None:
-    """Return the highest severity among the findings, None if there are none."""
+    """Return the highest severity, or None if there are no findings."""
     ranks = [SEVERITIES.index(finding.severity) for finding in findings]
     return SEVERITIES[max(ranks)] if ranks else None
 
 
 def at_least(findings: Iterable[Finding], severity: str) -> list[Finding]:
-    """Return the findings at or above a severity, in their order.
+    """Return the findings at or above a severity, preserving their order.
 
-    severity: one of SEVERITIES, or `none`, which no finding reaches (the option `fail_on` of the check modules).
+    severity is one of SEVERITIES, or `none` to match nothing, as in the check modules' `fail_on` option.
     """
     if severity == "none":
         return []
@@ -55,7 +55,7 @@ def at_least(findings: Iterable[Finding], severity: str) -> list[Finding]:
 
 
 def by_severity(findings: Iterable[Finding]) -> list[Finding]:
-    """Return the findings ordered from worst to mildest; equal ones keep their order."""
+    """Sort findings by descending severity. The sort is stable."""
     return sorted(findings, key=lambda finding: -SEVERITIES.index(finding.severity))
 
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Reading of what Linux and the services' files say about a host. Text and bytes in, plain data out. No I/O."""
+"""Parse host facts from Linux system files and service configuration. No I/O."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ _ADDRESS_HEADER = struct.Struct("=BBBBI")
 _ATTRIBUTE_HEADER = struct.Struct("=HH")
 _ADDRESS_MESSAGE = 20  # RTM_NEWADDR
 _DONE_MESSAGE = 3  # NLMSG_DONE
-_ADDRESS = 1  # IFA_ADDRESS; the peer's on point-to-point links
+_ADDRESS = 1  # IFA_ADDRESS; the peer address on point-to-point links
 _LOCAL = 2  # IFA_LOCAL
 
 # include/net/tcp_states.h
@@ -27,18 +27,18 @@ _LISTEN = "0A"
 
 
 def os_release(text: str) -> dict[str, str]:
-    """Return id, codename and name out of /etc/os-release (os-release(5))."""
+    """Return the id, codename and name from /etc/os-release (os-release(5))."""
     fields = environment(text)
     codename = fields.get("VERSION_CODENAME", "")
     if not codename:
-        # Debian's testing release names itself in PRETTY_NAME only: "Debian GNU/Linux forky/sid".
+        # On Debian testing, the codename appears only in PRETTY_NAME: "Debian GNU/Linux forky/sid".
         match = re.search(r"(\w+)/sid", fields.get("PRETTY_NAME", ""))
         codename = match[1] if match else ""
     return {"id": fields.get("ID", ""), "codename": codename, "name": fields.get("PRETTY_NAME", "")}
 
 
 def environment(text: str) -> dict[str, str]:
-    """Return the assignments of a file in the shell's syntax, such as /etc/default/etcd; the rest is passed over."""
+    """Parse the assignments in a shell-style file such as /etc/default/etcd, ignoring other lines."""
     fields = {}
     for line in text.splitlines():
         name, separator, value = line.strip().partition("=")
@@ -52,16 +52,16 @@ def environment(text: str) -> dict[str, str]:
 
 
 def known_address(note: str, bootstrap: str) -> str:
-    """Return the address at which the cluster knows a host, empty where nothing says so.
+    """Return the host's recorded cluster address, or an empty string if there is none.
 
-    note: what site.yml notes at its end; bootstrap: etcd's settings of its first start, which hosts of earlier releases have.
+    note is the address saved at the end of site.yml. Hosts deployed by earlier releases fall back to etcd's bootstrap settings.
     """
     url = environment(bootstrap).get("ETCD_INITIAL_ADVERTISE_PEER_URLS", "")
     return note.strip() or urlsplit(url.partition(",")[0]).hostname or ""
 
 
 def known_version(note: str) -> str:
-    """Return the major version of PostgreSQL in the local fact that site.yml writes, empty where it has none."""
+    """Return the PostgreSQL major version from the local fact written by site.yml, or an empty string."""
     match = re.search(r'"postgresql_version": *"([0-9]+)"', note)
     return match[1] if match else ""
 
@@ -73,13 +73,13 @@ def installed_packages(status: str) -> dict[str, str]:
 
 
 def dpkg_interrupted(status: str, journal: list[str]) -> bool:
-    """Return whether dpkg has unfinished work, given its status file and the names in its directory `updates`."""
+    """Return whether dpkg was interrupted, given its status file and the file names in its `updates` directory."""
     unfinished = re.search(r"^Status: \S+ \S+ (half-|unpacked|triggers-)", status, re.MULTILINE)
     return bool(unfinished) or any(name.isdigit() for name in journal)
 
 
 def memory_mib(meminfo: str, cgroup_limit: str) -> int:
-    """Return the memory a host may use, in MiB: /proc/meminfo's total, or the control group's limit if lower."""
+    """Return the usable memory in MiB: the /proc/meminfo total or the cgroup limit, whichever is lower."""
     match = re.search(r"^MemTotal:\s+(\d+) kB", meminfo, re.MULTILINE)
     total = int(match[1]) // 1024 if match else 0
     limit = cgroup_limit.strip()
@@ -96,16 +96,16 @@ def listening(table: str) -> Iterator[tuple[int, str, int]]:
 
 
 def _kernel_address(text: str) -> str:
-    """The kernel prints each 32-bit word of an address in the machine's own byte order."""
+    """Decode an address that the kernel printed as 32-bit words in native byte order."""
     words = [int(text[start : start + 8], 16) for start in range(0, len(text), 8)]
     packed = struct.pack(f"={len(words)}I", *words)
     return str(ipaddress.ip_address(packed))
 
 
 def interface_addresses(answer: bytes) -> tuple[list[tuple[int, str, int]], bool]:
-    """Read one answer to RTM_GETADDR.
+    """Parse one RTM_GETADDR response.
 
-    Returns a list of (interface index, address, prefix length), and whether the answer was the last one.
+    Returns a list of (interface index, address, prefix length), and whether this was the last response.
     """
     found: list[tuple[int, str, int]] = []
     start = 0
@@ -143,7 +143,7 @@ def _aligned(length: int) -> int:
 
 
 def patroni(text: str) -> dict[str, str]:
-    """Return scope and data_dir out of Patroni's configuration, without a YAML parser: hosts may have none."""
+    """Extract scope and data_dir from Patroni's configuration without a YAML parser, which may not be installed."""
     return {"scope": _yaml_scalar(text, "scope"), "data_dir": _yaml_scalar(text, "data_dir")}
 
 
@@ -153,7 +153,7 @@ def _yaml_scalar(text: str, key: str) -> str:
 
 
 def valkey(text: str) -> dict[str, Any]:
-    """Return dir and whether cluster mode is on, out of a Valkey configuration."""
+    """Extract the data directory and the cluster mode flag from a Valkey configuration."""
     found: dict[str, str] = {}
     for line in text.splitlines():
         key, _space, value = line.strip().partition(" ")
@@ -163,14 +163,14 @@ def valkey(text: str) -> dict[str, Any]:
 
 
 def system_identifier(control: bytes) -> str:
-    """Return the system identifier out of global/pg_control, whose first field it is (catalog/pg_control.h)."""
+    """Return the system identifier, which is the first field of global/pg_control (catalog/pg_control.h)."""
     return str(struct.unpack_from("=Q", control)[0]) if len(control) >= 8 else ""
 
 
 def locales(initdb: Any) -> list[str]:
-    """Return the names of the C library's locales in options of initdb, each once; what is no list of options has none.
+    """Return the unique libc locale names in a list of initdb options, or an empty list for malformed input.
 
-    initdb takes `locale` and one option a category, such as `lc-collate` (initdb(1)); `icu-locale` and the like are not the C library's.
+    initdb(1) accepts `locale` and per-category options such as `lc-collate`. Non-libc options such as `icu-locale` are ignored.
     """
     found: list[str] = []
     for option in initdb if isinstance(initdb, list) else []:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""The one way in which this collection says that something cannot be done. No I/O."""
+"""Exceptions for user-facing errors. No I/O."""
 
 from __future__ import annotations
 
@@ -7,21 +7,22 @@ from collections.abc import Sequence
 
 
 class Refusal(Exception):
-    """Something cannot be done as it is asked for, or as things are.
+    """An operation cannot proceed because of invalid input or the current cluster state.
 
-    Parameters: problem, what was found, with the name of the host or variable and what is allowed; remedy, what to do next,
-    empty where the problem says it.
+    `problem` names the host or variable and gives the actual and expected values. `remedy` is an optional next step,
+    appended after a period.
     """
 
     def __init__(self, problem: str, remedy: str = "") -> None:
-        super().__init__(f"{problem}. {remedy}" if remedy else problem)
+        super().__init__(f"{problem.removesuffix('.')}. {remedy}" if remedy else problem)
         self.problem = problem
         self.remedy = remedy
 
 
 class Refusals(Refusal):
-    """Several things stand in the way. problems: a sentence for each."""
+    """Multiple errors reported together, with one message each in `problems`."""
 
     def __init__(self, problems: Sequence[str]) -> None:
-        super().__init__("; ".join(problems))
+        sentences = all(problem.endswith(".") for problem in problems)
+        super().__init__((" " if sentences else "; ").join(problems))
         self.problems = tuple(problems)

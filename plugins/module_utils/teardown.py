@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""What may be deleted, and what there is to stop and delete. No I/O."""
+"""Validate and describe the units and paths to remove during teardown. No I/O."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from dataclasses import dataclass
 
 from .refusal import Refusals
 
-# Folders that belong to the system or to many: never deleted as a whole, only what is deeper in them.
+# System and shared directories. Only paths inside them may be deleted.
 SHARED = frozenset({
     "/", "/bin", "/boot", "/dev", "/etc", "/home", "/lib", "/lib64", "/media", "/mnt", "/opt", "/proc", "/root", "/run",
     "/sbin", "/srv", "/sys", "/tmp", "/usr", "/var",
@@ -22,7 +22,7 @@ SHARED = frozenset({
 
 @dataclass(frozen=True)
 class Unit:
-    """A unit as systemd knows it: load state (`not-found`), active state, unit file state."""
+    """A systemd unit with its load state (such as `not-found`), active state and unit file state."""
 
     name: str
     load: str
@@ -31,12 +31,12 @@ class Unit:
 
     @property
     def runs(self) -> bool:
-        """Whether there is something to stop."""
+        """Whether the unit needs to be stopped."""
         return self.active not in ("inactive", "failed", "")
 
     @property
     def starts_at_boot(self) -> bool:
-        """Whether there is something to disable."""
+        """Whether the unit needs to be disabled."""
         return self.file in ("enabled", "enabled-runtime")
 
 
@@ -54,10 +54,10 @@ def parse_units(text: str) -> dict[str, Unit]:
 
 
 def check_paths(paths: Iterable[str], mounts: Collection[str]) -> list[str]:
-    """Return the paths in normal form, without those inside others.
+    """Return the normalized paths, omitting any nested inside another.
 
-    Parameters: mounts, the mount points of the host. Raises Refusals with all problems: a path that is not absolute,
-    belongs to the system, or has a file system mounted inside it.
+    `mounts` lists the host's mount points. Raises Refusals listing every path that is relative,
+    is a system directory, or contains a mount point.
     """
     requested = sorted({posixpath.normpath(path) if path.startswith("/") else path for path in paths})
     requested = [path.replace("//", "/") for path in requested]
@@ -71,9 +71,11 @@ def _problems(path: str, mounts: Collection[str]) -> list[str]:
     if not path.startswith("/"):
         return [f"{path!r} is not an absolute path"]
     if path in SHARED:
-        return [f"{path} belongs to the system and is never deleted: name what is inside it"]
+        return [f"{path} is a system directory and cannot be deleted (specify a path inside it)"]
     return [
-        f"{mount} is mounted inside {path}: unmount it, or empty it by hand" for mount in mounts if _inside(mount, path)
+        f"{mount} is mounted inside {path} (unmount it or empty it manually)"
+        for mount in mounts
+        if _inside(mount, path)
     ]
 
 
@@ -82,9 +84,9 @@ def _inside(path: str, folder: str) -> bool:
 
 
 def describe(units: Iterable[Unit], sizes: Mapping[str, tuple[int, int]]) -> str:
-    """Return what there is to stop and delete, one line each, for diff.
+    """List the units to stop and paths to delete, one per line, for diff output.
 
-    Parameters: sizes, number of files and bytes by path.
+    `sizes` maps each path to (file count, bytes).
     """
     lines = [f"unit {unit.name}: {_state(unit)}" for unit in units if unit.runs or unit.starts_at_boot]
     lines += [f"{path}: {files} files, {count} bytes" for path, (files, count) in sizes.items()]

@@ -3,91 +3,91 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Module that reads a journal of Akka.Persistence.Azure into an archive for PostgreSQL."""
+"""Export an Akka.Persistence.Azure journal to an archive for PostgreSQL."""
 
 from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: _akka_azure_migrate
-short_description: Read a journal of Akka.Persistence.Azure into an archive for PostgreSQL
+short_description: Export an Akka.Persistence.Azure journal to an archive for PostgreSQL
 version_added: 0.3.0
 author:
   - The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
-  - Reads events from Azure Table and snapshots from Azure Blob, takes them out of their envelopes, and writes an archive that
-    M(holdfast.persistence.akka_import) brings into tables of Akka.Persistence.Sql.
-  - Reads only what O(known) lacks. It may run while actors write, again and again, and once more when they have stopped.
-  - A run that was killed is continued by the next one. So is an archive that was not imported yet; delete its folder afterwards.
-  - The playbook C(akka_azure_migrate) does all of it.
+  - Reads events from Azure Table Storage and snapshots from Azure Blob Storage, unwraps their envelopes, and writes an archive that
+    M(holdfast.persistence.akka_import) can load into Akka.Persistence.Sql tables.
+  - Only data not listed in O(known) is read. The module can run repeatedly while actors are writing, with a final run after they stop.
+  - If an archive is incomplete or has not been imported yet, the next run adds to it. Delete the archive directory after importing it.
+  - The C(akka_azure_migrate) playbook automates the entire migration.
 options:
   connection_string:
     description:
-      - Connection string of the storage account, with its key or a shared access signature that allows reading and listing tables and
-        blobs.
+      - Storage account connection string, containing the account key or a shared access signature with read and list permissions
+        on tables and blobs.
     type: str
   account:
     description:
-      - Name of the storage account, if there is no O(connection_string). The Python library azure-identity then finds an identity of
-        the host or of C(az login).
+      - Storage account name, as an alternative to O(connection_string). The azure-identity library then authenticates with the host's
+        managed identity or the C(az login) credentials.
     type: str
   endpoint_suffix:
-    description: How addresses of the O(account) end.
+    description: DNS suffix of the storage endpoints for O(account).
     type: str
     default: core.windows.net
   table:
-    description: Table of the journal.
+    description: Name of the journal table.
     type: str
     default: AkkaPersistenceDefaultTable
   container:
-    description: Container of the snapshots.
+    description: Name of the snapshot container.
     type: str
     default: akka-persistence-default-container
   snapshots_folder:
-    description: Folder of the snapshots in their container, if the plugin has one set.
+    description: Path prefix of the snapshots in the container, if one is configured in the plugin.
     type: str
     default: ''
   mapping:
-    description: The table mapping of the journal in PostgreSQL.
+    description: Table mapping of the target PostgreSQL journal.
     type: str
     choices: [default, postgresql]
     default: default
   known:
     description:
-      - What PostgreSQL has. C(events) is the last number by persistence id, C(snapshots) the time in ticks by persistence id and
-        number. C(holdfast-backup events-known) tells it on a backup host.
+      - Data already in PostgreSQL, as printed by C(holdfast-backup events-known) on a backup host. C(events) maps persistence IDs to their
+        last sequence number. C(snapshots) gives snapshot times in ticks by persistence ID and sequence number.
     type: dict
     default: {}
   accept_adapters:
-    description: Whether manifests of event adapters may be lost. Journals in PostgreSQL have no column for them.
+    description: Whether to discard event adapter manifests, which a PostgreSQL journal cannot store.
     type: bool
     default: false
   folder:
-    description: Folder on this host, in which the archive lies as C(events/LABEL).
+    description: Base directory on the target host. The archive is written to its C(events/LABEL) subdirectory.
     type: path
     required: true
   archive:
-    description: Name of the archive, up to 63 lower case letters, digits, - and _.
+    description: Archive name, consisting of up to 63 lowercase letters, digits, hyphens and underscores.
     type: str
     default: azure
   part:
-    description: Events of one file. A run that continues a killed one reads again what was not in a whole file yet.
+    description: Number of events per file. An interrupted run resumes after the last complete file.
     type: int
     default: 50000
 requirements:
-  - azure-data-tables and azure-storage-blob for the Python of the host
+  - The azure-data-tables and azure-storage-blob Python packages on the host
   - zstd on the host
 attributes:
   check_mode:
-    description: Reads keys alone, tells what would be read, and writes nothing.
+    description: Reads only the keys from Azure and reports what would be exported.
     support: full
   diff_mode:
-    description: Has nothing to show.
+    description: Does not return a diff.
     support: none
 """
 
 EXAMPLES = r"""
-- name: Read what Azure has
+- name: Export the Azure journal
   holdfast.persistence._akka_azure_migrate:
     connection_string: "{{ lookup('ansible.builtin.env', 'AZURE_STORAGE_CONNECTION_STRING') }}"
     table: AkkaJournal
@@ -95,7 +95,7 @@ EXAMPLES = r"""
     folder: /var/tmp/azure
   register: azure
 
-- name: Bring it into PostgreSQL
+- name: Import the archive into PostgreSQL
   holdfast.persistence.akka_import:
     login_db: orderdb
     folder: /var/tmp/azure
@@ -109,40 +109,42 @@ label:
   returned: when not in check mode
   sample: 20261130T021500Z-azure
 path:
-  description: Folder of the archive.
+  description: Path to the archive directory.
   type: str
   returned: when not in check mode
   sample: /var/tmp/azure/events/20261130T021500Z-azure
 events:
-  description: Events that the archive holds, or would hold.
+  description: Number of events in the archive, or the expected number in check mode.
   type: int
   returned: success
   sample: 225
 snapshots:
-  description: Snapshots that the archive holds, or would hold.
+  description: Number of snapshots in the archive, or the expected number in check mode.
   type: int
   returned: success
   sample: 16
 actors:
-  description: Persistence ids in the account.
+  description: Number of persistence IDs in the storage account.
   type: int
   returned: success
   sample: 37
 foreign_snapshots:
-  description: Persistence ids for which the plugin recovers the snapshot of another, with that other. The archive has it right.
+  description: >-
+    Persistence IDs for which the Azure plugin would load another actor's snapshot, each mapped to the ID of that actor. This problem does
+    not affect the archive.
   type: dict
   returned: success
   sample: {account-2: account-20}
 half_written:
   description:
-    - Persistence ids with tagged events whose tags the service refused, since the id has a C(/). The plugin told the actor that the write
-      failed, but the event is in the journal and comes along.
+    - Persistence IDs whose event tags Azure rejected because the ID contains C(/). The plugin reported these writes as failed, but the
+      events are in the journal and are migrated.
   type: list
   elements: str
   returned: success
   sample: []
 left_behind:
-  description: Rows that are no part of a journal, by partition and key. They stay where they are.
+  description: Partition and row keys of rows that are not journal entries. These rows are not migrated.
   type: list
   elements: str
   returned: success
@@ -159,7 +161,7 @@ from ..module_utils.refusal import Refusal
 
 
 def run(module: AnsibleModule) -> dict[str, object]:
-    """Read, or tell what would be read. Raises Refusal."""
+    """Run the export, or preview it in check mode. Raises Refusal."""
     options = module.params
     way = Way(
         options["table"],
@@ -207,7 +209,7 @@ def main() -> None:
     try:
         module.exit_json(**run(module))
     except Refusal as error:
-        module.fail_json(msg=f"The journal in Azure can't be read: {error}")
+        module.fail_json(msg=f"Cannot read the Azure journal: {error}")
 
 
 if __name__ == "__main__":

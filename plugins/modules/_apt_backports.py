@@ -3,61 +3,61 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Module that adds Debian's backports, or another suite, from the mirror a host already uses."""
+"""Add Debian backports or another suite from the host's current mirror."""
 
 from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: _apt_backports
-short_description: Add Debian's backports, or another suite, from the mirror that the host already uses
+short_description: Add Debian backports or another suite from the host's current mirror
 version_added: 0.3.0
 author:
   - The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
-  - Looks for the source of the release in C(/etc/apt/sources.list) and C(/etc/apt/sources.list.d), and writes a source
-    for its backports, or for O(suite), beside it, with the same mirror and key.
-  - A host that has the suite already gets no second source.
-  - Debian gives packages of backports the lowest priority, so only what is nowhere else comes from there. For any other
-    suite name O(packages), or all of the host would follow it.
+  - Finds the release's source in C(/etc/apt/sources.list) and C(/etc/apt/sources.list.d), and adds a source
+    for its backports, or for O(suite), with the same mirror and key.
+  - No source is added if the suite is already configured.
+  - Debian backports have a low priority and are used only for packages that are unavailable elsewhere. Any other
+    suite requires O(packages), to prevent the entire host from being upgraded to it.
 options:
   release:
-    description: Code name of the release, for example V(bookworm).
+    description: Release codename, for example V(bookworm).
     type: str
     required: true
   suite:
-    description: Suite to add, by its code name, for example V(forky). The backports of O(release) by default.
+    description: Codename of the suite to add, for example V(forky). Defaults to the backports suite of O(release).
     type: str
   packages:
     description:
-      - Packages that come from the suite, whatever other suites have. All others come from there only where they are needed
-        and are nowhere else. Needed for a suite that is not the backports of O(release).
+      - Packages to pin to the suite. Other packages are installed from it only if they are required and unavailable elsewhere.
+      - Required unless O(suite) is the backports suite of O(release).
     type: list
     elements: str
     default: []
   preferences:
-    description: Where the priorities of O(packages) are written, before the source.
+    description: Path of the apt preferences file that pins O(packages). It is written before the source file.
     type: path
     default: /etc/apt/preferences.d/holdfast-backports
   path:
-    description: Where the source is written.
+    description: Path of the source file.
     type: path
     default: /etc/apt/sources.list.d/holdfast-backports.sources
 attributes:
   check_mode:
-    description: Says whether source and priorities would be written.
+    description: Reports whether the source and preferences files would change.
     support: full
   diff_mode:
-    description: Shows source and priorities.
+    description: Shows changes to the source and preferences files.
     support: full
 """
 
 EXAMPLES = r"""
-- name: Add the backports
+- name: Enable backports
   holdfast.persistence._apt_backports:
     release: bookworm
 
-- name: Let Valkey alone come from the next release
+- name: Pin only Valkey to the next release
   holdfast.persistence._apt_backports:
     release: trixie
     suite: forky
@@ -66,7 +66,7 @@ EXAMPLES = r"""
 
 RETURN = r"""
 path:
-  description: File of the source; empty where another file has the suite already.
+  description: Path of the source file. Empty if another file already provides the suite.
   type: str
   returned: always
   sample: /etc/apt/sources.list.d/holdfast-backports.sources
@@ -81,7 +81,7 @@ from ..module_utils.files.content import replace_file
 
 
 def desired_items(module: AnsibleModule) -> dict[str, str]:
-    """Return the files that have to be there, by path, in the order to write them. Raises LookupError."""
+    """Return the required files, keyed by path, in write order. Raises LookupError."""
     params = module.params
     suite = params["suite"] or f"{params['release']}-backports"
     return host.desired_items(
@@ -90,7 +90,7 @@ def desired_items(module: AnsibleModule) -> dict[str, str]:
 
 
 def run(module: AnsibleModule) -> dict[str, object]:
-    """Compare and write; return the result of the module."""
+    """Write the files that differ and return the module result."""
     diffs = []
     requested = desired_items(module)
     for path, content in requested.items():
@@ -121,12 +121,12 @@ def main() -> None:
     params = module.params
     if params["suite"] not in (None, "", f"{params['release']}-backports") and not params["packages"]:
         module.fail_json(
-            msg=f"suite is {params['suite']}, and packages names none: all of the host would follow it. Name them"
+            msg=f"Suite {params['suite']} requires the packages option; otherwise the entire host would be upgraded to it."
         )
     try:
         module.exit_json(**run(module))
     except LookupError as error:
-        module.fail_json(msg=f"{error.args[0]}: add a source with the suite by hand and run again")
+        module.fail_json(msg=f"{error.args[0]}. Add a source for the suite manually and rerun the playbook.")
     except OSError as error:
         module.fail_json(msg=str(error))
 

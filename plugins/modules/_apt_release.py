@@ -3,48 +3,48 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Module that points a host's package sources to another Debian release."""
+"""Switch a host's package sources to another Debian release."""
 
 from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: _apt_release
-short_description: Point package sources to another Debian release
+short_description: Switch package sources to another Debian release
 version_added: 0.3.0
 author:
   - The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
-  - Replaces the suites of one release by those of another in C(/etc/apt/sources.list) and C(/etc/apt/sources.list.d).
-  - Mirrors, components and keys stay. Sources that are disabled stay as they are.
-  - It fetches no package lists and upgrades nothing.
+  - Replaces the suites of one release with those of another in C(/etc/apt/sources.list) and C(/etc/apt/sources.list.d).
+  - Mirrors, components, keys and disabled sources are left unchanged.
+  - Does not update the package lists or upgrade any packages.
 options:
   former:
-    description: Code name of the release that the sources name now, for example V(bookworm).
+    description: Codename of the current release, for example V(bookworm).
     type: str
     required: true
   release:
-    description: Code name of the release that they shall name, for example V(trixie).
+    description: Codename of the target release, for example V(trixie).
     type: str
     required: true
 attributes:
   check_mode:
-    description: Says which files would change.
+    description: Reports which files would change.
     support: full
   diff_mode:
-    description: Shows the files.
+    description: Shows changes to the source files.
     support: full
 seealso:
   - module: holdfast.persistence._apt_backports
 """
 
 EXAMPLES = r"""
-- name: Take packages from the next release
+- name: Switch the sources to the next release
   holdfast.persistence._apt_release:
     former: bookworm
     release: trixie
 
-- name: Take packages from the former release again
+- name: Revert the sources to the previous release
   holdfast.persistence._apt_release:
     former: trixie
     release: bookworm
@@ -53,8 +53,8 @@ EXAMPLES = r"""
 RETURN = r"""
 foreign:
   description:
-    - Suites that carry the code name of O(former) and are not Debian's own, such as those of a vendor, each with the file before it.
-    - They are left alone. As long as there is one, nothing is written.
+    - Third-party suites that contain the O(former) codename, each prefixed with its file path.
+    - If any are found, no files are changed.
   type: list
   elements: str
   returned: always
@@ -69,7 +69,7 @@ from ..module_utils.files.content import replace_file
 
 
 def run(module: AnsibleModule) -> dict[str, object]:
-    """Compare and write; return the result of the module. Raises OSError."""
+    """Write the files that differ and return the module result. Raises OSError."""
     diffs, requested, foreign = [], {}, []
     for path in source_files():
         with open(path, encoding="utf-8") as stream:
@@ -99,7 +99,7 @@ def main() -> None:
     try:
         module.exit_json(**run(module))
     except OSError as error:
-        module.fail_json(msg=f"apt_release: {error}")
+        module.fail_json(msg=f"Cannot update the package sources: {error}.")
 
 
 if __name__ == "__main__":

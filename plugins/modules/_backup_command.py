@@ -9,14 +9,14 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: _backup_command
-short_description: Run a command of holdfast-backup
+short_description: Run a holdfast-backup command
 version_added: 0.3.0
 author:
   - The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
   - Prints the progress of the command, and returns its JSON output.
-  - The task reports a change unless the output has a false C(changed) or a true C(skipped).
+  - The task reports a change unless C(changed) is false or C(skipped) is true in the output.
 options:
   arguments:
     description: The command and its arguments. A mapping is passed as JSON.
@@ -24,14 +24,14 @@ options:
     elements: raw
     required: true
   request:
-    description: What the command reads from its standard input. Use C(no_log) if it contains a secret.
+    description: Data to pass to the command on standard input. Use C(no_log) if it contains a secret.
     type: dict
 attributes:
   check_mode:
     description: Adds C(--check) to the arguments.
     support: full
   diff_mode:
-    description: There is nothing to show.
+    description: Does not return a diff.
     support: none
 """
 
@@ -48,7 +48,7 @@ EXAMPLES = r"""
 
 RETURN = r"""
 output:
-  description: What the command has printed.
+  description: Parsed JSON output of the command.
   type: dict
   returned: success
   sample: {changed: true, inserted: 86}

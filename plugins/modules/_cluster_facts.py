@@ -3,71 +3,70 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Module that reads what a running cluster has on a host, whoever made it."""
+"""Gather facts about a running cluster, regardless of how it was deployed."""
 
 from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: _cluster_facts
-short_description: Read what a running cluster has on a host, whoever made it
+short_description: Gather facts about a running cluster, regardless of how it was deployed
 version_added: 0.3.0
 author: The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
-  - Reads the configurations of Patroni, PgBouncer, HAProxy, keepalived and Valkey that run on the host, and asks Patroni, PostgreSQL
-    and Valkey for what is in them. M(holdfast.persistence._export_inventory) makes an inventory of that.
-  - No secret is returned, neither a password nor a hash; RV(patroni) names the places that were left out.
-  - Only processes in the host's own process namespace count, not those of containers on it.
-  - It needs root, the Python package yaml where Patroni runs, C(psql) where PostgreSQL runs, and C(valkey-cli) or C(redis-cli) where
-    Valkey runs.
+  - Reads the configuration of the Patroni, PgBouncer, HAProxy, keepalived and Valkey services running on the host, and queries Patroni,
+    PostgreSQL and Valkey. M(holdfast.persistence._export_inventory) generates an inventory from the results.
+  - Never returns passwords, hashes or other secrets. RV(patroni) lists the omitted keys.
+  - Inspects only processes in the host's PID namespace, so containers are ignored.
+  - Requires root, PyYAML on Patroni hosts, C(psql) on PostgreSQL hosts, and C(valkey-cli) or C(redis-cli) on Valkey hosts.
 options:
   services:
     description:
-      - What is looked at. V(postgresql) is Patroni and what is beside it, V(balancer) is PgBouncer, HAProxy and keepalived.
-      - The others count as not there, as an HAProxy on the host that belongs to somebody else.
+      - Services to inspect. V(postgresql) covers Patroni, PostgreSQL and etcd. V(balancer) covers PgBouncer, HAProxy and keepalived.
+      - Other services are treated as absent. Use this to ignore an unrelated HAProxy instance, for example.
     type: list
     elements: str
     choices: [postgresql, balancer, valkey]
     default: [postgresql, balancer, valkey]
   patroni_config:
-    description: Path of Patroni's configuration. The one that a running Patroni was started with if not given.
+    description: Path of the Patroni configuration. Defaults to the one used by the running process.
     type: path
   pgbouncer_config:
-    description: Path of PgBouncer's configuration. The one that a running PgBouncer was started with if not given.
+    description: Path of the PgBouncer configuration. Defaults to the one used by the running process.
     type: path
   haproxy_config:
-    description: Path of HAProxy's configuration. The one that a running HAProxy was started with if not given.
+    description: Path of the HAProxy configuration. Defaults to the one used by the running process.
     type: path
   keepalived_config:
-    description: Path of keepalived's configuration. The usual one if not given, while keepalived runs.
+    description: Path of the keepalived configuration. Defaults to the standard location if keepalived is running.
     type: path
   valkey_config_dirs:
-    description: Folders with configuration files of Valkey and Redis; a file belongs to the server that has its port.
+    description: Directories to search for Valkey and Redis configuration files. Files are matched to servers by port.
     type: list
     elements: path
     default: [/etc/valkey, /etc/redis]
   valkey_ports:
-    description: Ports of the servers that count. All that run if not given.
+    description: Ports of the servers to inspect. Defaults to all running servers.
     type: list
     elements: int
     default: []
   valkey_username:
-    description: User who may read the configuration of Valkey. Where not given, the users in its configuration file are tried.
+    description: User with permission to read the Valkey configuration. If omitted, the users in the configuration file are tried.
     type: str
     default: default
   valkey_password:
-    description: Password of O(valkey_username).
+    description: Password for O(valkey_username).
     type: str
   timeout:
-    description: How long Patroni may take to answer, in seconds.
+    description: Timeout for Patroni REST API requests, in seconds.
     type: float
     default: 10
 attributes:
   check_mode:
-    description: The module only reads.
+    description: Makes no changes, so it runs normally in check mode.
     support: full
   diff_mode:
-    description: There is nothing to compare.
+    description: Does not produce a diff.
     support: none
 seealso:
   - module: holdfast.persistence._export_inventory
@@ -75,11 +74,11 @@ seealso:
 """
 
 EXAMPLES = r"""
-- name: Read what runs on the host
+- name: Gather cluster facts
   holdfast.persistence._cluster_facts:
   register: found
 
-- name: Read a Valkey whose users are in no configuration file
+- name: Gather facts with explicit Valkey credentials
   holdfast.persistence._cluster_facts:
     valkey_username: operator
     valkey_password: "{{ vault_valkey_operator }}"
@@ -90,10 +89,9 @@ EXAMPLES = r"""
 RETURN = r"""
 patroni:
   description:
-    - V(config), the member's own configuration; V(dynamic), the cluster's; V(members) as Patroni's C(/cluster) names them.
-    - V(own) is whether this collection wrote the configuration, V(hidden) names the places of secrets, V(error) tells why Patroni gave
-      no answer.
-    - Empty where Patroni does not run.
+    - The local configuration (V(config)), the dynamic configuration (V(dynamic)) and the V(members) from Patroni's C(/cluster) endpoint.
+    - V(own) is true if this collection wrote the configuration. V(hidden) lists the omitted secrets. V(error) is the API error, if any.
+    - Empty if Patroni is not running.
   type: dict
   returned: always
   sample:
@@ -106,8 +104,8 @@ patroni:
     error: ""
 postgresql:
   description:
-    - V(version), V(replica), V(settings), lines of V(hba), V(users) and V(databases) of the server under Patroni.
-    - Empty where none answers.
+    - The V(version), V(replica) status, V(settings), V(hba) entries, V(users) and V(databases) of the Patroni-managed server.
+    - Empty if no server responds.
   type: dict
   returned: always
   sample:
@@ -118,27 +116,27 @@ postgresql:
     users: []
     databases: [{name: orderdb, owner: orderuser, extensions: [], schemas: [], settings: {values: [], hidden: []}}]
 postgresql_error:
-  description: Why PostgreSQL was not asked, empty where it was or where none is.
+  description: Error from querying PostgreSQL. Empty on success or if the host does not run Patroni.
   type: str
   returned: always
   sample: "psql failed: connection refused"
 etcd:
-  description: Whether a member of etcd runs on the host.
+  description: Whether an etcd member is running on the host.
   type: bool
   returned: always
   sample: true
 backup:
-  description: Whether a server of pgBackRest runs on the host.
+  description: Whether a pgBackRest server is running on the host.
   type: bool
   returned: always
   sample: false
 pgbouncer:
-  description: V(settings) and V(databases) of PgBouncer's file, and where secrets were left out. Empty where it does not run.
+  description: The V(settings) and V(databases) in the PgBouncer configuration, and the names of omitted secrets. Empty if not running.
   type: dict
   returned: always
   sample: {settings: {pool_mode: transaction}, databases: {orderdb: {host: 127.0.0.1, port: "5000"}}, hidden: []}
 haproxy:
-  description: V(maxconn) and V(sections) of HAProxy's file. Empty where it does not run.
+  description: The V(maxconn) value and V(sections) in the HAProxy configuration. Empty if HAProxy is not running.
   type: dict
   returned: always
   sample:
@@ -146,14 +144,14 @@ haproxy:
     sections:
       - {kind: listen, name: primary, binds: [{address: "*", port: 5000}], check: /primary, backend: "", servers: ["192.0.2.11:5432"]}
 keepalived:
-  description: The first virtual address. Empty where there is none.
+  description: The first virtual IP. Empty if none is configured.
   type: dict
   returned: always
   sample: {address: 192.0.2.10, prefix: 24, interface: eth0, router_id: 51}
 valkey:
   description:
-    - Servers, each with V(port), V(program), V(version), V(cluster_enabled), settings V(declared) in its file and V(live) ones, V(nodes)
-      as the server sees them, V(users) without passwords, and V(error), why nobody could log in.
+    - One entry per server, with V(port), V(program), V(version), V(cluster_enabled), configured (V(declared)) and runtime (V(live))
+      settings, its view of the cluster V(nodes), V(users) without passwords, and the login V(error), if any.
   type: list
   elements: dict
   returned: always
@@ -201,7 +199,7 @@ else:
 SERVICES = ("postgresql", "balancer", "valkey")
 SERVERS = ("valkey-server", "redis-server")
 OWN_MARK = "# Written by Ansible (holdfast.persistence"
-# Patroni's variables of the environment that win over its file, by their places there (patroni/config.py).
+# Patroni environment variables and the configuration keys they override (patroni/config.py).
 ENVIRONMENT = {
     "PATRONI_NAME": ("name",),
     "PATRONI_SCOPE": ("scope",),
@@ -245,7 +243,7 @@ SELECT json_build_object(
 
 
 class Process(NamedTuple):
-    """A process of this host. words: its command line; program: the name of its file, behind links."""
+    """A local process. `words` is its command line and `path` is its resolved executable."""
 
     pid: int
     name: str
@@ -254,16 +252,16 @@ class Process(NamedTuple):
 
     @property
     def names(self) -> set[str]:
-        """What the program is called by the kernel and by its command line.
+        """The process names according to the kernel and the command line.
 
-        Servers that set their own title have it in one word with the rest. What the dynamic loader was told to start has its name.
+        A custom process title is a single argument. A process started through the dynamic loader has its name among the arguments.
         """
         words = self.words if os.path.basename(self.path).startswith("ld-") else self.words[:1]
         return {self.name, *(os.path.basename(word.split(" ")[0]) for word in words)}
 
 
 def read_bytes(path: str) -> bytes:
-    """Return what is in a file of /proc, empty where the process is gone."""
+    """Read a /proc file. The result is empty if the process has exited."""
     try:
         with open(path, "rb") as stream:
             return stream.read()
@@ -272,7 +270,7 @@ def read_bytes(path: str) -> bytes:
 
 
 def link(path: str) -> str:
-    """Return where a link of /proc leads, empty where the process is gone."""
+    """Read a /proc symlink. The result is empty if the process has exited."""
     try:
         return os.readlink(path)
     except (FileNotFoundError, ProcessLookupError, PermissionError):
@@ -280,7 +278,7 @@ def link(path: str) -> str:
 
 
 def processes() -> Iterator[Process]:
-    """Yield the processes in this one's namespace of processes."""
+    """Yield the processes in the current PID namespace."""
     own = link("/proc/self/ns/pid")
     for pid in sorted(int(name) for name in os.listdir("/proc") if name.isdigit()):
         if link(f"/proc/{pid}/ns/pid") == own:
@@ -292,23 +290,23 @@ def processes() -> Iterator[Process]:
 
 
 class Host:
-    """What runs here, read once."""
+    """A snapshot of the processes running on this host."""
 
     def __init__(self, module: AnsibleModule) -> None:
         self.module = module
         self.processes = list(processes())
 
     def named(self, *names: str) -> list[Process]:
-        """Return the processes of programs with these names, by what the kernel or the first word of the command line calls them."""
+        """Return the processes whose kernel name or command name is in `names`."""
         return [process for process in self.processes if process.names & set(names)]
 
     def run(self, words: list[str], environment: Mapping[str, str], text: str | None = None) -> str:
-        """Run a program that only reads. Raises Refusal with what it said."""
+        """Run a read-only command. On failure, raise Refusal with its last line of output."""
         code, out, errors = self.module.run_command(
             words, data=text, environ_update={"LC_ALL": "C", **environment}, cwd="/"
         )
         if code != 0:
-            raise Refusal(f"{os.path.basename(words[0])} failed: {(errors or out).strip().splitlines()[-1:]}")
+            raise Refusal(f"{os.path.basename(words[0])} failed: {''.join((errors or out).strip().splitlines()[-1:])}")
         return str(out)
 
 
@@ -316,7 +314,7 @@ class Host:
 
 
 def patroni_process(host: Host) -> tuple[str, dict[str, str]]:
-    """Return the path of the configuration of the Patroni that runs, and its environment; empty where none runs."""
+    """Return the configuration path and environment of the Patroni process, or empty values if it is not running."""
     given = host.module.params["patroni_config"]
     for process in host.processes:
         programs = [os.path.basename(word) for word in process.words[:3]]
@@ -331,27 +329,27 @@ def patroni_process(host: Host) -> tuple[str, dict[str, str]]:
             environment = {name: value for name, _equals, value in pairs if name in ENVIRONMENT}
             if not path:
                 raise Refusal(
-                    "Patroni runs without a configuration file, by its environment alone",
-                    "Give its configuration as patroni_config",
+                    "Patroni is configured only through environment variables",
+                    "Set patroni_config to a file that contains its configuration",
                 )
             return os.path.join(link(f"/proc/{process.pid}/cwd") or "/", path), environment
     return given or "", {}
 
 
 def patroni_config(path: str, environment: Mapping[str, str]) -> tuple[dict[str, Any], bool]:
-    """Return Patroni's own configuration, and whether this collection wrote it. A folder counts as all its files. Raises Refusal."""
+    """Load Patroni's configuration file or directory, and return it with whether this collection wrote it. Raises Refusal."""
     if not HAS_YAML:
         raise Refusal(missing_required_lib("pyyaml"))
     paths = sorted(glob.glob(os.path.join(path, "*.y*ml"))) if os.path.isdir(path) else [path]
     texts = [read_text(each) for each in paths]
     if not any(texts):
-        raise Refusal(f"{path}: no such configuration of Patroni")
+        raise Refusal(f"no Patroni configuration was found at {path}")
     found: dict[str, Any] = {}
     for each, text in zip(paths, texts, strict=True):
         try:
             merge(found, yaml.safe_load(text) or {})
         except (yaml.YAMLError, AttributeError) as error:
-            raise Refusal(f"{each}: not understood ({str(error).splitlines()[0]})") from error
+            raise Refusal(f"{each} cannot be parsed ({str(error).splitlines()[0]})") from error
     for name, value in environment.items():
         *sections, last = ENVIRONMENT[name]
         target = found
@@ -362,7 +360,7 @@ def patroni_config(path: str, environment: Mapping[str, str]) -> tuple[dict[str,
 
 
 def merge(target: dict[str, Any], more: Mapping[str, Any]) -> None:
-    """Put one mapping into another, level by level."""
+    """Merge `more` into `target` recursively."""
     for name, value in more.items():
         if isinstance(value, Mapping) and isinstance(target.get(name), dict):
             merge(target[name], value)
@@ -371,7 +369,7 @@ def merge(target: dict[str, Any], more: Mapping[str, Any]) -> None:
 
 
 def ask_patroni(config: Mapping[str, Any], path: str, timeout: float) -> Any:
-    """Return the answer of this host's Patroni to GET. Its certificate has to be the one of its configuration. Raises Refusal."""
+    """Send a GET request to the local Patroni, which must present its configured certificate. Raises Refusal."""
     api, ctl = config.get("restapi") or {}, config.get("ctl") or {}
     address = api.get("connect_address") or api.get("listen") or "127.0.0.1:8008"
     handlers: list[urllib.request.BaseHandler] = [urllib.request.ProxyHandler({})]
@@ -379,7 +377,7 @@ def ask_patroni(config: Mapping[str, Any], path: str, timeout: float) -> Any:
     try:
         if secure:
             context = ssl.create_default_context(cafile=api["certfile"])
-            # The file on this host says which certificate is meant; by whom it was issued and for which name plays no part then.
+            # The certificate is pinned to the local file, so its issuer and hostname are irrelevant.
             context.check_hostname = False
             context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
             certificate = ctl.get("certfile") or api["certfile"]
@@ -395,7 +393,7 @@ def ask_patroni(config: Mapping[str, Any], path: str, timeout: float) -> Any:
 
 
 def patroni(host: Host) -> tuple[dict[str, Any], dict[str, Any]]:
-    """Return (facts of Patroni, its whole configuration, which is for this module only). Raises Refusal."""
+    """Return the Patroni facts and the unredacted configuration, which is for internal use only. Raises Refusal."""
     path, environment = patroni_process(host)
     if not path:
         return {}, {}
@@ -431,7 +429,7 @@ def patroni(host: Host) -> tuple[dict[str, Any], dict[str, Any]]:
 
 
 class Psql:
-    """The server in a data directory, asked as its superuser through its socket. Raises Refusal where it does not run."""
+    """Query the local server as the superuser over its Unix socket. Raises Refusal if the server is not running."""
 
     def __init__(self, host: Host, config: Mapping[str, Any]) -> None:
         self._host = host
@@ -439,12 +437,12 @@ class Psql:
         folder = str(section.get("data_dir") or "")
         lines = read_text(os.path.join(folder, "postmaster.pid")).splitlines() if folder else []
         if len(lines) < 5:
-            raise Refusal(f"no server runs in {folder or 'a data directory that Patroni does not name'}")
+            raise Refusal(f"PostgreSQL is not running in {folder or 'a known data directory (data_dir is not set)'}")
         superuser = (section.get("authentication") or {}).get("superuser") or {}
         beside = os.path.join(os.path.dirname(link(f"/proc/{lines[0].strip()}/exe")), "psql")
         program = beside if os.path.exists(beside) else host.module.get_bin_path("psql")
         if program is None:
-            raise Refusal("psql is missing on this host")
+            raise Refusal("psql is not installed on this host")
         owner = pwd.getpwuid(os.stat(folder).st_uid)
         self._command = [
             program,
@@ -468,12 +466,12 @@ class Psql:
             self._environment["PGPASSWORD"] = str(superuser["password"])
 
     def json(self, statement: str, database: str = "postgres") -> Any:
-        """Return the JSON that a statement gives. The text goes through a pipe, so that it is in no process list."""
+        """Run a statement and parse its JSON result. The SQL is passed on stdin to keep it out of the process list."""
         return json.loads(self._host.run([*self._command, "-d", database, "-f", "-"], self._environment, statement))
 
 
 def postgresql(host: Host, config: Mapping[str, Any]) -> dict[str, Any]:
-    """Return what PostgreSQL says of itself. Raises Refusal."""
+    """Gather PostgreSQL facts. Raises Refusal."""
     psql = Psql(host, config)
     found = psql.json(QUERY)
     found["settings"] = {
@@ -502,7 +500,7 @@ def postgresql(host: Host, config: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def config_path(host: Host, option: str, *names: str, after: str = "", usual: str = "") -> str:
-    """Return the path of a configuration: as it is given, as a process was started with it, or the usual one if a process runs."""
+    """Return the configuration path from the module option or, for a running service, from its command line or the default."""
     given = host.module.params[option]
     running = host.named(*names)
     if given or not running:
@@ -518,18 +516,18 @@ def config_path(host: Host, option: str, *names: str, after: str = "", usual: st
 
 
 def read_config(path: str) -> str:
-    """Return a configuration; a folder counts as all its files. Raises Refusal where there is none."""
+    """Read a configuration file, or all files in a configuration directory. Raises Refusal if none is found."""
     paths = sorted(glob.glob(os.path.join(path, "*.cfg"))) if os.path.isdir(path) else [path]
     text = "\n".join(map(read_text, paths))
-    # PgBouncer's way to read another file in this place; what starts it may write a file that has nothing else.
+    # Expand PgBouncer's %include directives. A launcher may generate a file that contains nothing else.
     text = re.sub(r"^%include\s+(\S+)\s*$", lambda match: read_text(match[1]), text, flags=re.MULTILINE)
     if not text.strip():
-        raise Refusal(f"{path}: no such configuration")
+        raise Refusal(f"no configuration was found at {path}")
     return text
 
 
 def balancing(host: Host) -> dict[str, Any]:
-    """Return the facts of pools, routing and the virtual address. Raises Refusal."""
+    """Gather PgBouncer, HAProxy and keepalived facts. Raises Refusal."""
     paths = {
         "pgbouncer": config_path(host, "pgbouncer_config", "pgbouncer", usual="/etc/pgbouncer/pgbouncer.ini"),
         "haproxy": config_path(host, "haproxy_config", "haproxy", after="-f", usual="/etc/haproxy/haproxy.cfg"),
@@ -549,7 +547,7 @@ def balancing(host: Host) -> dict[str, Any]:
 
 
 class ValkeyServer:
-    """A server that runs here: its file, and whoever can ask it."""
+    """A running local server, with its configuration file and credentials."""
 
     def __init__(self, host: Host, process: Process, files: Mapping[str, Mapping[str, str]]) -> None:
         self._host, self._process = host, process
@@ -572,7 +570,7 @@ class ValkeyServer:
 
     @property
     def program(self) -> str:
-        """The name of its program."""
+        """The name of the server executable."""
         return next(name for name in SERVERS if name in self._process.names)
 
     def _cli(self) -> list[str]:
@@ -581,7 +579,7 @@ class ValkeyServer:
         program = next((name for name in names if os.path.exists(name)), None)
         program = program or self._host.module.get_bin_path("valkey-cli") or self._host.module.get_bin_path("redis-cli")
         if program is None:
-            raise Refusal("neither valkey-cli nor redis-cli is on this host")
+            raise Refusal("neither valkey-cli nor redis-cli is installed on this host")
         socket = self.declared.get("unixsocket", "")
         if socket and os.path.exists(socket):
             return [program, "--no-auth-warning", "-s", socket]
@@ -616,7 +614,7 @@ class ValkeyServer:
         ]
 
     def login(self, username: str, password: str | None) -> str:
-        """Find a user who may read the configuration. Returns why there is none, else nothing."""
+        """Find credentials that can read the configuration. Return the login error, or an empty string on success."""
         declared = self.declared
         candidates = [(username, password)] if password else []
         candidates += [("default", declared["requirepass"])] if declared.get("requirepass") else []
@@ -630,11 +628,11 @@ class ValkeyServer:
             if said[:1] == ["port"]:
                 return ""
             refusals += said[:1]
-        # What the most promising user was told.
-        return refusals[0] if refusals else "no answer"
+        # Report the error for the preferred credentials.
+        return refusals[0] if refusals else "no response"
 
     def ask(self, *words: str, check: bool = True) -> str:
-        """Return what the server answers. Raises Refusal for an error, if check is true."""
+        """Run a command and return the reply. If `check` is true, raise Refusal on error."""
         code, out, errors = self._host.module.run_command(
             [*self._login, *words], environ_update=self._environment, cwd="/"
         )
@@ -649,7 +647,7 @@ def _port(settings: Mapping[str, str]) -> int:
 
 
 def _read_valkey(path: str) -> dict[str, str]:
-    """Return the settings of a file and of the files that it includes; the lines of users as one text."""
+    """Parse a configuration file and its includes, joining all `user` lines into one string."""
     text = read_text(path)
     for included in re.findall(r"^\s*include\s+(\S+)", text, re.MULTILINE):
         for each in sorted(glob.glob(included.strip('"'))):
@@ -668,7 +666,7 @@ def valkey_files(folders: list[str]) -> dict[str, dict[str, str]]:
 
 
 def valkey(host: Host) -> list[dict[str, Any]]:
-    """Return the servers that run here. Raises Refusal."""
+    """Gather facts about all running local servers. Raises Refusal."""
     params = host.module.params
     files = valkey_files(params["valkey_config_dirs"])
     found = []
@@ -682,12 +680,12 @@ def valkey(host: Host) -> list[dict[str, Any]]:
 
 
 def valkey_facts(server: ValkeyServer, username: str, password: str | None) -> dict[str, Any]:
-    """Return what one server says, or what its files say where nobody may ask it."""
+    """Gather facts from one server, falling back to its configuration files if login fails."""
     error = server.login(username, password)
     if error and not server.path:
         raise Refusal(
-            f"{server.program} on port {server.port} lets nobody in ({error}), and no file in valkey_config_dirs is its configuration",
-            "Give a user who may read its configuration (valkey_username, valkey_password)",
+            f"login to {server.program} on port {server.port} failed ({error}), and its configuration file is not in valkey_config_dirs",
+            "Set valkey_username and valkey_password to the credentials of a user that can read the configuration",
         )
     live: dict[str, str] = {}
     version = ""
@@ -733,7 +731,7 @@ def valkey_facts(server: ValkeyServer, username: str, password: str | None) -> d
 
 
 def inspect(module: AnsibleModule) -> dict[str, Any]:
-    """Return everything. Raises Refusal."""
+    """Gather facts about all selected services. Raises Refusal."""
     host = Host(module)
     wanted = module.params["services"]
     about_patroni, config = patroni(host) if "postgresql" in wanted else ({}, {})
@@ -778,7 +776,7 @@ def main() -> None:
     try:
         module.exit_json(changed=False, **inspect(module))
     except Refusal as error:
-        module.fail_json(msg=f"The cluster on this host can't be read: {error}.")
+        module.fail_json(msg=f"Cannot inspect the cluster on this host: {str(error).rstrip('.')}.")
 
 
 if __name__ == "__main__":

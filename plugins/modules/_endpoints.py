@@ -3,65 +3,64 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Documentation of the action plugin endpoints, which runs on the controller."""
+"""Documentation for the `_endpoints` action plugin."""
 
 from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: _endpoints
-short_description: Write on the controller how applications connect
+short_description: Generate application connection settings on the controller
 version_added: 0.3.0
 author: The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
-  - Makes a folder for each application of C(cluster_applications), with settings as the drivers of its language take them, and its
-    certificate.
-  - It is an action plugin. Before anything is written, M(holdfast.persistence.endpoint_check) logs in as the applications from the host
-    of the task.
+  - Creates a directory for each application in C(cluster_applications), containing driver-specific settings and a client certificate.
+  - Before writing any files, this action plugin runs M(holdfast.persistence.endpoint_check) on the target host to verify that each
+    application can log in.
 options:
   names:
-    description: Names of the applications; all if empty.
+    description: Application names. An empty list selects all applications.
     type: list
     elements: str
     default: []
   dest:
-    description: Folder on the controller for their folders. C(endpoints) in C(cluster_secrets_dir) if empty.
+    description: Output directory on the controller. Defaults to C(endpoints) in C(cluster_secrets_dir).
     type: str
     default: ""
   path:
     description:
-      - Folder on the applications' hosts where the files are going to lie; C(NAME) stands for the application's name.
-      - The place where they are written if empty.
+      - Directory in which the files will be deployed on the application hosts. C(NAME) is replaced with the application name.
+      - Defaults to the directory the files are written to.
     type: str
     default: ""
   ca_cert:
-    description: PEM file on the host of the task, of the authorities that servers' certificates are checked against.
+    description: PEM file on the target host containing the CA certificates used to verify the servers.
     type: path
     required: true
   client_cert:
-    description: PEM file on the host of the task, with the certificate and private key that are shown to try.
+    description: PEM file on the target host containing the client certificate and private key for the login test.
     type: path
     required: true
 attributes:
   check_mode:
-    description: Tries the settings, and says what would be written.
+    description: Tests the settings and reports which files would be written.
     support: full
   diff_mode:
-    description: The files hold passwords, so only their names are shown.
+    description: The files contain passwords, so only their names are shown.
     support: none
 seealso:
   - module: holdfast.persistence.endpoint_check
 """
 
 EXAMPLES = r"""
-- name: Write how the applications connect
+- name: Generate connection settings for all applications
   holdfast.persistence._endpoints:
     path: /etc/NAME
     ca_cert: /etc/ssl/holdfast/ca.crt
     client_cert: /etc/ssl/holdfast/postgresql.pem
   run_once: true
 
-- name: Write how one application connects, into a chosen folder
+- name: Generate settings for one application in a custom directory
   holdfast.persistence._endpoints:
     names: [orders]
     dest: /srv/deployments/endpoints
@@ -72,13 +71,13 @@ EXAMPLES = r"""
 
 RETURN = r"""
 changed_paths:
-  description: Files that were written or deleted; in check mode those that would be.
+  description: Files that were written or deleted, or would be in check mode.
   type: list
   elements: str
   returned: success
   sample: [/srv/inventories/orders/.secrets/endpoints/orders/environment]
 folders:
-  description: Folder of each application, by its name.
+  description: Output directories, keyed by application name.
   type: dict
   returned: success
   sample: {orders: /srv/inventories/orders/.secrets/endpoints/orders}
@@ -96,9 +95,9 @@ ARGUMENTS = {
 
 
 def main() -> None:
-    """Refuse to run without the action of the same name."""
+    """Fail if invoked without the corresponding action plugin."""
     module = AnsibleModule(argument_spec=ARGUMENTS, supports_check_mode=True)
-    module.fail_json(msg="endpoints works on the controller; it was run on a host without its action plugin")
+    module.fail_json(msg="_endpoints must run on the controller through its action plugin.")
 
 
 if __name__ == "__main__":

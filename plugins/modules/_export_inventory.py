@@ -3,44 +3,42 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Documentation of the action plugin export_inventory, which runs on the controller."""
+"""Documentation for the `_export_inventory` action plugin."""
 
 from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: _export_inventory
-short_description: Write the inventory that would keep a running cluster
+short_description: Generate an inventory from a running cluster
 version_added: 0.3.0
 author: The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
-  - Writes hosts, groups and variables out of what M(holdfast.persistence._cluster_facts) and M(holdfast.persistence._host_probe) read on
-    every host of the play. Variables that would be the roles' own defaults are left out.
-  - What can't be kept, what has to be decided and which secrets have to be brought stands in comments beside the variables, and in a
-    README.md.
-  - It is an action plugin that runs on the controller. It contacts no host and writes no secret.
-  - A folder that has something else in it is refused, unless O(overwrite) is true; then the files of the inventory are replaced and all
-    others left.
+  - Generates hosts, groups and variables from the M(holdfast.persistence._cluster_facts) and M(holdfast.persistence._host_probe) results
+    of every host in the play. Variables that match the role defaults are omitted.
+  - Unsupported settings, open decisions and required secrets are documented in comments next to the variables and in a README.md.
+  - This action plugin runs on the controller. It does not connect to any host or write any secrets.
+  - Fails if the directory already has different contents, unless O(overwrite) is true. In that case, only the inventory files are replaced.
 options:
   folder:
-    description: Folder for the inventory.
+    description: Output directory for the inventory.
     type: path
     required: true
   overwrite:
-    description: Whether files of an inventory that is there are replaced.
+    description: Whether to replace existing inventory files.
     type: bool
     default: false
   facts:
-    description: Name of the variable in which each host's result of M(holdfast.persistence._cluster_facts) was registered.
+    description: Name of the variable containing each host's registered M(holdfast.persistence._cluster_facts) result.
     type: str
     default: __export_facts
   probe:
-    description: Name of the variable in which each host's result of M(holdfast.persistence._host_probe) was registered.
+    description: Name of the variable containing each host's registered M(holdfast.persistence._host_probe) result.
     type: str
     default: __export_probe
 attributes:
   check_mode:
-    description: Says what would be written.
+    description: Reports which files would be written.
     support: full
   diff_mode:
     description: Shows the lines that change.
@@ -56,7 +54,7 @@ EXAMPLES = r"""
   delegate_to: localhost
   run_once: true
 
-- name: Write it again after a change of the cluster, and see what changed
+- name: Regenerate the inventory and show the differences
   holdfast.persistence._export_inventory:
     folder: /srv/inventories/orders
     overwrite: true
@@ -67,18 +65,18 @@ EXAMPLES = r"""
 
 RETURN = r"""
 folder:
-  description: Where the inventory is.
+  description: Path of the inventory directory.
   type: str
   returned: success
   sample: /srv/inventories/orders
 changed_paths:
-  description: What was written; in check mode what would be.
+  description: Files that were written, or would be in check mode.
   type: list
   elements: str
   returned: success
   sample: [/srv/inventories/orders/hosts.yml]
 notes:
-  description: What the inventory does not simply keep, each with V(area), V(kind) (V(secret), V(decide) or V(lost)), V(about) and V(text).
+  description: Items that need review, each with V(area), V(kind) (V(secret), V(decide) or V(lost)), V(about) and V(text).
   type: list
   elements: dict
   returned: success
@@ -86,9 +84,9 @@ notes:
     - area: postgresql
       kind: decide
       about: patroni_dynamic_config
-      text: primary_start_timeout of the profile standard, the nearest, are the cluster's own
+      text: The closest timing profile is standard, with custom values for primary_start_timeout.
 stale:
-  description: Files of an earlier inventory that are no longer part of it. They are left for somebody to delete.
+  description: Obsolete files from a previous export. They must be deleted manually.
   type: list
   elements: str
   returned: success

@@ -3,63 +3,63 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Module that looks at a host, for the preflight."""
+"""Gather host facts for the preflight checks."""
 
 from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: _host_probe
-short_description: Look at everything on a host that an installation depends on
+short_description: Gather the host facts needed for a deployment
 version_added: 0.3.0
 author: The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
   - Reads the release, memory, clock, file systems, addresses, listening ports and existing data directories of a host,
     in one task.
-  - It works on a bare host, and changes nothing.
-  - An action plugin adds O(ignore:clock), the bounds of the difference between the host's clock and the controller's.
-  - Owners of ports and contents of data directories are only visible to root.
+  - Works on an unconfigured host and makes no changes.
+  - An action plugin adds O(ignore:clock), the lower and upper bounds of the host's clock offset from the controller.
+  - Requires root to identify listening processes and read data directories.
 attributes:
   check_mode:
-    description: The module only reads.
+    description: Makes no changes, so it runs normally in check mode.
     support: full
   diff_mode:
-    description: There is nothing to compare.
+    description: Does not produce a diff.
     support: none
 options:
   paths:
-    description: Paths whose file systems are measured. A path that is missing counts as its nearest existing parent.
+    description: Paths whose file system usage is reported. For a missing path, the nearest existing parent is used.
     type: list
     elements: path
     default: [/var/lib/etcd, /var/lib/postgresql, /var/lib/valkey, /var/lib/pgbackrest, /var/lib/prometheus]
   postgresql_root:
-    description: Folder of PostgreSQL data directories; each is C(<version>/<name>) below it.
+    description: Base directory containing the PostgreSQL data directories as C(<version>/<name>).
     type: path
     default: /var/lib/postgresql
   postgresql_data_dirs:
-    description: PostgreSQL data directories that may lie elsewhere. Their file systems are measured, too.
+    description: Additional PostgreSQL data directories. Their file system usage is also reported.
     type: list
     elements: path
     default: []
   etcd_root:
-    description: Folder of etcd data directories.
+    description: Base directory containing the etcd data directories.
     type: path
     default: /var/lib/etcd
   etcd_data_dirs:
-    description: Data directories of etcd that may lie elsewhere. Their file systems are measured, too.
+    description: Additional etcd data directories. Their file system usage is also reported.
     type: list
     elements: path
     default: []
   valkey_root:
-    description: Folder of Valkey data directories, one an instance.
+    description: Base directory containing one Valkey data directory per instance.
     type: path
     default: /var/lib/valkey
   etc:
-    description: Folder of the services' configurations.
+    description: Base directory for service configuration files.
     type: path
     default: /etc
   tls_dir:
-    description: Folder of the host's certificates.
+    description: Directory containing the host's certificates.
     type: path
     default: /etc/ssl/holdfast
   watchdog_device:
@@ -67,35 +67,36 @@ options:
     type: path
     default: /dev/watchdog
   initdb:
-    description: Options of C(initdb) as the role C(patroni) takes them. The host is asked for the locales that they name.
+    description: C(initdb) options in the format used by the C(patroni) role. Any locales they specify are checked for availability.
     type: raw
     default: []
   targets:
     description:
-      - TCP ports to knock at, each with V(host), V(address) and V(port). A port that refuses the connection counts as reached.
-      - On a host of the group C(monitoring) the action plugin gives what Prometheus is to scrape.
+      - TCP ports to probe, each with V(host), V(address) and V(port). A port that refuses the connection is considered reachable.
+      - On hosts in the C(monitoring) group, the action plugin sets this to the Prometheus scrape targets.
     type: list
     elements: dict
     default: []
   check_packages:
-    description: Whether the action plugin checks that apt could install the packages that the host still needs.
+    description: Whether to check that apt can install any required packages that are missing.
     type: bool
     default: false
   wanted:
     description:
-      - Set by the action plugin for that check, with C(packages), C(release), C(suite), C(suite_packages) and C(source).
-      - The module then returns only RV(unavailable) and RV(candidates), or RV(source_error).
+      - Set by the action plugin if O(check_packages) is enabled. Contains C(packages), C(release), C(suite), C(suite_packages) and
+        C(source).
+      - If this option is set, the module returns only RV(unavailable) and RV(candidates), or RV(source_error).
     type: dict
 seealso:
   - module: holdfast.persistence._preflight
 """
 
 EXAMPLES = r"""
-- name: Look at the host
+- name: Gather host facts
   holdfast.persistence._host_probe:
   register: probe
 
-- name: Measure the file systems of data directories that lie elsewhere
+- name: Include custom data directories
   holdfast.persistence._host_probe:
     postgresql_data_dirs: [/srv/postgresql/orders]
     etcd_data_dirs: [/srv/etcd/orders]
@@ -104,80 +105,84 @@ EXAMPLES = r"""
 
 RETURN = r"""
 unavailable:
-  description: What apt cannot install. An empty C(reason) means that no source has the C(package); an empty C(package) is a conflict.
+  description: >-
+    Packages that apt cannot install. C(reason) is empty if no source provides the package. C(package) is empty if the cause is a package
+    conflict.
   type: list
   elements: dict
   returned: if O(check_packages=true) and packages are missing
   sample: [{package: rclone, reason: ""}]
 candidates:
-  description: The versions of the stack's packages that apt would install.
+  description: The apt candidate version of each component package.
   type: dict
   returned: with RV(unavailable)
   sample: {patroni: 4.0.7-3}
 source_error:
-  description: Why apt cannot use C(host_package_source).
+  description: The apt error for C(host_package_source).
   type: str
   returned: if the source cannot be reached or verified
   sample: The repository is not signed.
 os:
-  description: Release of the operating system, with V(id), V(codename) and V(name).
+  description: Operating system release, with V(id), V(codename) and V(name).
   type: dict
   returned: always
   sample: {id: debian, codename: trixie, name: Debian GNU/Linux 13 (trixie)}
 architecture:
-  description: Architecture of the machine.
+  description: CPU architecture.
   type: str
   returned: always
   sample: x86_64
 python:
-  description: Version of the Python that ran the module.
+  description: Version of the Python interpreter that ran the module.
   type: str
   returned: always
   sample: 3.13.5
 memory_mib:
-  description: Memory the host may use, in MiB; a control group's limit counts if it is lower.
+  description: Usable memory in MiB, capped by the cgroup limit.
   type: int
   returned: always
   sample: 16011
 memory_total_mib:
-  description: Memory the host has, in MiB.
+  description: Total memory in MiB.
   type: int
   returned: always
   sample: 16011
 cpus:
-  description: Number of processors the host may use.
+  description: Number of usable CPUs.
   type: int
   returned: always
   sample: 8
 cpus_total:
-  description: Number of processors the host has.
+  description: Total number of CPUs.
   type: int
   returned: always
   sample: 8
 systemd:
-  description: Whether systemd is process 1.
+  description: Whether systemd is running as PID 1.
   type: bool
   returned: always
   sample: true
 container:
-  description: Kind of container the host is, empty for a machine.
+  description: Container type. Empty if the host is not a container.
   type: str
   returned: always
   sample: docker
 time:
   description:
-    - First reading of the clock in seconds since the epoch (V(wall)), seconds from there to the end
-      (V(elapsed)), and whether the kernel says that the clock is synchronised (V(synchronized), null if it won't tell).
+    - The module's start time in seconds since the epoch (V(wall)), its run time in seconds (V(elapsed)), and the kernel's clock
+      synchronization status (V(synchronized), null if unavailable).
   type: dict
   returned: always
   sample: {wall: 1764000000.25, elapsed: 0.031, synchronized: true}
 clock:
-  description: Least (V(low)) and greatest (V(high)) lead of the host's clock over the controller's, in seconds.
+  description: >-
+    Lower (V(low)) and upper (V(high)) bounds of the clock offset from the controller, in seconds. A positive value means that the host's
+    clock is ahead.
   type: dict
   returned: always
   sample: {low: -0.021, high: 0.034}
 interfaces:
-  description: Addresses, each with V(name) of the interface, V(address) and V(prefix) length in bits.
+  description: IP addresses, each with the interface V(name), V(address) and V(prefix) length in bits.
   type: list
   elements: dict
   returned: always
@@ -196,33 +201,32 @@ filesystems:
   sample: [{path: /var/lib/etcd, mount: /, free_mib: 81920, size_mib: 102400, read_only: false}]
 postgresql_dirs:
   description:
-    - Directories that are or could be PostgreSQL's, each with V(path), V(version), V(system_identifier), whether it is V(empty),
-      the place behind symbolic links (V(real)), whether that is a file system's own folder (V(mount)), and the place of its C(pg_wal)
-      (V(wal)).
+    - Existing or potential PostgreSQL data directories, each with V(path), V(version), V(system_identifier), whether it is V(empty),
+      its resolved path (V(real)), whether that path is a mount point (V(mount)), and the location of C(pg_wal) (V(wal)).
   type: list
   elements: dict
   returned: always
   sample: [{path: /srv/data, version: "17", system_identifier: "7574563", empty: false, real: /srv/data, mount: false, wal: /srv/wal/lab}]
 etcd_dirs:
   description:
-    - Directories of etcd, each with V(path), whether it is V(populated), whether the host is V(configured) for it,
-      and its V(owner)'s cluster token.
+    - etcd data directories, each with V(path), whether it is V(populated), whether etcd is V(configured) to use it,
+      and the cluster token (V(owner)).
   type: list
   elements: dict
   returned: always
   sample: [{path: /var/lib/etcd/holdfast, populated: true, configured: true, owner: holdfast}]
 valkey_dirs:
   description:
-    - Directories of Valkey, each with V(path), whether it is V(populated), whether an instance is V(configured) for it,
-      and V(owner), which is V(cluster) if that is an instance in cluster mode.
+    - Valkey data directories, each with V(path), whether it is V(populated), whether an instance is V(configured) to use it,
+      and V(owner), which is V(cluster) for an instance in cluster mode.
   type: list
   elements: dict
   returned: always
   sample: [{path: /var/lib/valkey/7001, populated: true, configured: true, owner: cluster}]
 patroni:
   description:
-    - V(scope) and V(data_dir) of Patroni's configuration, and the latter behind symbolic links (V(real_dir)).
-    - Empty without a configuration.
+    - V(scope) and V(data_dir) from the Patroni configuration, and the resolved data directory (V(real_dir)).
+    - Empty if Patroni is not configured.
   type: dict
   returned: always
   sample:
@@ -230,19 +234,19 @@ patroni:
     data_dir: /var/lib/postgresql/17/holdfast
     real_dir: /var/lib/postgresql/17/holdfast
 authorities:
-  description: SHA-256 digests of the certificates of authorities that the host trusts, of C(ca.crt) in O(tls_dir).
+  description: SHA-256 digests of the trusted CA certificates, read from C(ca.crt) in O(tls_dir).
   type: list
   elements: str
   returned: always
   sample: [7ea24e0b9486ad28997e5d3731b8b80603bff9e4b48fb0b6421adc6312e95c20]
 missing_locales:
-  description: Locales in O(initdb) that the host does not have.
+  description: Locales in O(initdb) that are not installed.
   type: list
   elements: str
   returned: always
   sample: [de_DE.UTF-8]
 unreached:
-  description: Those of O(targets) that the host does not reach, each with its V(reason).
+  description: The O(targets) that are unreachable from the host, each with a V(reason).
   type: list
   elements: dict
   returned: always
@@ -253,47 +257,47 @@ recovery:
   returned: always
   sample: {request: {type: latest}}
 secrets:
-  description: Names of the secrets with which C(site.yml) has set the cluster up, without their values.
+  description: Names of the secrets that C(site.yml) used to deploy the cluster. Values are not returned.
   type: list
   elements: str
   returned: always
   sample: [etcd_patroni, etcd_root]
 address:
-  description: Address at which the cluster knows the host, as C(site.yml) has set it up. Empty where it has not.
+  description: The host's cluster address as configured by C(site.yml). Empty before the first deployment.
   type: str
   returned: always
   sample: 192.0.2.11
 postgresql_version:
-  description: Major version of PostgreSQL that the cluster has, as C(site.yml) has noted it. Empty where it has not.
+  description: The cluster's PostgreSQL major version as recorded by C(site.yml). Empty if none is recorded.
   type: str
   returned: always
   sample: "17"
 postgresql_programs:
-  description: Major versions of PostgreSQL whose server is installed.
+  description: Installed PostgreSQL server major versions.
   type: list
   elements: str
   returned: always
   sample: ["17"]
 managed:
-  description: The state of what the roles manage, which lets them skip the tasks that have nothing to do.
+  description: State of the managed resources, which the roles use to skip unnecessary tasks.
   type: dict
   returned: always
   sample: {packages: [patroni], users: [pgbouncer], files: [], pgbouncer_user: pgbouncer, closed_ports: true}
   contains:
     packages: {description: The installed packages., type: list, elements: str}
     versions: {description: The version of each installed component., type: dict}
-    package_source: {description: The apt source that the role C(host) has added., type: str}
-    dpkg_interrupted: {description: Whether an installation of packages is unfinished., type: bool}
-    users: {description: Those of the collection's system users that exist., type: list, elements: str}
-    files: {description: Those files of the roles C(host) and C(monitoring) that mark an earlier run., type: list, elements: str}
+    package_source: {description: The apt source added by the C(host) role., type: str}
+    dpkg_interrupted: {description: Whether a package installation was interrupted., type: bool}
+    users: {description: The collection's system users that exist on the host., type: list, elements: str}
+    files: {description: Files that indicate a previous run of the C(host) and C(monitoring) roles., type: list, elements: str}
     pgbouncer_user: {description: Owner of PgBouncer's key., type: str}
-    closed_ports: {description: Whether the firewall rules close the internal ports without C(host_firewall)., type: bool}
-    rules_drifted: {description: Whether the active firewall rules differ from their file., type: bool}
-    foreign_policy: {description: Whether C(/usr/sbin/policy-rc.d) exists and belongs to someone else., type: bool}
+    closed_ports: {description: Whether the internal ports remain closed even if C(host_firewall) is disabled., type: bool}
+    rules_drifted: {description: Whether the active firewall rules differ from the rules file., type: bool}
+    foreign_policy: {description: Whether an unmanaged C(/usr/sbin/policy-rc.d) exists., type: bool}
     watchdog: {description: Whether O(watchdog_device) is present and in use., type: dict}
-    has_patroni: {description: Whether Patroni has a configuration., type: bool}
-    tuning: {description: The tuning that the role C(patroni) last applied., type: dict}
-    legacy_authentication: {description: Whether PostgreSQL still accepts the certificates of release 0.1., type: bool}
+    has_patroni: {description: Whether Patroni is configured., type: bool}
+    tuning: {description: The tuning last applied by the C(patroni) role., type: dict}
+    legacy_authentication: {description: Whether PostgreSQL still accepts client certificates issued by release 0.1., type: bool}
 """
 
 import ctypes
@@ -324,21 +328,21 @@ _MIB = 1024 * 1024
 HANDSHAKE_SECONDS = 3
 PARALLEL_HANDSHAKES = 64
 
-# Where Debian keeps each major version of the server.
+# Debian installs each PostgreSQL major version under this directory.
 SERVERS = "/usr/lib/postgresql"
 
 MARKERS = (
     *("holdfast/firewall.nft", "sysctl.d/60-holdfast.conf", "holdfast/web.yml"),
     *("systemd/system/prometheus*.service.d/holdfast.conf", "systemd/system/valkey-exporter-*.service"),
 )
-# The collection's own policy, and the one that an interrupted installation of packages leaves behind.
+# Matches the collection's policy and the one left behind by an interrupted package installation.
 OWN_POLICY = re.compile(r"#!/bin/sh\n(# Managed by Ansible \(holdfast|exit 101\n\Z)")
 COMPARE_RULES = "/usr/local/lib/holdfast/firewall-stands"
 LEGACY_RULE = "hostssl replication replicator 127.0.0.1/32 scram-sha-256 clientcert=verify-ca"
 # sys/timex.h
 _STA_UNSYNC = 0x0040
 _TIMEX_STATUS_OFFSET = 5 * ctypes.sizeof(ctypes.c_long)
-_TIMEX_SIZE = 512  # more than the structure has on any architecture
+_TIMEX_SIZE = 512  # larger than struct timex on any architecture
 
 # linux/netlink.h, linux/rtnetlink.h
 _NETLINK_ROUTE = 0
@@ -347,12 +351,12 @@ _NLM_F_REQUEST_DUMP = 0x0301
 
 
 def read_text(path):
-    """Return the text of a file, empty if there is none."""
+    """Read a text file. The result is empty if the file is missing or inaccessible."""
     return read_bytes(path).decode("utf-8", "replace")
 
 
 def read_bytes(path):
-    """Return the content of a file, empty if there is none or the kernel does not show it."""
+    """Read a binary file. The result is empty if the file is missing or inaccessible."""
     try:
         with open(path, "rb") as stream:
             return stream.read()
@@ -361,7 +365,7 @@ def read_bytes(path):
 
 
 def names(path):
-    """Return the names in a folder, sorted; none if there is no such folder."""
+    """Return the sorted entries of a directory, or an empty list if it does not exist."""
     try:
         return sorted(os.listdir(path))
     except (FileNotFoundError, NotADirectoryError, PermissionError, ProcessLookupError):
@@ -369,12 +373,12 @@ def names(path):
 
 
 def folders(path):
-    """Return the paths of the folders in a folder."""
+    """Return the paths of the immediate subdirectories."""
     return [full for full in (os.path.join(path, name) for name in names(path)) if os.path.isdir(full)]
 
 
 def link(path):
-    """Return where a symbolic link points, empty if it is gone or the kernel does not show it."""
+    """Return a symlink's target, or an empty string if the link is missing or inaccessible."""
     try:
         return os.readlink(path)
     except (FileNotFoundError, PermissionError, ProcessLookupError):
@@ -382,7 +386,7 @@ def link(path):
 
 
 def container():
-    """Return the kind of container this is, as systemd or the engine recorded it; empty on machines."""
+    """Return the container type recorded by systemd or the runtime, or an empty string outside a container."""
     kind = read_text("/run/systemd/container").strip()
     if kind:
         return kind
@@ -395,9 +399,9 @@ def container():
 
 
 def synchronized():
-    """Ask the kernel whether its clock is synchronised; None if it won't tell.
+    """Return whether the kernel clock is synchronized, or None if the status is unavailable.
 
-    adjtimex(2) only reads when the field `modes` is 0.
+    adjtimex(2) is read-only when the `modes` field is 0.
     """
     buffer = ctypes.create_string_buffer(_TIMEX_SIZE)
     libc = ctypes.CDLL(None, use_errno=True)
@@ -408,7 +412,7 @@ def synchronized():
 
 
 def interfaces():
-    """Return the host's addresses, except those of the loopback and the links' own."""
+    """Return the host's addresses, excluding loopback and link-local addresses."""
     found = []
     with socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, _NETLINK_ROUTE) as netlink:
         netlink.settimeout(5)
@@ -443,7 +447,7 @@ def listeners():
 
 
 def handshake(target):
-    """Return why a port can't be reached, empty if it can. Before an installation nobody listens there."""
+    """Return the connection error for a port, if any. A refused connection is expected before deployment and is ignored."""
     try:
         socket.create_connection((target["address"], target["port"]), HANDSHAKE_SECONDS).close()
     except ConnectionRefusedError:
@@ -454,7 +458,7 @@ def handshake(target):
 
 
 def unreached(targets):
-    """Return the targets that can't be reached, each with its reason."""
+    """Return the unreachable targets, each with a reason."""
     with ThreadPoolExecutor(PARALLEL_HANDSHAKES) as workers:
         reasons = workers.map(handshake, targets)
     return [{**target, "reason": reason} for target, reason in zip(targets, reasons, strict=True) if reason]
@@ -489,7 +493,7 @@ def filesystem(path):
 
 
 def postgresql_dirs(root, more):
-    """Return the folders two levels below root, and more of them that lie elsewhere."""
+    """Describe the directories two levels below `root` and the additional ones in `more`."""
     paths = [path for version in folders(root) for path in folders(version)]
     return [
         {
@@ -506,7 +510,7 @@ def postgresql_dirs(root, more):
 
 
 def missing_locales(wanted):
-    """Return the locales that the C library of this host does not have."""
+    """Return the requested locales that are not available in the host's C library."""
     before = locale.setlocale(locale.LC_ALL)
     missing = []
     for name in wanted:
@@ -519,10 +523,10 @@ def missing_locales(wanted):
 
 
 def etcd_dirs(root, more, etc):
-    """Return root's folders, more of them that lie elsewhere, and the one that etcd is configured for."""
+    """Describe the subdirectories of `root`, the directories in `more`, and etcd's configured data directory."""
     settings = host_facts.environment(read_text(os.path.join(etc, "default/etcd")))
     settings.update(host_facts.environment(read_text(os.path.join(etc, "default/etcd-bootstrap"))))
-    # What Debian's unit says where its environment file doesn't.
+    # Fall back to the default in Debian's unit file.
     configured = settings.get("ETCD_DATA_DIR") or os.path.join(root, "default")
     return [
         {
@@ -536,7 +540,7 @@ def etcd_dirs(root, more, etc):
 
 
 def valkey_dirs(root, etc):
-    """Return root's folders with what the instances' configurations say about them."""
+    """Describe the subdirectories of `root` and the instances configured to use them."""
     folder = os.path.join(etc, "valkey")
     owners = {}
     for name in names(folder):
@@ -557,13 +561,13 @@ def valkey_dirs(root, etc):
 
 
 def patroni(etc):
-    """Return what Patroni's configuration says, and where its data directory is behind symbolic links."""
+    """Return the Patroni settings and the resolved path of the data directory."""
     settings = host_facts.patroni(read_text(os.path.join(etc, "patroni/config.yml")))
     return {**settings, "real_dir": os.path.realpath(settings["data_dir"]) if settings["data_dir"] else ""}
 
 
 def cgroup_limit():
-    """Return the memory limit of the control group, empty if there is none."""
+    """Return the cgroup memory limit, or an empty string if there is none."""
     return read_text("/sys/fs/cgroup/memory.max") or read_text("/sys/fs/cgroup/memory/memory.limit_in_bytes")
 
 
@@ -576,7 +580,7 @@ def user_id(name):
 
 
 def managed(etc, tls_dir, watchdog_device):
-    """Return the state of what the roles manage."""
+    """Return the state of the resources managed by the roles."""
     key, policy = os.path.join(tls_dir, "pgbouncer.pem"), read_text("/usr/sbin/policy-rc.d")
     owner = os.stat(key).st_uid if os.path.exists(key) else -1
     status = read_text("/var/lib/dpkg/status")
@@ -602,11 +606,11 @@ def managed(etc, tls_dir, watchdog_device):
 
 
 def probe(parameters):
-    """Return everything but the clock's readings."""
+    """Gather all facts except the clock readings."""
     configured = patroni(parameters["etc"])
     data_dirs = [*parameters["postgresql_data_dirs"], *filter(None, [configured["data_dir"]])]
     measured = [*parameters["paths"], *data_dirs, *parameters["etcd_data_dirs"]]
-    # A major version or an instance can have a file system of its own.
+    # A major version or an instance may be on a separate file system.
     measured += [path for engine in ("postgresql", "etcd", "valkey") for path in folders(parameters[f"{engine}_root"])]
     return {
         "os": host_facts.os_release(read_text("/etc/os-release")),
@@ -643,11 +647,11 @@ def probe(parameters):
 
 
 def check_packages(module):
-    """End the module with the packages that apt cannot install."""
+    """Exit the module, reporting the packages that apt cannot install."""
     try:
         module.exit_json(changed=False, **apt.inspect(**module.params["wanted"]))
     except LookupError as error:
-        module.fail_json(msg=f"{error.args[0]}: add a source with the suite by hand and run again")
+        module.fail_json(msg=f"{error.args[0]}. Add a source for the suite manually and rerun the playbook.")
     except OSError as error:
         module.fail_json(msg=f"Cannot check that the required packages are available: {error}")
 
@@ -688,7 +692,7 @@ def main():
     try:
         result = probe(module.params)
     except OSError as error:
-        module.fail_json(msg=f"host_probe: the host could not be looked at: {error}")
+        module.fail_json(msg=f"Cannot inspect the host: {error}.")
     readings = {"wall": wall, "synchronized": synchronized(), "elapsed": time.monotonic() - started}
     module.exit_json(changed=False, time=readings, **result)
 

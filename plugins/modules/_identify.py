@@ -14,20 +14,20 @@ version_added: 0.3.0
 author: The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
-  - A host that has never been configured belongs to no cluster, and passes.
-  - It is an action plugin that needs only a shell, because an interrupted release upgrade can leave a host without a working Python.
+  - A host that has never been configured passes the check.
+  - This action plugin requires only a shell, because an interrupted release upgrade can leave a host without a working Python.
 options:
   peers:
-    description: Other hosts of the cluster that must respond to a TCP connection attempt from this one.
+    description: Other cluster hosts that must be reachable from this host over TCP.
     type: list
     elements: str
     default: []
 attributes:
   check_mode:
-    description: The action only reads.
+    description: Makes no changes, so it runs normally in check mode.
     support: full
   diff_mode:
-    description: There is nothing to compare.
+    description: Does not produce a diff.
     support: none
 """
 

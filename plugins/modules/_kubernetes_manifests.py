@@ -3,46 +3,52 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Documentation of the action plugin kubernetes_manifests, which runs on the controller."""
+"""Documentation for the `_kubernetes_manifests` action plugin."""
 
 from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: _kubernetes_manifests
-short_description: Write the tier of an inventory as manifests for Kubernetes
+short_description: Generate Kubernetes manifests from an inventory
 version_added: 0.3.0
 author: The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
-  - Writes a cluster of CloudNativePG and a StatefulSet of Valkey that have what the inventory declares, and the Secrets for them.
-  - It is an action plugin that runs on the controller. It reads the inventory and contacts neither its hosts nor Kubernetes.
-  - What CloudNativePG would refuse, or Kubernetes could not run, is refused before anything is written.
+  - Generates a CloudNativePG Cluster, a Valkey StatefulSet and their Secrets from the inventory.
+  - This action plugin runs on the controller and does not connect to the hosts or to Kubernetes.
+  - Fails before writing any files if CloudNativePG would reject the configuration or Kubernetes could not run it.
 options:
   options:
-    description: The options of the playbook C(kubernetes.yml), by name, each with its value.
+    description: Dictionary of C(kubernetes.yml) playbook options.
     type: dict
     required: true
 attributes:
   check_mode:
-    description: Says what would be written. Missing secrets are made anyway, as everywhere; certificates are not.
+    description: Reports which files would be written. Missing secrets are still generated, but certificates are not.
     support: full
   diff_mode:
-    description: Shows the lines that change, except of Secrets.
+    description: Shows changed lines, except in Secrets.
     support: full
 seealso:
   - module: holdfast.persistence.valkey_meet
 """
 
 EXAMPLES = r"""
+- name: Validate playbook variables
+  holdfast.persistence._contract:
+    playbook: kubernetes
+  run_once: true
+  register: contract
+
 - name: Write the manifests
   holdfast.persistence._kubernetes_manifests:
-    options: "{{ __options }}"
+    options: "{{ contract.options }}"
   delegate_to: localhost
   run_once: true
 
 - name: Show what would change in the manifests
   holdfast.persistence._kubernetes_manifests:
-    options: "{{ __options }}"
+    options: "{{ contract.options }}"
   delegate_to: localhost
   run_once: true
   check_mode: true
@@ -51,24 +57,24 @@ EXAMPLES = r"""
 
 RETURN = r"""
 folder:
-  description: Where the manifests are.
+  description: Directory containing the manifests.
   type: str
   returned: success
   sample: /srv/inventories/orders/.secrets/kubernetes
 changed_paths:
-  description: What was written; in check mode what would be.
+  description: Files that were written, or would be in check mode.
   type: list
   elements: str
   returned: success
   sample: [/srv/inventories/orders/.secrets/kubernetes/secrets.yml]
 stale:
-  description: Files of an earlier run that are no longer part of the tier. They are left for somebody to delete.
+  description: Obsolete files from a previous run. They must be deleted manually.
   type: list
   elements: str
   returned: success
   sample: []
 issued:
-  description: Why certificates were issued, by what they are for; in check mode would be.
+  description: The reason each certificate was issued, or would be in check mode, keyed by purpose.
   type: dict
   returned: success
   sample: {valkey: is missing}

@@ -3,7 +3,7 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Documentation of the action plugin `_module`."""
+"""Documentation for the `_module` action plugin."""
 
 from __future__ import annotations
 
@@ -16,14 +16,14 @@ author:
 description:
   - This module is private to the collection. It can change or be removed in any release.
   - C(meta/runtime.yml) routes modules to the action plugin of this name. No task calls it directly.
-  - With pipelining, a module that runs as root keeps its compiled code in C(/run/holdfast-bytecode), also in check mode.
+  - With pipelining, modules that run as root cache their bytecode in C(/run/holdfast-bytecode), even in check mode.
 options: {}
 attributes:
   check_mode:
-    description: As the routed module does.
+    description: Depends on the routed module.
     support: partial
   diff_mode:
-    description: As the routed module does.
+    description: Depends on the routed module.
     support: partial
 """
 
@@ -31,14 +31,14 @@ EXAMPLES = r"""
 - name: Read the backup catalog
   holdfast.persistence.backup_info:
 
-- name: Read it again, without compiling the module
+- name: Read the backup catalog again using cached bytecode
   holdfast.persistence.backup_info:
 """
 
 RETURN = r"""
 msg:
-  description: The result is that of the routed module.
+  description: The message returned by the routed module.
   type: str
   returned: failure
-  sample: The cluster is not as expected
+  sample: The cluster is not in the expected state.
 """

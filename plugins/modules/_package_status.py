@@ -3,62 +3,62 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Module that reads which packages of some services would be upgraded, and which services run an old program."""
+"""Report available package upgrades and services that are running outdated code."""
 
 from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: _package_status
-short_description: Read which packages would be upgraded and which services still run an old program
+short_description: Report available package upgrades and services that need a restart
 version_added: 0.3.0
 author:
   - The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
-  - Compares the installed versions with what apt would install, as the package lists on the host tell.
-  - A service whose program was replaced on disk since it started has to restart, whoever upgraded it, and whenever.
-    Of services that an interpreter runs, the time at which their packages were unpacked tells.
+  - Compares the installed versions with the candidates in the host's apt package lists.
+  - A service needs a restart if its executable was replaced after it started, regardless of how it was upgraded.
+    For interpreted services, the start time is compared with the time their packages were unpacked.
 options:
   programs:
-    description: The services.
+    description: Services to inspect.
     type: list
     elements: dict
     required: true
     suboptions:
       name:
-        description: Name of the systemd unit, whose main process is looked at; with O(programs[].pid_file) any name.
+        description: Name of the systemd unit whose main process is inspected. Can be any label if O(programs[].pid_file) is set.
         type: str
         required: true
       packages:
-        description: Packages that the service consists of. Those that are not installed are left out.
+        description: Packages that provide the service. Packages that are not installed are ignored.
         type: list
         elements: str
         required: true
       pid_file:
-        description: File whose first line is the number of the process to look at in place of the unit's main process.
+        description: PID file of a process to inspect instead of the unit's main process. The PID must be on the first line.
         type: path
   upgrades:
-    description: Whether to look for newer packages. With V(false) only what runs an old program is told.
+    description: Whether to check for newer packages. If V(false), only services running outdated code are reported.
     type: bool
     default: true
 attributes:
   check_mode:
-    description: It only reads.
+    description: Makes no changes, so it runs normally in check mode.
     support: full
   diff_mode:
-    description: There is nothing to show.
+    description: Does not produce a diff.
     support: none
 """
 
 EXAMPLES = r"""
-- name: See whether etcd is to be upgraded or restarted
+- name: Check whether etcd needs an upgrade or restart
   holdfast.persistence._package_status:
     programs:
       - name: etcd.service
         packages: [etcd-server]
   become: true
 
-- name: See which programs run an older version than the disk has
+- name: Find services running outdated code
   holdfast.persistence._package_status:
     programs:
       - name: haproxy.service
@@ -77,17 +77,17 @@ newer:
   returned: success
   sample: [etcd-server]
 outdated:
-  description: Names of the programs that run an old program.
+  description: Names of the services running outdated code.
   type: list
   elements: str
   returned: success
   sample: [etcd.service]
 reasons:
-  description: Both, one line each.
+  description: One line for each available upgrade or reason to restart.
   type: list
   elements: str
   returned: success
-  sample: [etcd-server 3.5.16-4 -> 3.5.16-5, etcd.service runs a program that was replaced on disk]
+  sample: [etcd-server 3.5.16-4 -> 3.5.16-5, etcd.service is running an executable that was replaced on disk]
 """
 
 import os
@@ -101,14 +101,14 @@ DELETED = " (deleted)"
 
 
 def run_command(module: AnsibleModule, *command: str) -> str:
-    """Return the output of a program; its failure ends the module."""
+    """Run a command and return its output. Fail the module on error."""
     path = module.get_bin_path(command[0], required=True)
     _code, out, _err = module.run_command([path, *command[1:]], environ_update={"LC_ALL": "C"}, check_rc=True)
     return out
 
 
 def read(path: str) -> str:
-    """Return the content of a file, nothing where it does not exist."""
+    """Return the contents of a file, or an empty string if it does not exist."""
     try:
         with open(path, encoding="utf-8", errors="replace") as stream:
             return stream.read()
@@ -117,7 +117,7 @@ def read(path: str) -> str:
 
 
 def main_process(module: AnsibleModule, unit: str, pid_file: str | None) -> int:
-    """Return the number of the process to look at, 0 where none runs."""
+    """Return the service's PID, or 0 if it is not running."""
     if pid_file:
         lines = read(pid_file).split()
         return int(lines[0]) if lines and lines[0].isdigit() else 0
@@ -125,7 +125,7 @@ def main_process(module: AnsibleModule, unit: str, pid_file: str | None) -> int:
 
 
 def read_process(pid: int) -> Process | None:
-    """Return what /proc tells of a process, None where it does not run."""
+    """Read process details from /proc. Return None if the process is not running."""
     try:
         path = os.readlink(f"/proc/{pid}/exe")
         stat = read(f"/proc/{pid}/stat")
@@ -143,7 +143,7 @@ def read_process(pid: int) -> Process | None:
 
 
 def unpacked_at(package: str) -> float:
-    """Return when a package was unpacked: dpkg writes the list of its files then. 0 where it is not installed."""
+    """Return a package's unpack time, based on the mtime of its dpkg file list, or 0 if it is not installed."""
     try:
         return os.stat(f"/var/lib/dpkg/info/{package}.list").st_mtime
     except FileNotFoundError:
@@ -151,7 +151,7 @@ def unpacked_at(package: str) -> float:
 
 
 def run(module: AnsibleModule) -> dict[str, Any]:
-    """Read and compare; return the result of the module."""
+    """Inspect the packages and processes, and return the module result."""
     found = module.params["programs"]
     names = sorted({name for item in found for name in item["packages"]})
     packages = []

@@ -3,19 +3,19 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Documentation of the action plugin `_password_rotation`."""
+"""Documentation for the `_password_rotation` action plugin."""
 
 from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: _password_rotation
-short_description: Take a step of a password rotation in the secrets directory
+short_description: Perform one password rotation step in the secrets directory
 version_added: 0.3.0
 author:
   - The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
-  - Runs on the controller, and takes the names of the secrets from C(cluster_plan). Each step can be repeated.
+  - Runs on the controller and reads the secret names from C(cluster_plan). Each step is safe to repeat.
 options:
   engine:
     description: The role whose secrets are rotated.
@@ -29,7 +29,7 @@ options:
     required: true
 attributes:
   check_mode:
-    description: Changes no file.
+    description: Does not modify any files.
     support: full
   diff_mode:
     description: Never shows passwords.
@@ -48,7 +48,7 @@ EXAMPLES = r"""
 
 RETURN = r"""
 changes:
-  description: What was done in the directory.
+  description: Changes made in the secrets directory.
   type: list
   elements: str
   returned: success

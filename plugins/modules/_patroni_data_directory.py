@@ -3,23 +3,23 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Module that refuses a data directory that belongs to something else, before Patroni starts on it."""
+"""Verify that a data directory belongs to this cluster before Patroni starts."""
 
 from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: _patroni_data_directory
-short_description: Refuse a PostgreSQL data directory that belongs to another cluster
+short_description: Verify that a PostgreSQL data directory belongs to the cluster
 version_added: 0.3.0
 author:
   - The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
-  - Says whether O(path) is missing, empty, or holds data of the Patroni cluster O(cluster_name), and fails for anything else.
-    It changes nothing without O(undo_bootstrap).
-  - Where Patroni already runs on this host (it answers at O(url)) the directory is its own business.
-  - Else the system identifier is compared with that of the members at O(peers); where no member answers, the directory must have
-    run under Patroni as O(cluster_name) before.
+  - Fails unless O(path) is missing, is empty, or belongs to the Patroni cluster O(cluster_name). Makes no changes unless
+    O(undo_bootstrap) is set.
+  - The check is skipped if Patroni is already running on this host and responds at O(url).
+  - Otherwise, the system identifier must match the one reported by O(peers). If no peer responds, the directory must previously have been
+    managed by Patroni as O(cluster_name).
 options:
   path:
     description: The data directory.
@@ -30,18 +30,18 @@ options:
     type: str
     required: true
   version:
-    description: Major version of PostgreSQL on this host.
+    description: PostgreSQL major version on this host.
     type: int
     required: true
   peers:
-    description: Addresses of the other members' REST APIs.
+    description: REST API URLs of the other members.
     type: list
     elements: str
     default: []
   undo_bootstrap:
     description:
-      - Rename O(path) and O(wal_path) unless they are empty, and release Patroni's bootstrap lock.
-      - Use this only after RV(bootstrap_interrupted) was true.
+      - Whether to rename O(path) and O(wal_path) unless they are empty, and release Patroni's bootstrap lock.
+      - Use this only if a previous call returned RV(bootstrap_interrupted=true).
     type: bool
     default: false
   wal_path:
@@ -52,15 +52,15 @@ extends_documentation_fragment:
   - holdfast.persistence.patroni
 attributes:
   check_mode:
-    description: It reports whether it would change something.
+    description: Reports whether a change would be made.
     support: full
   diff_mode:
-    description: There is nothing to show.
+    description: Does not return a diff.
     support: none
 """
 
 EXAMPLES = r"""
-- name: Refuse data of another cluster
+- name: Verify that the data directory belongs to the cluster
   holdfast.persistence._patroni_data_directory:
     path: /var/lib/postgresql/17/orders
     cluster_name: orders
@@ -70,7 +70,7 @@ EXAMPLES = r"""
     ca_cert: /etc/ssl/holdfast/ca.crt
     client_cert: /etc/ssl/holdfast/postgresql.pem
 
-- name: Look at data of a cluster that has one member
+- name: Check the data directory of a single-member cluster
   holdfast.persistence._patroni_data_directory:
     path: /var/lib/postgresql/17/orders
     cluster_name: orders
@@ -84,12 +84,12 @@ EXAMPLES = r"""
 
 RETURN = r"""
 state:
-  description: V(running) where Patroni is at work on this host, V(empty) also for a missing directory, V(ours) for data of the cluster.
+  description: V(running) if Patroni is running, V(empty) if the directory is empty or missing, or V(ours) if it has this cluster's data.
   type: str
   returned: success
   sample: ours
 bootstrap_interrupted:
-  description: Whether Patroni began to create the cluster and cannot finish. RV(state) is then V(empty).
+  description: Whether Patroni started a bootstrap that it cannot finish. RV(state) is then V(empty).
   type: bool
   returned: success
   sample: false
@@ -99,22 +99,22 @@ new_cluster:
   returned: success
   sample: false
 parent:
-  description: Folder in which the directory lies, empty where that does not exist.
+  description: Parent directory of O(path), or an empty string if it does not exist.
   type: str
   returned: success
   sample: /var/lib/postgresql/17
 system_identifier:
-  description: Number of the database system in the directory, empty where there is none.
+  description: System identifier of the data directory, or an empty string if there is none.
   type: str
   returned: success
   sample: "7574950921763389847"
 stale_certificate:
-  description: Whether Patroni did not present the certificate in O(client_cert).
+  description: Whether Patroni is not yet serving the certificate in O(client_cert).
   type: bool
   returned: if Patroni is running
   sample: false
 certificates:
-  description: A digest that changes with the content of O(ca_cert) and O(client_cert).
+  description: Digest of the contents of O(ca_cert) and O(client_cert), used to detect changes.
   type: str
   returned: success
   sample: 9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08
@@ -145,7 +145,7 @@ ENABLED = "/etc/systemd/system/multi-user.target.wants/patroni.service"
 
 
 def read_directory(path: str) -> DataDirectory:
-    """Return what is in the directory; a missing one is empty. Raises OSError where it cannot be read."""
+    """Inspect a data directory, treating a missing one as empty. Raises OSError if it is unreadable."""
     try:
         entries = frozenset(os.listdir(path))
     except FileNotFoundError:
@@ -168,9 +168,9 @@ def _read(path: str, name: str) -> bytes:
 
 
 def running_system(params: dict, urls: list[str]) -> str | None:
-    """Return the system identifier that the first answering member of the cluster reports, None where none does.
+    """Return the first system identifier reported by a member, or None.
 
-    Raises PatroniError where a member belongs to a cluster of another name.
+    Raises PatroniError if a member belongs to a different cluster.
     """
     for url in urls:
         try:
@@ -178,12 +178,14 @@ def running_system(params: dict, urls: list[str]) -> str | None:
         except UntrustedError:
             raise
         except PatroniError:
-            # A member that is down has no say; the directory is then judged by its own files.
+            # Skip members that are down. If all are, the directory is validated from its own files.
             continue
         scope = state.get("patroni", {}).get("scope")
         if scope != params["cluster_name"]:
             raise PatroniError(
-                url, f"is a member of the cluster {scope}", f"Allowed is {params['cluster_name']}: correct cluster_name"
+                url,
+                f"this member belongs to cluster {scope}",
+                f"Expected {params['cluster_name']}. Correct cluster_name",
             )
         if state.get("database_system_identifier"):
             return state["database_system_identifier"]
@@ -191,7 +193,7 @@ def running_system(params: dict, urls: list[str]) -> str | None:
 
 
 def is_running(params: dict) -> bool:
-    """Return whether Patroni of this cluster answers on this host. Raises PatroniError where it is another cluster's."""
+    """Return whether Patroni responds on this host. Raises PatroniError if it belongs to a different cluster."""
     client = client_of(params)
     try:
         scope = client.get_state().get("patroni", {}).get("scope")
@@ -202,8 +204,8 @@ def is_running(params: dict) -> bool:
     if scope != params["cluster_name"]:
         raise PatroniError(
             client.url,
-            f"this host runs the cluster {scope}",
-            f"Allowed is {params['cluster_name']}: correct cluster_name or the host",
+            f"this host belongs to cluster {scope}",
+            f"Expected {params['cluster_name']}. Correct cluster_name or the host",
         )
     return True
 
@@ -241,22 +243,22 @@ def undo_bootstrap(module: AnsibleModule) -> None:
                 os.rename(path, path + suffix)
                 sync(os.path.dirname(path))
             module.warn(
-                f"The bootstrap of PostgreSQL was interrupted. Its files are now in {path}{suffix}, which you can delete."
+                f"The PostgreSQL bootstrap was interrupted. Its files were moved to {path}{suffix}, which you can delete."
             )
     if keys := abandoned_bootstrap(module.params):
         keys.delete("initialize")
 
 
 def digest(paths: list[str]) -> str:
-    """Return one digest of those files that exist."""
-    # Release 0.2 wrote this value into config.yml. Another formula would reload every Patroni in an upgrade.
+    """Return a combined digest of the files, skipping missing ones."""
+    # Release 0.2 wrote this value to config.yml. Changing the algorithm would reload Patroni on every host during an upgrade.
     contents = [_read(*os.path.split(path)) for path in paths if path and os.path.exists(path)]
     checksums = sorted(hashlib.sha1(content, usedforsecurity=False).hexdigest() for content in contents)
     return hashlib.sha256("".join(checksums).encode()).hexdigest()
 
 
 def run(params: dict) -> dict[str, object]:
-    """Read and judge; return the result of the module."""
+    """Validate the data directory and return the module result."""
     directory = read_directory(params["path"])
     parent = os.path.dirname(params["path"])
     result = {

@@ -3,7 +3,7 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Module that adds and removes Patroni's permanent logical slots."""
+"""Add and remove Patroni's permanent logical slots."""
 
 from __future__ import annotations
 
@@ -15,16 +15,16 @@ author:
   - The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
-  - Patroni restarts all replicas at once to copy a new slot. So the slot is copied to one replica at a time before Patroni learns of it.
+  - Patroni would restart all replicas simultaneously to copy a new slot, so this module first copies it to one replica at a time.
   - The slots must be in Patroni's C(ignore_slots).
 extends_documentation_fragment:
   - holdfast.persistence.patroni
 options:
   step:
     description:
-      - V(create) creates the new slots on the primary, and removes the absent ones.
+      - V(create) creates new slots on the primary and drops the slots marked as absent.
       - V(copy) copies the new slots to a replica and restarts it. A member that cannot be promoted drops its copies instead.
-      - V(publish) adds the slots that the primary has to Patroni's configuration.
+      - V(publish) adds the primary's slots to Patroni's configuration.
     type: str
     choices: [create, copy, publish]
     required: true
@@ -38,7 +38,7 @@ options:
     type: str
     required: true
   excluded:
-    description: The members that do not take part in this run, which prevents changes.
+    description: Members excluded from this run. Slots cannot be added or removed unless the list is empty.
     type: list
     elements: str
     default: []
@@ -47,11 +47,11 @@ options:
     type: bool
     default: false
   port:
-    description: The port of PostgreSQL.
+    description: PostgreSQL port.
     type: int
     default: 5432
   wait:
-    description: Seconds to wait for the creation of a slot, and for a restarted replica.
+    description: Maximum number of seconds to wait for a slot to be created or a replica to restart.
     type: int
     default: 120
 attributes:
@@ -75,7 +75,7 @@ EXAMPLES = r"""
       slots:
         - {name: orders, database: orderdb, plugin: pgoutput, state: present}
 
-- name: Let Patroni manage it
+- name: Add the slot to Patroni's configuration
   holdfast.persistence._patroni_slots:
     step: publish
     <<: *options
@@ -83,7 +83,7 @@ EXAMPLES = r"""
 
 RETURN = r"""
 new:
-  description: The slots that Patroni did not manage yet.
+  description: Slots that were not yet managed by Patroni.
   type: list
   elements: str
   returned: success
@@ -119,7 +119,7 @@ def as_postgres(script, path, data=None):
 
 
 class Member:
-    """The steps on one member. They raise Refusal, PatroniError, OSError and the driver's errors."""
+    """Slot operations on one member. Methods raise Refusal, PatroniError, OSError and driver errors."""
 
     def __init__(self, module):
         self._module, self._params, self.changes = module, module.params, []
@@ -127,7 +127,7 @@ class Member:
         self._cluster = parse_cluster(self._client.get("/cluster"))
         self._own = self._cluster.member(self._params["member"])
         if not (self._own and self._cluster.leader):
-            raise Refusal("Patroni does not list this member and a leader", "Run status.yml")
+            raise Refusal("The Patroni cluster has no leader or does not include this member", "Run status.yml.")
         self._managed = logical_slots(self._client.get("/config"))
         self._desired = {
             one["name"]: {"database": one["database"], "plugin": one["plugin"]}
@@ -153,25 +153,25 @@ class Member:
         """Create the new slots on the primary, and remove the absent ones from Patroni's configuration."""
         if self._params["excluded"] and (self.new or self._managed.keys() & self._absent):
             excluded = ", ".join(self._params["excluded"])
-            raise Refusal(f"Adding or removing a slot also needs {excluded}", "Run site.yml without --limit")
+            raise Refusal(f"Cannot add or remove a slot without {excluded}", "Run site.yml without --limit.")
         if self._own.role != "leader":
             return
         for name, desired in self._desired.items():
             if (found := self._found.get(name, desired)) != desired:
                 raise Refusal(
-                    f"The slot {name} has the database {found['database']} and the plugin {found['plugin']}, which cannot change",
-                    "Declare these values, or use another name",
+                    f"Slot {name} uses database {found['database']} and plugin {found['plugin']}, which cannot be changed",
+                    "Specify these values, or choose another slot name.",
                 )
         if self.new and not self._logical:
             self._module.warn(
                 f"PostgreSQL must restart with wal_level logical to create the slots {', '.join(self.new)}."
-                " Run update.yml, and then site.yml again."
+                " Run update.yml, then rerun site.yml."
             )
             return
         for name in self.new:
             if name not in self._found and self._change(f"create the slot {name}"):
                 with self._connect(self._desired[name]["database"]) as local:
-                    # The creation waits for all transactions that have written.
+                    # Creating a slot waits for all open write transactions.
                     local.query(f"SET statement_timeout = '{self._params['wait']}s'")
                     local.inspect(
                         "SELECT pg_create_logical_replication_slot(%s, %s)", name, self._desired[name]["plugin"]
@@ -183,7 +183,7 @@ class Member:
                 self._client.patch("/config", {"slots": {name: None}})
 
     def copy(self):
-        """Drop the slots that the member must not have, and give a replica the new ones."""
+        """Drop unwanted slots from this member, and copy new slots to it if it is a replica."""
         promotable = self._own.is_promotable and not self._cluster.is_standby
         # Patroni would not advance them here, so they would retain WAL.
         for name in [*self._absent, *([] if promotable or self._own.role == "leader" else self._desired)]:
@@ -209,7 +209,7 @@ class Member:
             return
         if not self._logical:
             raise Refusal(
-                "PostgreSQL must first restart with wal_level logical", "Run update.yml, and then site.yml again"
+                "PostgreSQL must first restart with wal_level logical", "Run update.yml, then rerun site.yml."
             )
         # A failure on one host does not keep Ansible from running the task on the next.
         for replica in self._cluster.replicas:
@@ -221,15 +221,15 @@ class Member:
         self._wait_until_streaming(primary, self._own)
 
     def _wait_until_streaming(self, primary, replica):
-        """Wait until the primary can count on a replica again, so that the next restart does not block commits."""
+        """Wait until a replica is streaming again, so that the next restart does not block commits."""
         deadline = time.monotonic() + self._params["wait"]
         quorum = replica.role == "quorum_standby"
         sql = STREAMING + (" AND sync_state = 'quorum'" if quorum else "")
         while not replica.tags.get("replicatefrom") and not primary.inspect(sql, replica.name):
             if time.monotonic() > deadline:
                 raise Refusal(
-                    f"{replica.name} is not streaming, so no other replica is restarted",
-                    "Repair it, and run site.yml again",
+                    f"{replica.name} is not streaming, so no other replica will be restarted",
+                    "Repair it, then rerun site.yml.",
                 )
             # PostgreSQL has no function that waits for a replica.
             time.sleep(0.5)
@@ -262,7 +262,8 @@ def main():
         module.fail_json(msg=f"patroni_logical_slots: {error}")
     except reader.find_driver().Error as error:
         module.fail_json(
-            msg=f"patroni_logical_slots: {reader.one_line(error)}. A new slot needs its plugin, and waits for open transactions."
+            msg=f"patroni_logical_slots: {reader.one_line(error)}. "
+            "Check that the output plugin is installed and that no open transaction is blocking slot creation."
         )
     module.exit_json(changed=bool(member.changes), new=member.new, diff={"prepared": "\n".join(member.changes)})
 

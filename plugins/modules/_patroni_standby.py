@@ -3,7 +3,7 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Module that promotes a standby cluster, or demotes a cluster to a standby."""
+"""Promote a standby cluster, or demote a cluster to a standby."""
 
 from __future__ import annotations
 
@@ -16,10 +16,10 @@ author:
 description:
   - This module is private to the collection. It can change or be removed in any release.
   - Runs on the leader. It checks the other site, waits for replication, and changes C(standby_cluster) in Patroni's configuration.
-  - A failure reports a change if the configuration may have been sent.
+  - If the module fails after it may have updated the configuration, it still reports a change.
 options:
   state:
-    description: The role of the cluster.
+    description: Desired role of the cluster.
     type: str
     choices: [primary, standby]
     required: true
@@ -27,17 +27,17 @@ options:
     description: For V(standby), the value of C(standby_cluster), with at least C(host) and C(port).
     type: dict
   rewind_password:
-    description: Password of the user C(rewinder) at the other site.
+    description: Password of the C(rewinder) user at the other site.
     type: str
   beside_primary:
-    description: Promote although the other site is a primary.
+    description: Whether to promote even if the other site is still a primary.
     type: bool
     default: false
   checkpoint:
     description: For V(primary), the LSN of the shutdown checkpoint of a stopped upstream server. That server is then not contacted.
     type: str
   wait:
-    description: Seconds to wait for replication.
+    description: Maximum number of seconds to wait for replication to catch up.
     type: float
     default: 60
   port:
@@ -76,7 +76,7 @@ EXAMPLES = r"""
 
 RETURN = r"""
 msg:
-  description: What was done, and what to do next.
+  description: Summary of the result and the next steps.
   type: str
   returned: always
   sample: node1 is already a primary.
@@ -123,7 +123,7 @@ def wait_until(condition: Callable[[], object], seconds: float, problem: str) ->
             reason = f" ({error})"
         if time.monotonic() >= deadline:
             raise Refusal(
-                f"{problem} after {seconds:g} s{reason}", "See journalctl -u patroni, then run the playbook again"
+                f"{problem} after {seconds:g} s{reason}", "Check journalctl -u patroni, then rerun the playbook."
             )
         time.sleep(0.2)
 
@@ -140,7 +140,7 @@ class RoleChange:
         """Change the role if necessary, and return a message."""
         cluster, state = parse_cluster(self._client.get("/cluster")), self._params["state"]
         if cluster.leader is None:
-            raise Refusal("Nothing was changed. The cluster has no leader", "See status.yml")
+            raise Refusal("Nothing was changed. The cluster has no leader", "Run status.yml for details.")
         if cluster.is_standby != (state == "standby"):
             return self._demote(cluster.leader.name) if state == "standby" else self._promote(cluster.leader.name)
         return f"{cluster.leader.name} is already the leader of a {state} cluster: nothing to do."
@@ -177,7 +177,7 @@ class RoleChange:
             self._await_replay(remote, ">=", own.position)
         self._apply(upstream, lambda: parse_cluster(self._client.get("/cluster")).is_standby)
         verb = "Would demote" if self._module.check_mode else "Demoted"
-        hint = " No site takes writes until promote_cluster.yml runs there." if other.replica else ""
+        hint = " Neither site accepts writes until you run promote_cluster.yml there." if other.replica else ""
         return f"{verb} {leader} to replicate from {upstream['host']}.{hint}"
 
     def _await_replay(self, server: Mapping[str, Any], operator: str, position: str) -> None:

@@ -9,29 +9,29 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: _pgbackrest_restore
-short_description: Run one step of the restore of a Patroni cluster
+short_description: Run one step of a Patroni cluster restore
 version_added: 0.3.0
 author:
   - The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
   - Implements the steps of C(restore_postgresql.yml). Use that playbook instead of this module.
-  - Every step can be interrupted and repeated. A step waits for one that an interrupted run left behind on the same host.
+  - Every step can be interrupted and repeated. If a step from an interrupted run is still active on the host, the module waits for it.
 options:
   step:
     description:
       - The steps to run, in order.
       - V(inspect) reports the host's data directory and the progress of a restore.
       - V(plan) returns this host's remaining steps. On the restore host, it also chooses the backup and the timeline.
-      - V(preview) chooses the backup from O(sources), and needs nothing to be deployed on the host.
+      - V(preview) chooses the backup from O(sources). It also works on hosts that have not been deployed yet.
       - V(guard) fails if starting Patroni would endanger a restore, the archive or existing backups.
       - V(validate) checks directories and disk space. V(begin) records the plan.
       - V(stop_replica) and V(stop_primary) stop and disable Patroni.
       - V(restore) sets the current data aside and copies the backup. V(set_aside) prepares a replica to be cloned.
       - V(verify) recovers to the target in isolation, runs O(probes) and sets the passwords of O(users).
       - V(reset_dcs) removes the cluster from etcd. V(roll_back) puts the original data back.
-      - V(serve) records that all members run. V(finish) ends the restore.
-      - V(cleanup) deletes the data that restores have kept.
+      - V(serve) records that all members are running. V(finish) completes the restore.
+      - V(cleanup) deletes the data preserved by earlier restores.
     type: list
     elements: str
     choices: [inspect, preview, plan, guard, validate, begin, stop_replica, stop_primary,
@@ -54,7 +54,7 @@ options:
     type: path
     default: ""
   bin_dir:
-    description: Directory of PostgreSQL's programs.
+    description: Directory containing the PostgreSQL executables.
     type: path
     required: true
   version:
@@ -62,15 +62,15 @@ options:
     type: str
     required: true
   socket_dir:
-    description: Directory of PostgreSQL's socket.
+    description: PostgreSQL socket directory.
     type: path
     default: /var/run/postgresql
   port:
-    description: Port of PostgreSQL.
+    description: PostgreSQL port.
     type: int
     default: 5432
   state_dir:
-    description: Directory of the progress record and of the recovery log.
+    description: Directory for the state file and the recovery log.
     type: path
     default: /var/lib/holdfast/restore
   repositories:
@@ -78,10 +78,12 @@ options:
     type: int
     default: 1
   sources:
-    description: Repositories to read instead of the configured ones, as a JSON list. For V(preview), and with O(clone).
+    description: Repositories to read instead of the configured ones, as a JSON list. Used by V(preview) and with O(clone).
     type: str
   clone:
-    description: Makes the restore a clone. JSON with the C(source) stanza, the C(sql) to run, and pgBackRest's C(spool_dir).
+    description: >-
+      Settings for restoring a clone, as a JSON object with the keys C(source) (source stanza), C(sql) (SQL to run) and C(spool_dir)
+      (pgBackRest spool directory).
     type: str
   process_max:
     description: Number of processes that read O(sources).
@@ -96,7 +98,7 @@ options:
     type: bool
     default: true
   hosts:
-    description: RV(host) of every reachable PostgreSQL host, for V(plan) and V(guard).
+    description: The RV(host) value returned by each reachable PostgreSQL host. Used by the V(plan) and V(guard) steps.
     type: list
     elements: dict
     default: []
@@ -106,21 +108,21 @@ options:
     elements: str
     default: []
   action:
-    description: What V(plan) plans.
+    description: Operation to plan in the V(plan) step.
     type: str
     choices: [restore, back, cleanup]
     default: restore
   request:
-    description: The recovery target, for V(plan).
+    description: The recovery target. Used by the V(plan) step.
     type: dict
     suboptions:
       type:
-        description: Type of the target.
+        description: Recovery target type.
         type: str
         choices: [latest, time, lsn, xid, name, backup]
         default: latest
       target:
-        description: The target. A time needs its UTC offset.
+        description: Recovery target value. A timestamp must include a UTC offset.
         type: str
         default: ""
       exclusive:
@@ -128,15 +130,15 @@ options:
         type: bool
         default: false
       label:
-        description: Backup to start from. By default, the newest one before the target.
+        description: Label of the backup to restore. Defaults to the latest backup before the recovery target.
         type: str
         default: ""
       timeline:
-        description: Timeline to follow. With V(0), the planner chooses.
+        description: Recovery target timeline. V(0) selects the timeline automatically.
         type: int
         default: 0
       system_identifier:
-        description: System identifier of the cluster to restore. With V(0), the planner chooses.
+        description: System identifier of the cluster to restore. V(0) selects the cluster automatically.
         type: int
         default: 0
   delta:
@@ -144,11 +146,11 @@ options:
     type: bool
     default: false
   new_cluster:
-    description: Whether V(guard) allows a new cluster although backups exist.
+    description: Whether V(guard) allows a new cluster even if backups exist.
     type: bool
     default: false
   restore:
-    description: RV(restore) of the restore host, for the steps after V(plan).
+    description: The RV(restore) value returned by the restore host. Used by the steps that follow V(plan).
     type: dict
     default: {}
   probes:
@@ -166,7 +168,7 @@ options:
         type: str
         required: true
   users:
-    description: Current passwords of roles. Roles that the restored data lacks are ignored.
+    description: Current role passwords. Roles that do not exist in the restored data are ignored.
     type: list
     elements: dict
     default: []
@@ -180,15 +182,16 @@ options:
         type: str
         required: true
   timeout:
-    description: Seconds that recovery may take, and that a step waits for another one.
+    description: Maximum number of seconds to wait for recovery, or for another step to finish.
     type: int
     default: 3600
 attributes:
   check_mode:
-    description: V(inspect), V(preview), V(plan), V(guard) and V(validate) run. The other steps report a change without making it.
+    description: >-
+      Runs the V(inspect), V(preview), V(plan), V(guard) and V(validate) steps normally. The other steps report a change without making it.
     support: full
   diff_mode:
-    description: There is no diff.
+    description: Does not return a diff.
     support: none
 """
 
@@ -220,7 +223,7 @@ EXAMPLES = r"""
 
 RETURN = r"""
 recovery_point:
-  description: Where recovery ended.
+  description: Position at which recovery ended.
   type: str
   returned: for V(serve), on the restore host
   sample: LSN 0/9000000, last commit at 2026-01-31 12:00:00+00
@@ -230,30 +233,30 @@ host:
   returned: O(step=inspect)
   sample: {name: node1, timeline: 2, primary: true, running: true}
 steps:
-  description: The remaining steps of this host, in order.
+  description: The remaining steps for this host, in order.
   type: list
   elements: str
   returned: O(step=plan)
   sample: [stop_replica, set_aside, start_replica]
 restore:
-  description: The restore. Only that of the restore host, which C(host) names, includes the plan.
+  description: State of the restore. The plan is included only on the restore host, which is named in C(host).
   type: dict
   returned: O(step=plan)
   sample: {id: 20261126T041243Z, host: node1, phase: planned}
 summary:
-  description: What the restore will do.
+  description: Human-readable summary of the planned restore.
   type: str
-  returned: O(step=plan), and O(step=preview) if a backup fits
+  returned: O(step=plan), and O(step=preview) if a suitable backup exists
   sample: Restoring node1 to latest from backup 20261126-041243F on timeline 1.
 problem:
-  description: Why O(sources) cannot be restored. Another host may reach a repository that can.
+  description: Reason why no backup in O(sources) can be restored. Another host may have access to a usable repository.
   type: str
-  returned: O(step=preview) if no backup fits
-  sample: The repositories hold no backup of this cluster
+  returned: O(step=preview) if no suitable backup exists
+  sample: The repositories contain no backup of this cluster
 unreadable:
-  description: Whether RV(problem) is a repository that cannot be read, which no other repository makes up for.
+  description: Whether RV(problem) is caused by an unreadable repository. This is an error even if another repository is usable.
   type: bool
-  returned: O(step=preview) if so
+  returned: O(step=preview) if a repository is unreadable
   sample: true
 removed:
   description: The directories that were deleted.
@@ -304,7 +307,7 @@ CHANGING = (
 
 
 def reported(params: dict[str, Any]) -> list[Host]:
-    """Return what the hosts have reported."""
+    """Return the facts reported by the hosts."""
     return [Host(**{**host, "state": State(**host["state"])}) for host in params["hosts"]]
 
 
@@ -315,7 +318,7 @@ def plan(module: AnsibleModule, local: LocalHost) -> dict[str, Any]:
     request = params["request"] | (local.settings.clone.request if local.settings.clone else {})
     decision = steps.decide(params["action"], hosts, request, delta=params["delta"], new_id=new_id)
     state, summary = decision.state, ""
-    # Preferably another host checks etcd, while the restore host reads the repositories.
+    # If possible, check etcd from another host while the restore host reads the repositories.
     if params["name"] == min((host.name for host in hosts if host.configured), key=state.host.__eq__, default=""):
         require_writable_dcs()
     if params["action"] == "restore" and state.host == params["name"]:
@@ -328,7 +331,7 @@ def plan(module: AnsibleModule, local: LocalHost) -> dict[str, Any]:
             module.warn(warning)
         kept = "There is no rollback." if state.delta else f"The current data is kept as *.before-{state.id}."
         summary = (
-            f"Finishing the restore {state.id}, which is open to clients already."
+            f"Finishing the restore {state.id}, which is already open to clients."
             if "restore" not in decision.steps
             else (
                 f"Restoring {state.host} to {steps.describe(state.request)} from backup {state.plan['backup']} on timeline "
@@ -412,7 +415,7 @@ def guard(module: AnsibleModule, local: LocalHost) -> dict[str, Any]:
             resets = " ".join(f"ALTER SYSTEM RESET {name};" for name in host.overrides)
             raise Refusal(
                 f"postgresql.auto.conf on {host.name} overrides {', '.join(host.overrides)}, so its WAL may never reach the repository",
-                f"Run there: {resets} SELECT pg_reload_conf();",
+                f"Run `{resets} SELECT pg_reload_conf();` on that host",
             )
     # In check mode, a new host has neither pgBackRest nor its configuration yet.
     unprepared = module.check_mode and not os.path.exists("/etc/systemd/system/pgbackrest-server.service")
@@ -428,13 +431,13 @@ def guard(module: AnsibleModule, local: LocalHost) -> dict[str, Any]:
     if backups and not params["new_cluster"]:
         newest = max(backups, key=lambda backup: backup.stop)
         raise Refusal(
-            f"The PostgreSQL hosts have no data, but repository {newest.repository} holds backups of the cluster {params['stanza']} "
+            f"The PostgreSQL hosts have no data, but repository {newest.repository} contains backups of the cluster {params['stanza']} "
             f"(the newest is {newest.label}). No new cluster was created",
             f"To rebuild the whole cluster from them, run disaster_recovery.yml -e confirm_restore={params['stanza']}. "
             "If Valkey still has its data, run restore_postgresql.yml, then site.yml again. "
             f"To start with an empty cluster instead, run site.yml -e confirm_new_cluster={params['stanza']}",
         )
-    # Patroni does not initialize a cluster while etcd remembers the previous one.
+    # Patroni does not initialize a cluster while etcd still contains the previous cluster's state.
     reset = params["new_cluster"] and all(host.configured for host in hosts)
     if reset and not module.check_mode:
         local.reset_dcs()
@@ -526,7 +529,7 @@ def main() -> None:
     )
     params = module.params
     settings = Settings(
-        # Behind a symbolic link, the restored data belongs where the original data was.
+        # Resolve symlinks so that the data is restored to its original location.
         data_dir=os.path.realpath(params["data_dir"]),
         wal_dir=params["wal_dir"] and os.path.realpath(params["wal_dir"]),
         **{key: params[key] for key in ("stanza", "bin_dir", "socket_dir", "port", "state_dir", "timeout", "probes")},
@@ -542,10 +545,12 @@ def main() -> None:
         module.exit_json(**run(module, LocalHost(settings)))
     except Refusal as error:
         module.fail_json(
-            msg=f"{error}. Nothing was changed." if params["step"][0] in ("plan", "validate") else str(error)
+            msg=f"{error}. Nothing was changed."
+            if params["step"][0] in ("plan", "validate")
+            else f"{str(error).rstrip('.')}."
         )
     except OSError as error:
-        module.fail_json(msg=f"{error}. Correct this and run the playbook again.")
+        module.fail_json(msg=f"{error}. Fix the error and rerun the playbook.")
 
 
 if __name__ == "__main__":

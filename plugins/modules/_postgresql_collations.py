@@ -15,14 +15,14 @@ author: The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
   - Compares the collation versions in the catalogs with those of the installed libraries, and records the new ones after the rebuild.
-  - Indexes are rebuilt concurrently, except those of exclusion constraints. On a replica nothing is done.
+  - Indexes are rebuilt concurrently unless they back an exclusion constraint. The module does nothing on a replica.
 options:
-  login_unix_socket: {description: Directory of PostgreSQL's socket., type: path, default: /var/run/postgresql}
-  login_port: {description: Port of PostgreSQL., type: int, default: 5432}
+  login_unix_socket: {description: Directory containing the PostgreSQL Unix socket., type: path, default: /var/run/postgresql}
+  login_port: {description: PostgreSQL port., type: int, default: 5432}
   login_user: {description: Superuser to log in as., type: str, default: postgres}
 attributes:
   check_mode:
-    description: Lists the indexes.
+    description: Lists the indexes that would be rebuilt.
     support: full
   diff_mode:
     description: Lists the changes.
@@ -33,14 +33,14 @@ EXAMPLES = r"""
 - name: Rebuild indexes after an upgrade of the C library
   holdfast.persistence._postgresql_collations:
 
-- name: Do the same on another port
+- name: Rebuild indexes on a server with a custom port
   holdfast.persistence._postgresql_collations:
     login_port: 5433
 """
 
 RETURN = r"""
 changes:
-  description: What was changed, or would be in check mode.
+  description: Changes made, or pending changes in check mode.
   type: list
   elements: str
   returned: success
@@ -87,7 +87,7 @@ def rebuild(module: AnsibleModule, session: Session, database: str) -> None:
 
 
 def run(module: AnsibleModule, changes: list[str]) -> None:
-    """Visit every database of a primary. Raises Refusal and the driver's errors."""
+    """Process every database if the server is a primary. Raises Refusal and driver errors."""
     with connect(module.params, "postgres", changes) as session:
         databases = session.inspect(f"SELECT datname FROM ({DATABASES}) AS open WHERE NOT pg_is_in_recovery()")
     for row in databases:

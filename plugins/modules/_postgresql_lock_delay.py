@@ -3,47 +3,47 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Module that keeps advisory locks from everybody for a while after a standby's promotion."""
+"""Hold advisory locks temporarily after a standby is promoted."""
 
 from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: _postgresql_lock_delay
-short_description: Keep advisory locks from everybody for a while after a standby's promotion
+short_description: Hold advisory locks temporarily after a standby is promoted
 version_added: 0.3.0
 author:
   - The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
-  - Applications such as Marten's daemon lead by an advisory lock, which ends with the primary. If nobody gets the lock for a while,
-    the old leader stops before a new one starts.
-  - Run it as root on the standby that is about to be promoted. The server lets the locks go by itself.
+  - Applications such as the Marten daemon elect a leader with an advisory lock, which is lost when the primary changes. Holding the
+    lock temporarily gives the old leader time to stop before a new one starts.
+  - Run this module as root on the standby that is about to be promoted. The server releases the locks automatically.
 options:
   locks:
-    description: The locks by database, each a list of its one or two keys, as M(holdfast.persistence.patroni_switchover) returns them.
+    description: Locks by database, as returned by M(holdfast.persistence.patroni_switchover). Each lock is a list of one or two keys.
     type: dict
     required: true
   seconds:
-    description: For how long after the promotion the locks are kept.
+    description: Number of seconds to hold the locks after promotion.
     type: float
     default: 12
   patience:
-    description: After how many seconds the locks are let go if the standby is not promoted.
+    description: Maximum number of seconds to wait for promotion before releasing the locks.
     type: float
     default: 120
   socket_dir:
-    description: Folder of PostgreSQL's socket.
+    description: Directory containing the PostgreSQL Unix socket.
     type: path
     default: /var/run/postgresql
   port:
-    description: PostgreSQL's port.
+    description: PostgreSQL port.
     type: int
     default: 5432
 requirements:
   - psycopg or psycopg2 on the host
 attributes:
   check_mode:
-    description: Takes no lock.
+    description: Does not acquire any locks.
     support: full
   diff_mode:
     description: Shows the locks.
@@ -51,11 +51,20 @@ attributes:
 """
 
 EXAMPLES = r"""
-- name: Keep the locks that the primary's clients hold
+- name: Prepare the switchover and list the advisory locks on the primary
+  holdfast.persistence.patroni_switchover:
+    url: https://192.0.2.11:8008
+    ca_cert: /etc/ssl/holdfast/ca.crt
+    client_cert: /etc/ssl/holdfast/postgresql.pem
+    prepare: true
+  delegate_to: node1
+  register: prepared
+
+- name: Hold the locks currently held by clients on the primary
   holdfast.persistence._postgresql_lock_delay:
     locks: "{{ prepared.locks }}"
 
-- name: Keep one lock for half a minute
+- name: Hold one lock for 30 seconds
   holdfast.persistence._postgresql_lock_delay:
     locks: {orderdb: [[822875848]]}
     seconds: 30
@@ -63,7 +72,7 @@ EXAMPLES = r"""
 
 RETURN = r"""
 kept:
-  description: How many locks are kept.
+  description: Number of locks held.
   type: int
   returned: success
   sample: 1

@@ -3,38 +3,38 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Lock or remove PostgreSQL users, and end their sessions."""
+"""Lock or remove PostgreSQL users and terminate their sessions."""
 
 from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: _postgresql_retire
-short_description: Lock or remove PostgreSQL users, and end their sessions
+short_description: Lock or remove PostgreSQL users and terminate their sessions
 version_added: 0.3.0
 author: The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
   - PostgreSQL checks a role only at login, so sessions outlive C(NOLOGIN) and even C(DROP ROLE).
-  - Run it on the primary first, and then on every replica.
+  - Run this module on the primary first, and then on every replica.
 options:
-  locked: {description: Users that may not log in., type: list, elements: str, default: []}
-  retired: {description: Users that also lose their password., type: list, elements: str, default: []}
-  absent: {description: "Users to drop. The module fails if one owns objects.", type: list, elements: str, default: []}
+  locked: {description: Users to prevent from logging in., type: list, elements: str, default: []}
+  retired: {description: Users to lock out. Their passwords are also removed., type: list, elements: str, default: []}
+  absent: {description: Users to drop. The module fails if any of them owns objects., type: list, elements: str, default: []}
   pools:
     description: The PgBouncer instances from which the users are disconnected.
     type: dict
     suboptions:
-      hosts: {description: Their addresses by name., type: dict, required: true}
-      port: {description: Their port., type: int, default: 6432}
-      password: {description: Password of C(pgbouncer_console)., type: str, required: true}
-      ca_cert: {description: Path of the CA certificates., type: path, required: true}
-      client_cert: {description: Path of the client certificate and its key., type: path, required: true}
-  login_unix_socket: {description: Directory of PostgreSQL's socket., type: path, default: /var/run/postgresql}
-  login_port: {description: Port of PostgreSQL., type: int, default: 5432}
+      hosts: {description: PgBouncer addresses keyed by host name., type: dict, required: true}
+      port: {description: PgBouncer port., type: int, default: 6432}
+      password: {description: Password for C(pgbouncer_console)., type: str, required: true}
+      ca_cert: {description: Path to the CA certificates., type: path, required: true}
+      client_cert: {description: Path to the client certificate and its key., type: path, required: true}
+  login_unix_socket: {description: Directory containing the PostgreSQL Unix socket., type: path, default: /var/run/postgresql}
+  login_port: {description: PostgreSQL port., type: int, default: 5432}
   login_user: {description: Superuser to log in as., type: str, default: postgres}
 attributes:
   check_mode:
-    description: No session is ended.
+    description: Does not terminate any sessions.
     support: full
   diff_mode:
     description: Lists the changes.
@@ -53,7 +53,7 @@ EXAMPLES = r"""
 
 RETURN = r"""
 changes:
-  description: What was changed, or would be in check mode.
+  description: Changes made, or pending changes in check mode.
   type: list
   elements: str
   returned: success
@@ -122,7 +122,7 @@ def drop(module: AnsibleModule, session: Session, user: str, changes: list[str])
     if owned := [f"{row['owned']} in {row['database']}" for row in found if row["owned"]]:
         raise Refusal(
             f"The user {user} is locked, but cannot be removed because it owns objects: {', '.join(owned)}",
-            f"Run REASSIGN OWNED BY {identifier(user)} TO another user in these databases, then run site.yml again",
+            f"Run REASSIGN OWNED BY {identifier(user)} TO another user in these databases, then rerun site.yml.",
         )
     for row in found:
         with connect(module.params, row["database"], changes, module.check_mode) as inside:
@@ -131,7 +131,7 @@ def drop(module: AnsibleModule, session: Session, user: str, changes: list[str])
 
 
 def run(module: AnsibleModule, changes: list[str]) -> None:
-    """Lock, disconnect and drop, in this order. Raises Refusal and the driver's errors."""
+    """Lock, disconnect and drop, in this order. Raises Refusal and driver errors."""
     params = module.params
     users = [*params["locked"], *params["retired"], *params["absent"]]
     with connect(params, "postgres", changes, module.check_mode) as session:
@@ -144,7 +144,7 @@ def run(module: AnsibleModule, changes: list[str]) -> None:
                 session.apply([Change(f"lock role {name}", f"ALTER ROLE {identifier(name)} NOLOGIN{password}")])
         session.apply(
             Change(
-                f"end session {row['pid']} of {row['name']}",
+                f"terminate session {row['pid']} of {row['name']}",
                 f"SELECT pg_catalog.pg_terminate_backend({row['pid']}, 5000)",
             )
             for row in session.inspect(SESSIONS, users)
@@ -154,7 +154,7 @@ def run(module: AnsibleModule, changes: list[str]) -> None:
         if unlocked:
             raise Refusal(
                 f"{', '.join(unlocked)} can still log in to this replica after {REPLAY_SECONDS} s",
-                "Run site.yml again, including the primary, when the replica has caught up",
+                "Once the replica has caught up, rerun site.yml with the primary included.",
             )
         for name in sorted(roles.keys() & params["absent"]):
             drop(module, session, name, changes)

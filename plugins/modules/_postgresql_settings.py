@@ -3,42 +3,42 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Module that asks a running PostgreSQL whether it would take settings."""
+"""Validate settings against a running PostgreSQL server."""
 
 from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: _postgresql_settings
-short_description: Check settings against what a running PostgreSQL accepts
+short_description: Validate settings against a running PostgreSQL server
 version_added: 0.3.0
 author:
   - The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
-  - Compares names, units, ranges and choices with C(pg_settings) of the server on the host, and fails with every problem.
-    Patroni would drop such settings with a line in its journal, or PostgreSQL would not start again.
-  - Runs on a host with a server, as a system user that PostgreSQL accepts as its superuser. It changes nothing.
+  - Validates names, units, ranges and choices against C(pg_settings) on the local server, and fails with a list of all problems.
+    Invalid settings would otherwise be logged and ignored by Patroni, or prevent PostgreSQL from restarting.
+  - Run this module on a PostgreSQL host as a system user that can log in as a superuser. It makes no changes.
 options:
   parameters:
-    description: Names and values. A null is not judged.
+    description: Setting names and values. Null values are skipped.
     type: dict
     required: true
   extension_prefixes:
-    description: Prefixes of settings of extensions that are not loaded yet. Those in C(shared_preload_libraries) need no entry.
+    description: Setting prefixes for extensions that are not loaded yet. Extensions in C(shared_preload_libraries) need not be listed.
     type: list
     elements: str
     default: []
   library_dir:
     description:
-      - Folder of the libraries of the PostgreSQL on this host. Where it is given, libraries that the settings load have to be there, and
-        huge pages that they insist on have to be kept by the host. That is judged where no server runs yet, too.
+      - PostgreSQL library directory on this host. If set, the module also checks that preloaded libraries are installed and that
+        any required huge pages are reserved. These checks do not need a running server.
     type: path
   login_unix_socket:
-    description: Folder of PostgreSQL's socket.
+    description: Directory containing the PostgreSQL Unix socket.
     type: path
     default: /var/run/postgresql
   login_port:
-    description: Port of PostgreSQL, which is a part of its socket's name.
+    description: PostgreSQL port, which determines the socket file name.
     type: int
     default: 5432
   login_user:
@@ -49,21 +49,21 @@ requirements:
   - psycopg (3) or psycopg2 on the host that runs the module
 attributes:
   check_mode:
-    description: It changes nothing.
+    description: This module makes no changes.
     support: full
   diff_mode:
-    description: There is no difference to show.
+    description: This module does not return a diff.
     support: none
 """
 
 EXAMPLES = r"""
-- name: Refuse settings that PostgreSQL would not take
+- name: Validate PostgreSQL settings
   holdfast.persistence._postgresql_settings:
     parameters:
       work_mem: 16MB
       wal_level: logical
 
-- name: Let settings of an extension pass that is not loaded yet
+- name: Allow settings for an extension that is not loaded yet
   holdfast.persistence._postgresql_settings:
     parameters:
       auto_explain.log_min_duration: 1s
@@ -72,16 +72,16 @@ EXAMPLES = r"""
 
 RETURN = r"""
 checked:
-  description: Whether a server answered. One that does not run yet can't be asked, which is no failure.
+  description: Whether the settings were checked against a running server. It is not an error if no server is running yet.
   type: bool
   returned: always
   sample: true
 problems:
-  description: What it would refuse, each with what it allows.
+  description: Validation errors, including the expected values.
   type: list
   elements: str
   returned: always
-  sample: ["wal_level is 'full', allowed are minimal, replica, logical"]
+  sample: ["wal_level is 'full', but must be one of minimal, replica, logical"]
 """
 
 import os
@@ -98,13 +98,13 @@ from ..module_utils.postgresql.state import TRANSIENT_SLOTS
 
 
 def has_library(folder: str, library: str) -> bool:
-    """Return whether the server would find a library, as its dynamic loader looks (src/backend/utils/fmgr/dfmgr.c)."""
+    """Return whether a library exists, using the server's lookup rules (src/backend/utils/fmgr/dfmgr.c)."""
     path = library.replace("$libdir", folder) if "/" in library else os.path.join(folder, library)
     return os.path.isfile(path) or os.path.isfile(path + ".so")
 
 
 def of_host(parameters: dict[str, object], folder: str) -> list[str]:
-    """Return why PostgreSQL could not start on this host."""
+    """Return the problems that would prevent PostgreSQL from starting on this host."""
     with open("/proc/meminfo", encoding="utf-8") as stream:
         pages = parse_pages(stream.read())
     return list(host_problems(parameters, lambda library: has_library(folder, library), pages))
@@ -121,21 +121,21 @@ def libraries_in_use(params: dict[str, Any]) -> Iterator[str]:
         with connect(params, database, []) as session:
             for row in session.inspect("SELECT extname FROM pg_extension WHERE extname::text = ANY (%s)", removed):
                 yield (
-                    f"{row['extname']} would no longer be preloaded, but the database {database} has that extension; "
-                    "declare it in patroni_databases, or run DROP EXTENSION first"
+                    f"{row['extname']} would no longer be preloaded, but the database {database} has that extension. "
+                    "Declare it in patroni_databases, or run DROP EXTENSION first"
                 )
 
 
 def slots_in_use(params: dict[str, Any]) -> Iterator[str]:
-    """Yield a problem for each logical slot with which the server would not start again."""
+    """Yield a problem for each logical slot that would prevent the server from restarting."""
     if str(level := params["parameters"].get("wal_level", "logical")).lower() == "logical":
         return
     with connect(params, "postgres", []) as session:
         # patroni_config keeps wal_level for the slots of an upgrade.
         for name in (one for one in slots.existing(session) if not one.startswith(TRANSIENT_SLOTS)):
             yield (
-                f"wal_level would be {level}, with which the logical slot {name} prevents a start; "
-                "add it to patroni_logical_slots, with `state: absent` to drop it"
+                f"wal_level would be {level}, so the logical slot {name} would prevent PostgreSQL from starting. "
+                "Add the slot to patroni_logical_slots, with `state: absent` if you want to drop it"
             )
 
 
@@ -160,7 +160,7 @@ def main() -> None:
     if settings is not None:
         found += [*libraries_in_use(params), *slots_in_use(params)]
     if found:
-        msg = "Settings are refused, nothing was changed: " + "; ".join(found)
+        msg = f"The PostgreSQL settings are invalid, so nothing was changed: {'; '.join(found)}."
         module.fail_json(msg=msg, checked=settings is not None, problems=found)
     module.exit_json(changed=False, checked=settings is not None, problems=[])
 

@@ -3,42 +3,42 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Module that prepares a standalone PostgreSQL for being taken into a cluster, and stops it when the cluster takes over."""
+"""Prepare a standalone PostgreSQL server for adoption and stop it at cutover."""
 
 from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: _postgresql_standalone
-short_description: Prepare a standalone PostgreSQL for a cluster that follows it, and stop it when the cluster takes over
+short_description: Prepare a standalone PostgreSQL server for adoption and stop it at cutover
 version_added: 0.3.0
 author:
   - The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
-  - Handles one server of Debian's layout, C(/etc/postgresql/VERSION/NAME), as C(adopt.yml) needs it.
-  - Its data directory is never touched. What is changed is a drop-in in C(conf.d), a block in front of C(pg_hba.conf), the user
-    C(replicator), and in the end C(start.conf).
-  - Can be repeated, also after it was killed.
+  - Used by C(adopt.yml) to manage a server with the Debian layout, C(/etc/postgresql/VERSION/NAME).
+  - Adds a drop-in file to C(conf.d), a block at the top of C(pg_hba.conf) and the C(replicator) user, and updates C(start.conf) at
+    cutover. The data directory is never modified directly.
+  - The module is idempotent and can be rerun after an interruption.
 options:
   state:
     description:
-      - V(checked) reads, and refuses if something prevents an adoption.
-      - V(followable) lets the cluster's hosts follow it. Nothing is restarted.
-      - V(stopped) makes a CHECKPOINT, stops it, and keeps it from being started, so that no client writes to it any more.
-      - V(started) takes V(stopped) back.
+      - V(checked) inspects the server and fails if it cannot be adopted.
+      - V(followable) allows the cluster hosts to replicate from the server, without a restart.
+      - V(stopped) runs a checkpoint, then stops and disables the server to prevent further writes.
+      - V(started) re-enables and starts the server.
     type: str
     choices: [checked, followable, stopped, started]
     required: true
   version:
-    description: Its major version.
+    description: Major version of the standalone server.
     type: str
     required: true
   name:
-    description: Its name.
+    description: Debian cluster name of the standalone server.
     type: str
     default: main
   target:
-    description: The cluster that takes it over. Needed for V(checked).
+    description: The target cluster. Required for V(checked).
     type: dict
     suboptions:
       version:
@@ -46,34 +46,34 @@ options:
         type: str
         required: true
       settings:
-        description: PostgreSQL's settings in the cluster.
+        description: PostgreSQL settings for the target cluster.
         type: dict
         default: {}
       glibc:
-        description: Version of the C library of its hosts.
+        description: The glibc version on the cluster hosts.
         type: str
         default: ""
   accept:
-    description: Losses that are known and accepted.
+    description: Known risks to accept instead of failing.
     type: list
     elements: str
     choices: [altered, certificate, collation, md5, slots, unlogged]
     default: []
   followers:
-    description: Networks in CIDR notation of the hosts that follow. Needed for V(followable).
+    description: Networks allowed to replicate from the server, in CIDR notation. Required for V(followable).
     type: list
     elements: str
     default: []
   password:
-    description: Password of the user C(replicator). Needed for V(followable).
+    description: Password for the C(replicator) user. Required for V(followable).
     type: str
   certificate:
-    description: Path of a PEM file with key and certificate by which followers know it.
+    description: Path to a PEM file containing the private key and the server certificate presented to replicas.
     type: path
     required: true
 attributes:
   check_mode:
-    description: Says what would be done and does nothing.
+    description: Reports pending changes without applying them.
     support: full
   diff_mode:
     description: Shows the state before and after.
@@ -81,7 +81,7 @@ attributes:
 """
 
 EXAMPLES = r"""
-- name: See whether it can be adopted
+- name: Check whether the server can be adopted
   holdfast.persistence._postgresql_standalone:
     state: checked
     version: "17"
@@ -90,7 +90,7 @@ EXAMPLES = r"""
       version: "17"
       settings: {max_connections: 200}
 
-- name: Start it again, after an adoption that did not come about
+- name: Restart the server after an aborted adoption
   holdfast.persistence._postgresql_standalone:
     state: started
     version: "17"
@@ -99,34 +99,34 @@ EXAMPLES = r"""
 
 RETURN = r"""
 status:
-  description: Its state as C(pg_lsclusters) names it, at the end.
+  description: Final server status, as reported by C(pg_lsclusters).
   type: str
   returned: success
   sample: online
 port:
-  description: Its port.
+  description: The server port.
   type: int
   returned: success
   sample: 5432
 adopted:
-  description: Whether this module stopped it.
+  description: Whether the server was stopped by this module.
   type: bool
   returned: success
   sample: true
 position:
-  description: Where its WAL ended, with V(stopped), or when it was stopped earlier.
+  description: Final WAL position. Returned with O(state=stopped), or if the server was stopped earlier.
   type: str
   returned: success
   sample: 0/3000060
 system:
-  description: Its system identifier, empty while it does not run.
+  description: The system identifier. Empty if the server is not running.
   type: str
   returned: success
   sample: "7711149091995491723"
 settings:
-  description: What its configuration files set, for the inventory.
+  description: Settings from the server's configuration files, for use in the inventory.
   type: dict
-  returned: with O(state=checked) while it runs
+  returned: when O(state=checked) and the server is running
   sample: {max_connections: "100", shared_buffers: 128MB}
 """
 
@@ -181,7 +181,7 @@ UNLOGGED = "SELECT count(*) FROM pg_class WHERE relpersistence = 'u' AND relkind
 
 
 class Standalone:
-    """One server of Debian's layout. Every method raises Refusal."""
+    """A server with the Debian layout. All methods can raise Refusal."""
 
     def __init__(self, module: AnsibleModule) -> None:
         self._module = module
@@ -199,53 +199,53 @@ class Standalone:
     def _find(self) -> Listed:
         path = self._module.get_bin_path("pg_lsclusters")
         if path is None:
-            raise Refusal("the host has no PostgreSQL in Debian's layout (pg_lsclusters is missing)")
+            raise Refusal("No Debian-style PostgreSQL installation was found (pg_lsclusters is missing)")
         clusters = parse_clusters(self._run([path, "--no-header"]))
         for found in clusters:
             if (found.version, found.name) == (self._version, self._name):
                 if not os.path.exists(os.path.join(found.data_dir, "PG_VERSION")):
-                    raise Refusal(f"{found.data_dir} of {self.folder} is not a data directory")
+                    raise Refusal(f"{found.data_dir}, configured in {self.folder}, is not a data directory")
                 return found
         names = ", ".join(f"{found.version}/{found.name}" for found in clusters) or "none"
         raise Refusal(
-            f"{self.folder} is not there, found are: {names}. The cluster is of PostgreSQL {self._version}: another major version "
-            "has to be upgraded first (pg_upgradecluster), another name is given as adopt_name"
+            f"{self.folder} does not exist (found: {names}). The cluster uses PostgreSQL {self._version}. If the major version "
+            "differs, run pg_upgradecluster first. If the name differs, set adopt_name"
         )
 
     def refresh(self) -> None:
-        """Read again whether it runs."""
+        """Refresh the server status."""
         self.listed = self._find()
 
     def sql(self, statement: str, database: str = "postgres") -> str:
-        """Run SQL as its superuser; the text goes through a pipe, so that it is in no process list."""
+        """Run SQL as the superuser, passing it on stdin to keep it out of the process list."""
         runuser = self._module.get_bin_path("runuser", required=True)
         psql = ["psql", *PSQL_OPTIONS, "-h", SOCKET_DIR, "-p", str(self.listed.port), "-d", database]
         return self._run([runuser, "-u", USER, "--", *psql, "-f", "-"], statement).strip()
 
     def control(self) -> tuple[str, str]:
-        """Return state and last checkpoint of its data directory."""
+        """Return the cluster state and latest checkpoint LSN."""
         path = f"/usr/lib/postgresql/{self._version}/bin/pg_controldata"
         return parse_control(self._run([path, "-D", self.listed.data_dir]))
 
     @property
     def start_file(self) -> str:
-        """The file that says whether it may be started."""
+        """Path to the file that controls whether the server can start."""
         return os.path.join(self.folder, "start.conf")
 
     @property
     def adopted(self) -> bool:
-        """Whether we keep it from being started."""
+        """Whether this module has disabled the server."""
         return read_text(self.start_file) == DISABLED
 
     def systemctl(self, verb: str) -> None:
-        """Start or stop its unit."""
+        """Start or stop the server's systemd unit."""
         systemctl = self._module.get_bin_path("systemctl", required=True)
         self._run([systemctl, "daemon-reload"])
         self._run([systemctl, verb, f"postgresql@{self._version}-{self._name}.service"])
 
 
 def write(path: str, text: str, mode: int) -> bool:
-    """Replace a file of PostgreSQL's user; return whether that changed it."""
+    """Write a file owned by postgres and return whether it changed."""
     if read_text(path) == text:
         return False
     user = pwd.getpwnam(USER)
@@ -255,7 +255,7 @@ def write(path: str, text: str, mode: int) -> bool:
 
 
 def inspect(standalone: Standalone) -> tuple[Server, dict[str, Any]]:
-    """Return the server, and what it says beside that."""
+    """Return the server state and the raw query result."""
     data = json.loads(standalone.sql(QUERY))
     counts = {name: int(standalone.sql(UNLOGGED, name)) for name in data["databases"]}
     server = parse_server(data)
@@ -264,14 +264,14 @@ def inspect(standalone: Standalone) -> tuple[Server, dict[str, Any]]:
 
 
 def checked(module: AnsibleModule, standalone: Standalone) -> dict[str, Any]:
-    """Refuse what prevents an adoption."""
+    """Raise Refusal if the server cannot be adopted."""
     if standalone.adopted and not standalone.listed.is_online:
         state, position = standalone.control()
         if state not in STOPPED_STATES:
-            raise Refusal(f"it was stopped for the adoption, but its data is in state '{state}', not 'shut down'")
+            raise Refusal(f"The server was stopped for adoption, but its data is in state '{state}', not 'shut down'")
         return {"changed": False, "position": position}
     if not standalone.listed.is_online:
-        raise Refusal(f"it is in state '{standalone.listed.status}', allowed is 'online': start it")
+        raise Refusal(f"The server is in state '{standalone.listed.status}', but must be 'online'. Start the server")
     server, data = inspect(standalone)
     desired = module.params["target"]
     target = Target(
@@ -279,12 +279,12 @@ def checked(module: AnsibleModule, standalone: Standalone) -> dict[str, Any]:
     )
     found = problems(server, target, module.params["accept"], module.params["certificate"])
     if found:
-        raise Refusal("; ".join(found))
+        raise Refusal(". ".join(found))
     return {"changed": False, "system": data["system"], "settings": data["declared"] or {}}
 
 
 def followable(module: AnsibleModule, standalone: Standalone) -> dict[str, Any]:
-    """Let the followers in."""
+    """Allow replication connections from the cluster hosts."""
     if standalone.adopted and not standalone.listed.is_online:
         return {"changed": False}
     server, data = inspect(standalone)
@@ -299,7 +299,7 @@ def followable(module: AnsibleModule, standalone: Standalone) -> dict[str, Any]:
     drop_in_file = os.path.join(standalone.folder, "conf.d", "holdfast-adopt.conf")
     changed = server.replicator is None or read_text(hba_file) != requested or read_text(drop_in_file) != drop_in
     if changed and not module.check_mode:
-        # A password in a statement would be in the server's log where it logs statements.
+        # Send a verifier, because statement logging would expose a plaintext password.
         password = verifier(module.params["password"], secrets.token_bytes(SALT_BYTES))
         verb = "CREATE" if server.replicator is None else "ALTER"
         standalone.sql(
@@ -310,31 +310,31 @@ def followable(module: AnsibleModule, standalone: Standalone) -> dict[str, Any]:
         write(hba_file, requested, 0o640)
         bad = standalone.sql("SELECT count(*) FROM pg_hba_file_rules WHERE error IS NOT NULL")
         if bad != "0":
-            raise Refusal(f"{hba_file} has lines that PostgreSQL refuses (pg_hba_file_rules)")
+            raise Refusal(f"{hba_file} contains invalid lines. See pg_hba_file_rules for details")
         standalone.sql("SELECT pg_reload_conf()")
     return {"changed": changed, "system": data["system"]}
 
 
 def stopped(module: AnsibleModule, standalone: Standalone) -> dict[str, Any]:
-    """Stop it for good. What follows it has everything then: the server waits for that before it ends."""
+    """Stop and disable the server. Shutdown waits until connected replicas have received all WAL."""
     changed = standalone.listed.is_online or not standalone.adopted
     if module.check_mode:
         return {"changed": changed}
     if standalone.listed.is_online:
         standalone.sql("CHECKPOINT")
     if changed:
-        # First this, so that a host that boots in the middle doesn't bring it back.
+        # Disable the server first, so that a reboot cannot restart it.
         write(standalone.start_file, DISABLED, 0o644)
     if standalone.listed.is_online:
         standalone.systemctl("stop")
     state, position = standalone.control()
     if state not in STOPPED_STATES:
-        raise Refusal(f"it doesn't stop, its data is in state '{state}'")
+        raise Refusal(f"The server did not shut down cleanly. Its data is in state '{state}'")
     return {"changed": changed, "position": position}
 
 
 def started(module: AnsibleModule, standalone: Standalone) -> dict[str, Any]:
-    """Take the stop back."""
+    """Re-enable and start the server."""
     changed = standalone.adopted or not standalone.listed.is_online
     if changed and not module.check_mode:
         write(standalone.start_file, "auto\n", 0o644)
@@ -346,7 +346,7 @@ ACTIONS = {"checked": checked, "followable": followable, "stopped": stopped, "st
 
 
 def run(module: AnsibleModule) -> dict[str, Any]:
-    """Read, act, read again; return the result of the module. Raises Refusal."""
+    """Apply the requested state and return the module result. Raises Refusal."""
     standalone = Standalone(module)
     before = standalone.listed.status
     result = ACTIONS[module.params["state"]](module, standalone)
@@ -389,7 +389,7 @@ def main() -> None:
         module.exit_json(**run(module))
     except Refusal as error:
         module.fail_json(
-            msg=f"The standalone PostgreSQL {module.params['version']}/{module.params['name']} can't be adopted: {error}."
+            msg=f"The standalone PostgreSQL server {module.params['version']}/{module.params['name']} cannot be adopted. {error}."
         )
 
 

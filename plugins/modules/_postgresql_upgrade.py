@@ -3,85 +3,84 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Module with the steps of an upgrade of PostgreSQL that happen on one host."""
+"""Run the per-host steps of a PostgreSQL major upgrade."""
 
 from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: _postgresql_upgrade
-short_description: Take one host through the steps of an upgrade of PostgreSQL in a Patroni cluster
+short_description: Run a PostgreSQL major upgrade step on a Patroni member
 version_added: 0.3.0
 author:
   - The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
-  - Each call does one step of C(upgrade_postgresql.yml). A step that is done already does nothing, so that an interrupted upgrade goes
-    on where it stopped.
-  - The data is upgraded in place by C(pg_upgrade --link). Replicas build theirs from their own files and the primary's catalogs.
+  - Each call runs one step of C(upgrade_postgresql.yml). Completed steps are skipped, so an interrupted upgrade can be resumed.
+  - The primary is upgraded in place with C(pg_upgrade --link). Replicas are rebuilt from their own files and the primary's catalogs.
   - The old data directory is kept until O(step=cleanup).
 options:
   step:
     description:
-      - V(inspect) tells how far an upgrade is here.
-      - V(plan) tells what prevents one. With O(lead) it also asks both versions, while the cluster serves, and tries the schema in an empty
-        cluster of the new version.
-      - V(prepare) makes the new cluster on the primary, and a checkpoint everywhere.
+      - V(inspect) reports the upgrade state of this host.
+      - V(plan) reports upgrade blockers. With O(lead), it also inspects both versions and tests the schema in an empty cluster of the
+        new version, without downtime.
+      - V(prepare) initializes the new cluster on the primary and runs a checkpoint on every host.
       - V(stop) stops Patroni and PostgreSQL. Patroni must be paused.
-      - V(upgrade) runs C(pg_upgrade) on the stopped primary. What it refuses is returned as RV(problem).
-      - V(link) builds the new data of a replica.
-      - V(start) starts Patroni on the new data. With O(lead) no client gets in.
-      - V(sort) waits until the new version leads, builds indexes anew whose order may have moved, and makes first statistics.
-      - V(open) lets clients in. From then on there is no way back.
-      - V(statistics) makes those that C(pg_upgrade) leaves out.
-      - V(done) writes down that the upgrade is finished.
-      - V(back) gives the old data its place again. V(forget) ends an upgrade that went back.
+      - V(upgrade) runs C(pg_upgrade) on the stopped primary. Errors are returned in RV(problem).
+      - V(link) builds the new data directory on a replica.
+      - V(start) starts Patroni on the new data. With O(lead), client connections are blocked.
+      - V(sort) waits for the new primary, rebuilds indexes whose sort order may have changed, and collects initial statistics.
+      - V(open) allows client connections. Rollback is not possible after this step.
+      - V(statistics) collects the statistics that C(pg_upgrade) does not preserve.
+      - V(done) marks the upgrade as complete.
+      - V(back) rolls back to the old data directory. V(forget) clears the upgrade state after a rollback.
       - V(cleanup) deletes the old data.
     type: str
     choices: [inspect, plan, prepare, stop, upgrade, link, start, sort, open, statistics, done, back, forget, cleanup]
     required: true
   plan:
-    description: What O(step=plan) returned, for O(step=prepare) on the primary.
+    description: The plan returned by O(step=plan). Used by O(step=prepare) on the primary.
     type: dict
     default: {}
   position:
-    description: With O(step=stop) on a replica, the position of the primary's last checkpoint.
+    description: LSN of the primary's last checkpoint. Used by O(step=stop) on replicas.
     type: str
     default: ""
   catalogs:
     description:
-      - With O(step=link), the file C(catalogs.tar.gz) that O(step=upgrade) wrote on the primary, in Base64.
-      - Without it the file has to be on the replica already.
+      - Base64-encoded C(catalogs.tar.gz) created by O(step=upgrade) on the primary. Used by O(step=link).
+      - If omitted, the file must already exist on the replica.
     type: str
   patience:
-    description: How long a replica may take to receive the last WAL with O(step=stop), and to follow with O(step=open), in seconds.
+    description: Maximum number of seconds for a replica to receive the final WAL in O(step=stop), or to start streaming in O(step=open).
     type: float
     default: 10
   lead:
-    description: Whether this host has the cluster's data, for O(step=plan), O(step=prepare), O(step=start) and O(step=back).
+    description: Whether this host acts as the primary. Used by O(step=plan), O(step=prepare), O(step=start) and O(step=back).
     type: bool
     default: false
   replica:
-    description: With O(step=open), which replica must follow before clients write, V(synchronous) where commits wait for one.
+    description: Kind of replica that O(step=open) waits for before allowing writes. Use V(synchronous) with synchronous replication.
     type: str
     choices: [none, streaming, synchronous]
     default: none
   statistics_seconds:
-    description: How long O(step=sort) may take for first statistics, in seconds. 0 means that none are made.
+    description: Maximum number of seconds to spend collecting initial statistics in O(step=sort). Set to V(0) to skip them.
     type: float
     default: 5
 extends_documentation_fragment:
   - holdfast.persistence.postgresql_upgrade
 attributes:
   check_mode:
-    description: Says what the step would do and does nothing; V(plan) is computed.
+    description: Reports whether the step would run. V(plan) runs normally.
     support: full
   diff_mode:
-    description: There is no diff.
+    description: This module does not return a diff.
     support: none
 """
 
 EXAMPLES = r"""
-- name: See what prevents an upgrade to PostgreSQL 17, on the primary
+- name: Check the primary for problems that block an upgrade to PostgreSQL 17
   holdfast.persistence._postgresql_upgrade:
     step: plan
     lead: true
@@ -89,37 +88,37 @@ EXAMPLES = r"""
     new: {version: 17, data_dir: /var/lib/postgresql/17/lab, bin_dir: /usr/lib/postgresql/17/bin}
   register: plan
 
-- name: See how far an upgrade is
+- name: Get the upgrade state
   holdfast.persistence._postgresql_upgrade:
     step: inspect
 """
 
 RETURN = r"""
 state:
-  description: The upgrade on this host, and how far it is (C(reached)). Empty where there is none.
+  description: Upgrade state of this host, including the current stage (C(reached)). Empty if there is no upgrade.
   type: dict
   returned: success
   sample: {old: "15", new: "17", reached: ready, primary: true, position: 0/31D5D98, late: false, shares: true}
 under_way:
-  description: Whether an upgrade has begun here and is not finished.
+  description: Whether an upgrade is in progress on this host.
   type: bool
   returned: success
   sample: true
 can_lead_back:
-  description: Whether the old data here is whole and all that clients have written.
+  description: Whether the old data on this host is intact and contains all client writes.
   type: bool
   returned: success
   sample: true
 problems:
-  description: What prevents the upgrade, a sentence each.
+  description: Problems that block the upgrade.
   type: list
   elements: str
   returned: O(step=plan)
   sample: []
 plan:
   description:
-    - Settings for the new cluster, indexes that are built anew before clients write, and how long clients will wait, in seconds.
-    - Empty where the new version is not installed yet.
+    - Settings for the new cluster, indexes to rebuild before allowing writes, and estimated downtime in seconds.
+    - Empty if the new version is not installed yet.
   type: dict
   returned: O(step=plan) with O(lead)
   sample:
@@ -128,12 +127,12 @@ plan:
     carried: {max_connections: "200"}
     base: {}
 problem:
-  description: Why C(pg_upgrade) did not upgrade the data, empty where it did. O(step=back) returns to the old version then.
+  description: The C(pg_upgrade) error, or an empty string on success. After a failure, use O(step=back) to roll back.
   type: str
   returned: O(step=upgrade)
   sample: ""
 extensions:
-  description: Extensions that have a newer release than the one in the database, by database.
+  description: Extensions with an available update, keyed by database.
   type: dict
   returned: O(step=statistics)
   sample: {orders: [pg_stat_statements]}
@@ -153,23 +152,23 @@ from ..module_utils.postgresql.upgrade.host import Host
 from ..module_utils.postgresql.upgrade.options import argument_spec, host_of, jobs_of, places_of, reported_of
 from ..module_utils.refusal import Refusal
 
-# From the start of Patroni until its server takes writes.
+# Timeout for the server to accept writes after Patroni starts.
 LEAD_SECONDS = 60.0
 
 
 class Step:
-    """The steps that change something, by their names. Each returns what the module tells beside the state."""
+    """One method per mutating step. Each returns any additional result fields."""
 
     def __init__(self, params: Mapping[str, Any], host: Host) -> None:
         self._params, self._host = params, host
         self._jobs = jobs_of(params)
 
     def prepare(self) -> None:
-        """Make the new cluster. Raises Refusal, OSError."""
+        """Initialize the new cluster. Raises Refusal, OSError."""
         stopping.prepare(self._host, self._params["plan"], lead=self._params["lead"])
 
     def stop(self) -> None:
-        """Stop Patroni, which leaves PostgreSQL alone while it is paused, then that. Raises Refusal, OSError."""
+        """Stop Patroni and then PostgreSQL, which a paused Patroni leaves running. Raises Refusal, OSError."""
         self._host.save(reached=steps.STOPPING)
         self._host.systemctl("stop")
         stopping.stop(self._host, self._params["position"], self._params["patience"], disable=True)
@@ -193,25 +192,25 @@ class Step:
         if not steps.reached(self._host.state, steps.STARTED):
             if steps.is_copy(self._host.state):
                 if not steps.reached(self._host.state, steps.STOPPED):
-                    # A killed run has left the old server alone: nobody knows whether it has everything.
+                    # An interrupted run did not stop the old server, so it may be missing WAL.
                     self._host.systemctl("disable", "--now")
                     self._host.old.stop()
                     self._host.save(late=True)
                 self._host.take_place()
             cutover.start(self._host, self._params["config_file"], lead=self._params["lead"])
-        # In this order Patroni starts while systemd reads its units anew, which takes a second.
+        # Start first, so that Patroni's startup overlaps the one-second systemd reload triggered by enable.
         self._host.systemctl("start")
         self._host.systemctl("enable")
         self._host.save(reached=steps.RUNNING)
 
     def sort(self) -> None:
-        """Build indexes anew. Raises Refusal."""
+        """Rebuild indexes and collect initial statistics. Raises Refusal."""
         cutover.wait_until_leading(self._host.new, LEAD_SECONDS)
         after.sort_anew(self._host.new, self._host.state["moved"], self._jobs)
         after.first_statistics(self._host.new, self._jobs, self._params["statistics_seconds"])
 
     def open(self) -> None:
-        """Let clients in. Raises Refusal, OSError, PatroniError."""
+        """Allow client connections. Raises Refusal, OSError, PatroniError."""
         desired, config_file = self._params["replica"], self._params["config_file"]
         if desired != "none":
             patience = self._params["patience"]
@@ -220,22 +219,22 @@ class Step:
         self._host.systemctl("reload")
 
     def statistics(self) -> dict[str, Any]:
-        """Make statistics. Raises Refusal."""
+        """Collect planner statistics. Raises Refusal."""
         after.statistics(self._host.new, self._jobs)
         return {"extensions": after.old_extensions(self._host.new)}
 
     def done(self) -> None:
-        """End the upgrade. Raises OSError."""
+        """Mark the upgrade complete. Raises OSError."""
         cutover.end(self._host)
 
     def back(self) -> None:
-        """Return to the old data. Raises Refusal, OSError, EtcdError."""
+        """Roll back to the old data. Raises Refusal, OSError, EtcdError."""
         steps.refuse_back(self._host.state, self._params["accept"])
         self._host.systemctl("disable", "--now")
         cutover.back(self._host, self._params["config_file"], lead=self._params["lead"])
 
     def forget(self) -> None:
-        """End an upgrade that went back. Raises Refusal, OSError."""
+        """Clear the upgrade state after a rollback. Raises Refusal, OSError."""
         steps.refuse_back(self._host.state, self._params["accept"])
         cutover.forget(self._host)
 
@@ -245,7 +244,7 @@ class Step:
 
 
 def plan(host: Host, params: Mapping[str, Any]) -> dict[str, Any]:
-    """Tell what prevents an upgrade. Raises Refusal, OSError."""
+    """Return the upgrade blockers and, on the primary, the plan. Raises Refusal, OSError."""
     found: dict[str, Any] = {"problems": host.obstacles()}
     if params["lead"]:
         installed = os.path.exists(os.path.join(host.new.bin_dir, "pg_upgrade"))
@@ -255,7 +254,7 @@ def plan(host: Host, params: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def run(module: AnsibleModule) -> dict[str, Any]:
-    """Do what is left of a step, in check mode nothing of it. Raises Refusal, OSError, EtcdError."""
+    """Run the requested step if it is still pending, except in check mode. Raises Refusal, OSError, EtcdError."""
     params, name = module.params, module.params["step"]
     if name == "inspect":
         return {"changed": False, **reported_of(places_of(params).read())}
@@ -286,7 +285,7 @@ def main() -> None:
     try:
         module.exit_json(**run(module))
     except (Refusal, OSError, EtcdError, PatroniError) as error:
-        module.fail_json(msg=f"{module.params['step']}: {error}")
+        module.fail_json(msg=f"Upgrade step '{module.params['step']}' failed: {str(error).rstrip('.')}.")
 
 
 if __name__ == "__main__":

@@ -3,119 +3,120 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Module with the steps of an upgrade of PostgreSQL into a copy that follows by logical replication."""
+"""Run the steps of a PostgreSQL major upgrade using logical replication."""
 
 from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: _postgresql_upgrade_copy
-short_description: Copy a PostgreSQL cluster into its next major version while it works, and let the copy take over
+short_description: Upgrade a running PostgreSQL cluster using logical replication
 version_added: 0.3.0
 author:
   - The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
-  - Each call does one step of C(upgrade_postgresql.yml) with C(upgrade_way=logical). A step that is done already does nothing, so that an
-    interrupted upgrade continues where it stopped. The steps after the switch are those of M(holdfast.persistence._postgresql_upgrade).
-  - The copy runs beside the old server on the primary's host, and has standbys on the other hosts. Logical replication brings the rows
-    and each change. Clients wait for the switch alone, which does not depend on the size of the data.
-  - It goes where C(pg_upgrade) can't, such as to a new version of an older release round. The old data stays as it is.
+  - Each call runs one step of C(upgrade_postgresql.yml) with C(upgrade_way=logical). Completed steps are skipped, so an interrupted
+    upgrade can be resumed. M(holdfast.persistence._postgresql_upgrade) handles the steps after the cutover.
+  - The new cluster, called the copy, runs alongside the old server on the primary host and has standbys on the other hosts. Logical
+    replication keeps it in sync. Downtime is limited to the cutover and does not depend on the data size.
+  - This method supports upgrades that C(pg_upgrade) does not, such as to a minor release that predates the running one. The old data
+    is left intact.
 options:
   step:
     description:
-      - V(plan) tells what prevents a copy here. With O(lead) it also asks both versions, and tries the schemas in an empty cluster.
-      - V(make) lets an empty copy run on the primary's host, and with O(source) a standby of it on another one.
-      - V(copy) copies roles, schemas and rows, builds indexes and makes statistics. It may take hours, and clients work meanwhile.
-      - V(prove) compares schemas and tables while clients work, and tries what comes last. V(switch) needs it.
-      - V(switch) lets clients wait, gives the copy what it lacks, stops the old server and lets Patroni lead with the copy. On the other
-        hosts, without O(lead), it ends Patroni as soon as the old primary goes.
-      - V(tidy) takes away what the copy needed of the old server, once that leads again.
+      - V(plan) reports upgrade blockers. With O(lead), it also inspects both versions and tests the schemas in an empty cluster.
+      - V(make) creates and starts an empty copy on the primary host or, with O(source), a standby on another host.
+      - V(copy) copies roles, schemas and rows, builds indexes and collects statistics. This can take hours but causes no downtime.
+      - V(prove) compares schemas and tables and tests the deferred DDL, without downtime. It must run before V(switch).
+      - V(switch) pauses clients, applies the remaining changes, stops the old server and starts Patroni as leader on the copy.
+        Without O(lead), it stops Patroni as soon as the old primary shuts down.
+      - V(tidy) removes the upgrade's replication objects from the old server once it is the primary again.
     type: str
     choices: [plan, make, copy, prove, switch, tidy]
     required: true
   lead:
-    description: Whether this host has the cluster's primary.
+    description: Whether this host is the primary.
     type: bool
     default: false
   plan:
-    description: What O(step=plan) returned on the primary, for O(step=make).
+    description: The plan returned by O(step=plan) on the primary. Used by O(step=make).
     type: dict
     default: {}
   beside:
-    description: Port of the copy's servers until they take the old ones' place.
+    description: Temporary port used by the new servers until cutover.
     type: int
     default: 15432
   source:
-    description: The copy's primary, for O(step=make) on the other hosts.
+    description: The new primary to replicate from. Used by O(step=make) on the other hosts.
     type: dict
     suboptions:
       host:
-        description: Its address.
+        description: Address of the new primary.
         type: str
         required: true
       beside:
-        description: The port that it has now.
+        description: Port used before cutover.
         type: int
         default: 15432
       port:
-        description: The port that it will have.
+        description: Port used after cutover.
         type: int
         default: 5432
       system:
-        description: Its system identifier, which O(step=make) returned there in RV(state).
+        description: System identifier of the new primary, as returned in RV(state) by O(step=make).
         type: str
         required: true
   compare_seconds:
-    description: How long O(step=prove) may compare tables, the small ones first, in seconds. 0 means that none are compared.
+    description: Maximum number of seconds to spend comparing tables in O(step=prove), smallest first. Set to V(0) to skip the comparison.
     type: float
     default: 60
   replica:
-    description: With O(step=switch), which replica must follow before clients write, V(synchronous) where commits wait for one.
+    description: Kind of replica that O(step=switch) waits for before allowing writes. Use V(synchronous) with synchronous replication.
     type: str
     choices: [none, streaming, synchronous]
     default: none
   patience:
-    description: Without O(lead), how long O(step=switch) waits until the old primary goes, in seconds.
+    description: Maximum number of seconds that O(step=switch) waits for the old primary to stop. Ignored with O(lead).
     type: float
     default: 30
   pools:
     description:
-      - The PgBouncers whose clients wait, if any. Each needs a timer that resumes it, M(holdfast.persistence.pgbouncer_pool) with V(armed).
+      - PgBouncer instances to pause. Each needs a resume timer, set by M(holdfast.persistence.pgbouncer_pool) with V(armed).
     type: dict
     suboptions:
       hosts:
-        description: Addresses by name of the balancers.
+        description: PgBouncer addresses, keyed by host name.
         type: dict
         required: true
       port:
-        description: PgBouncer's port.
+        description: PgBouncer port.
         type: int
         default: 6432
       user:
-        description: User, one of PgBouncer's C(admin_users).
+        description: Admin console user. Must be listed in PgBouncer's C(admin_users).
         type: str
         default: pgbouncer_console
       password:
-        description: Its password.
+        description: Password for the admin console user.
         type: str
         required: true
       pause_timeout:
-        description: How long transactions may last until the switch is given up, in seconds.
+        description: Maximum number of seconds to wait for open transactions before aborting the cutover.
         type: float
         default: 5
 extends_documentation_fragment:
   - holdfast.persistence.postgresql_upgrade
 attributes:
   check_mode:
-    description: Says what the step would do and does nothing; V(plan) is computed.
+    description: Reports whether the step would run. V(plan) runs normally.
     support: full
   diff_mode:
-    description: There is no diff.
+    description: This module does not return a diff.
     support: none
 """
 
 EXAMPLES = r"""
-- name: See what prevents a copy in PostgreSQL 18, on the primary
+- name: Check the primary for problems that block a logical upgrade to PostgreSQL 18
   holdfast.persistence._postgresql_upgrade_copy:
     step: plan
     lead: true
@@ -123,7 +124,7 @@ EXAMPLES = r"""
     new: {version: 18, data_dir: /var/lib/postgresql/18/lab, bin_dir: /usr/lib/postgresql/18/bin}
   register: plan
 
-- name: Let a standby of the copy run on another host
+- name: Create a standby of the new cluster on another host
   holdfast.persistence._postgresql_upgrade_copy:
     step: make
     plan: "{{ plan.plan }}"
@@ -134,33 +135,32 @@ EXAMPLES = r"""
 
 RETURN = r"""
 state:
-  description: The upgrade on this host, and how far it is (C(reached)). Empty where there is none.
+  description: Upgrade state of this host, including the current stage (C(reached)). Empty if there is no upgrade.
   type: dict
   returned: success
   sample: {old: "17", new: "18", way: logical, reached: prepared, primary: true, system: "7722041301211106877"}
 under_way:
-  description: Whether an upgrade has begun here and is not finished.
+  description: Whether an upgrade is in progress on this host.
   type: bool
   returned: success
   sample: true
 can_lead_back:
-  description: Whether the old data here is whole and all that clients have written.
+  description: Whether the old data on this host is intact and contains all client writes.
   type: bool
   returned: success
   sample: true
 problems:
-  description: What prevents a copy, a sentence each.
+  description: Problems that block the upgrade.
   type: list
   elements: str
   returned: O(step=plan)
   sample: []
 plan:
   description:
-    - What the other steps need, and for the operator the bytes to copy, how long that takes (C(copying)) and how long clients will wait
-      (C(stop)), in seconds.
-    - C(restarts) says that the old server has to restart first, to get another C(wal_level). C(keyless) are tables without a key, whose
-      changed rows cost more than those of others.
-    - Empty where the new version is not installed yet.
+    - Input for the other steps, the number of bytes to copy, and the estimated copy time (C(copying)) and downtime (C(stop)) in seconds.
+    - C(restarts) indicates whether the old server must first restart to change C(wal_level). C(keyless) lists tables without a key,
+      whose changes are more expensive to replicate.
+    - Empty if the new version is not installed yet.
   type: dict
   returned: O(step=plan) with O(lead)
   sample:
@@ -174,19 +174,19 @@ plan:
     carried: {max_connections: "200"}
     base: {}
 busy:
-  description: How many tables changed whenever they were compared, or were not compared for lack of time.
+  description: Number of tables that could not be verified because of concurrent writes or the time limit.
   type: int
   returned: O(step=prove)
   sample: 2
 seconds:
-  description: How long clients have waited.
+  description: Client downtime in seconds.
   type: float
   returned: O(step=switch) with O(lead)
   sample: 3.9
 opened:
   description:
-    - Whether clients write to the new version. Otherwise no replica followed in time, and M(holdfast.persistence._postgresql_upgrade) lets
-      them in.
+    - Whether the new version accepts client writes. If false, no replica started streaming in time, and
+      M(holdfast.persistence._postgresql_upgrade) must be used to allow connections.
   type: bool
   returned: O(step=switch) with O(lead)
   sample: true
@@ -217,27 +217,27 @@ ANSWER_SECONDS = 5.0
 
 
 class Step:
-    """The steps that change something, by their names. Each returns what the module tells beside the state."""
+    """One method per mutating step. Each returns any additional result fields."""
 
     def __init__(self, params: Mapping[str, Any], host: Host) -> None:
         self._params, self._host = params, host
         self._beside = Beside(host, params["beside"])
 
     def make(self) -> dict[str, Any]:
-        """Let an empty copy run, or a standby of it. Raises Refusal, OSError."""
+        """Create and start an empty copy or its standby. Raises Refusal, OSError."""
         source = Source(**self._params["source"]) if self._params["source"] else None
         return {"changed": self._beside.make(self._params["plan"], source)}
 
     def copy(self) -> dict[str, Any]:
-        """Copy everything. Raises Refusal, OSError."""
+        """Copy all databases. Raises Refusal, OSError."""
         return {"changed": Copying(self._beside, jobs_of(self._params)).copy()}
 
     def prove(self) -> dict[str, Any]:
-        """Compare both versions. Raises Refusal, OSError."""
+        """Verify the copy against the old server. Raises Refusal, OSError."""
         return {"busy": prove(self._beside, self._params["compare_seconds"])}
 
     def switch(self) -> dict[str, Any]:
-        """Let the copy take over, or leave where a replica is. Raises Refusal, OSError, EtcdError, PatroniError."""
+        """Cut over on the primary, or stop Patroni on a replica. Raises Refusal, OSError, EtcdError, PatroniError."""
         if not self._params["lead"]:
             step_aside(self._beside, self._params["patience"])
             return {}
@@ -248,14 +248,14 @@ class Step:
         return Switch(self._beside, self._params["config_file"], found, seconds, self._params["replica"]).run()
 
     def tidy(self) -> None:
-        """Take away what the copy needed. Raises Refusal."""
+        """Remove the upgrade's replication objects from the old server. Raises Refusal."""
         if self._host.new.exists:
             self._host.new.stop()
         Traces(self._host.old, self._host.state.get("system", "")).remove_all()
 
 
 def plan(host: Host, params: Mapping[str, Any]) -> dict[str, Any]:
-    """Tell what prevents a copy. Raises Refusal, OSError."""
+    """Return the upgrade blockers and, on the primary, the plan. Raises Refusal, OSError."""
     size = int(host.old.ask(queries.SIZE)) if host.old.exists and not steps.is_under_way(host.state) else 0
     found: dict[str, Any] = {"problems": host.obstacles(prerequisites.room_needed(size))}
     if params["lead"]:
@@ -266,7 +266,7 @@ def plan(host: Host, params: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def run(module: AnsibleModule) -> dict[str, Any]:
-    """Do what is left of a step, in check mode nothing of it. Raises Refusal, OSError, EtcdError, PatroniError."""
+    """Run the requested step if it is still pending, except in check mode. Raises Refusal, OSError, EtcdError, PatroniError."""
     params, name = module.params, module.params["step"]
     with host_of(params) as host:
         if name == "plan":
@@ -303,7 +303,7 @@ def main() -> None:
     try:
         module.exit_json(**run(module))
     except (Refusal, OSError, EtcdError, PatroniError) as error:
-        module.fail_json(msg=f"{module.params['step']}: {error}")
+        module.fail_json(msg=f"Upgrade step '{module.params['step']}' failed: {str(error).rstrip('.')}.")
 
 
 if __name__ == "__main__":

@@ -3,33 +3,33 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Module that tries an upgrade of PostgreSQL on a restored backup."""
+"""Rehearse a PostgreSQL major upgrade on a restored backup."""
 
 from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: _postgresql_upgrade_rehearsal
-short_description: Try an upgrade of PostgreSQL on the newest backup
+short_description: Rehearse a PostgreSQL major upgrade on the latest backup
 version_added: 0.3.0
 author:
   - The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
-  - Restores the newest physical backup on this host, where nobody uses it, upgrades it by C(pg_upgrade), and takes it down.
-  - Says how long the upgrade of the cluster will take. Needs a host on which the role C(backup) has set up drills, and room for the data.
-  - The verdict is kept beside the proofs of drills. A rehearsal that is killed counts as failed.
+  - Restores the latest physical backup to an isolated instance on this host, upgrades it with C(pg_upgrade), and removes it.
+  - Estimates the duration of the real upgrade. The host needs restore drills configured by the C(backup) role and enough disk space.
+  - The result is stored with the restore drill results. An interrupted rehearsal is recorded as failed.
 options:
   step:
-    description: V(rehearse) tries the upgrade. V(inspect) only tells whether the last rehearsal worked, and is younger than a day.
+    description: V(rehearse) runs a rehearsal. V(inspect) only reports whether the last one succeeded and is less than a day old.
     type: str
     choices: [rehearse, inspect]
     default: rehearse
   version:
-    description: The major version to go to.
+    description: Target major version.
     type: int
     required: true
   bin_dir:
-    description: Folder of its programs.
+    description: Directory containing the target version's binaries.
     type: path
     required: true
   probes:
@@ -47,26 +47,26 @@ options:
         type: str
         required: true
   timeout:
-    description: Seconds that recovery of the backup may take.
+    description: Maximum number of seconds to wait for recovery to complete.
     type: int
     default: 86400
 attributes:
   check_mode:
-    description: Only looks.
+    description: Behaves like O(step=inspect).
     support: full
   diff_mode:
-    description: There is no diff.
+    description: This module does not return a diff.
     support: none
 """
 
 EXAMPLES = r"""
-- name: Try the upgrade to PostgreSQL 17 on the newest backup
+- name: Rehearse the upgrade to PostgreSQL 17 on the latest backup
   holdfast.persistence._postgresql_upgrade_rehearsal:
     version: 17
     bin_dir: /usr/lib/postgresql/17/bin
   register: rehearsal
 
-- name: Try it, and ask whether the orders are there
+- name: Rehearse the upgrade and verify that the orders table has rows
   holdfast.persistence._postgresql_upgrade_rehearsal:
     version: 17
     bin_dir: /usr/lib/postgresql/17/bin
@@ -76,7 +76,7 @@ EXAMPLES = r"""
 
 RETURN = r"""
 problem:
-  description: Why rehearsals do not speak for the upgrade; empty if the last one does.
+  description: Reason the rehearsal requirement is not met. Empty if the last rehearsal succeeded and is recent enough.
   type: str
   returned: with O(step=inspect), and in check mode
   sample: the upgrade to PostgreSQL 17 was not rehearsed
@@ -86,12 +86,12 @@ backup:
   returned: after a rehearsal
   sample: 20261126-041243F
 seconds:
-  description: How long the upgrade took (C(upgrade)), sorting indexes anew (C(sort)), and how long clients will wait (C(stop)), estimated.
+  description: Duration of the upgrade (C(upgrade)) and index rebuilds (C(sort)), and the estimated downtime (C(stop)).
   type: dict
   returned: after a rehearsal
   sample: {upgrade: 4.1, sort: 0.3, stop: 14.4}
 indexes:
-  description: How many indexes had to be sorted anew.
+  description: Number of indexes rebuilt.
   type: int
   returned: after a rehearsal
   sample: 12
@@ -111,18 +111,18 @@ from ..module_utils.postgresql.upgrade.rehearsal import Rehearsal, rehearse
 from ..module_utils.postgresql.upgrade.server import Server
 from ..module_utils.refusal import Refusal
 
-# Beside that of drills.
+# Distinct from the port used by restore drills.
 PORT = 5435
 
 
 def inspect(version: int) -> dict[str, Any]:
-    """Tell what earlier rehearsals say of an upgrade; a host without backup jobs has had none. Raises Refusal."""
+    """Check previous rehearsal results. A host without backup jobs has none. Raises Refusal."""
     found, _unreadable = store.read_proofs(contexts.load().backup_dir) if os.path.exists(contexts.CONFIG) else ([], [])
     return {"problem": proofs.unrehearsed(found, version, clock.now().timestamp())}
 
 
 def note(context: Context, label: str, version: int, problem: str, stop: float | None = None) -> None:
-    """Keep the verdict over a backup. stop: seconds that clients will wait. Raises Refusal, OSError."""
+    """Record the rehearsal result for a backup. stop is the estimated downtime in seconds. Raises Refusal, OSError."""
     verdict, checks = "failed" if problem else "proved", (proofs.Check("upgrade", not problem, problem),)
     name = proofs.rehearsal_name(version)
     proof = proofs.Proof(proofs.UPGRADE, label, name, clock.stamp(), verdict, rto_seconds=stop, checks=checks)
@@ -131,7 +131,7 @@ def note(context: Context, label: str, version: int, problem: str, stop: float |
 
 
 def try_on(context: Context, arguments: list[str], params: dict[str, Any]) -> Rehearsal:
-    """Restore a backup by these arguments of pgBackRest, and upgrade it. Raises Refusal, OSError."""
+    """Restore a backup with the given pgBackRest arguments and upgrade it. Raises Refusal, OSError."""
     parent = os.path.join(context.backup_dir, account.SERVERS)
     with instance.restored(context, arguments, parent=parent, port=PORT, timeout=params["timeout"]) as found:
         where = (instance.USER, found.folder, found.port)
@@ -142,17 +142,17 @@ def try_on(context: Context, arguments: list[str], params: dict[str, Any]) -> Re
 
 
 def run(context: Context, params: dict[str, Any]) -> dict[str, Any]:
-    """Try the upgrade on the newest backup, keep the verdict, tell. Raises Refusal, OSError."""
+    """Rehearse the upgrade on the latest backup, then record and return the result. Raises Refusal, OSError."""
     own = [item for item in context.section("pgbackrest")["repositories"] if item["own"]]
     if not own:
-        raise Refusal("this host restores from no repository", "Run the rehearsal on the backup host")
+        raise Refusal("this host has no repository to restore from", "Run the rehearsal on the backup host.")
     number = own[0]["number"]
     backup = newest([item for item in physical.inspect(context, number).backups if item.repository == number])
     if backup is None:
-        raise Refusal(f"repository {own[0]['name']} has no backup", "Make one by backup.yml")
+        raise Refusal(f"repository {own[0]['name']} has no backup", "Run backup.yml to create one.")
     keep = partial(note, context, backup.label, params["version"])
-    with contexts.lock("drill", 60, "a rehearsal of an upgrade"):
-        keep("it did not come to its end")
+    with contexts.lock("drill", 60, "an upgrade rehearsal"):
+        keep("the rehearsal did not complete")
         try:
             done = try_on(context, [f"--repo={number}", f"--set={backup.label}", "--type=default"], params)
         except (Refusal, OSError) as error:
@@ -181,7 +181,7 @@ def main() -> None:
             module.exit_json(changed=False, **inspect(module.params["version"]))
         module.exit_json(changed=True, **run(contexts.load(), module.params))
     except (Refusal, OSError) as error:
-        module.fail_json(msg=f"The cluster was not touched. The upgrade would fail, or could not be tried: {error}")
+        module.fail_json(msg=f"The cluster was not changed. The upgrade rehearsal failed or could not run: {error}")
 
 
 if __name__ == "__main__":

@@ -3,7 +3,7 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Documentation of the action plugin `_progress`."""
+"""Documentation for the `_progress` action plugin."""
 
 from __future__ import annotations
 
@@ -16,14 +16,14 @@ author:
 description:
   - This module is private to the collection. It can change or be removed in any release.
   - C(meta/runtime.yml) routes modules to the action plugin of this name. No task calls it directly.
-  - Every 10 seconds it prints the amount done, the rate and the remaining time, or else the elapsed time.
+  - Prints the progress, rate and remaining time every 10 seconds, or the elapsed time if no progress information is available.
 options: {}
 attributes:
   check_mode:
-    description: As the routed module does.
+    description: Depends on the routed module.
     support: partial
   diff_mode:
-    description: As the routed module does.
+    description: Depends on the routed module.
     support: partial
 """
 
@@ -43,8 +43,8 @@ EXAMPLES = r"""
 
 RETURN = r"""
 msg:
-  description: The result is that of the routed module.
+  description: The message returned by the routed module.
   type: str
   returned: failure
-  sample: The cluster is not as expected
+  sample: The cluster is not in the expected state.
 """

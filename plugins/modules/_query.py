@@ -3,47 +3,47 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Documentation of the action plugin `_query`."""
+"""Documentation for the `_query` action plugin."""
 
 from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: _query
-short_description: Ask the members of a cluster in turn until one answers
+short_description: Query cluster members in turn until one responds
 version_added: 0.3.0
 author:
   - The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
-  - Runs a module that only reads, with the options of each candidate in turn, until one succeeds.
-  - It does not fail when none does. RV(errors) tells why each failed; a status shows it, a check judges it.
-  - Nor does it fail when the host cannot be reached, and the play continues with that host.
+  - Runs a read-only module with each candidate's options until one attempt succeeds.
+  - Does not fail if all attempts fail. The errors are returned in RV(errors) for use in status reports and health checks.
+  - An unreachable host does not cause a failure and remains in the play.
 options:
   module:
-    description: Name of a module that changes nothing.
+    description: Name of a read-only module.
     type: str
     required: true
   options:
-    description: Options of the module.
+    description: Options to pass to the module.
     type: dict
     default: {}
   candidates:
     description:
-      - For each option in which candidates differ, the list of its values; the first values make the first candidate.
-      - Without it the module runs once, with O(options).
+      - Options that vary between candidates, each with a list of values. The first candidate uses the first value of each list, and so on.
+      - If omitted, the module runs once with O(options).
     type: dict
     default: {}
 attributes:
   check_mode:
-    description: Does what the module does in check mode.
+    description: Runs the module in check mode.
     support: full
   diff_mode:
-    description: There is nothing to show.
+    description: Does not produce a diff.
     support: none
 """
 
 EXAMPLES = r"""
-- name: Ask Patroni, whichever member answers
+- name: Query the first available Patroni member
   holdfast.persistence._query:
     module: holdfast.persistence.patroni_cluster_info
     options:
@@ -53,7 +53,7 @@ EXAMPLES = r"""
       url: [https://198.18.7.11:8008, https://198.18.7.12:8008]
   run_once: true
 
-- name: Find out whether a host is reachable
+- name: Check whether a host is reachable
   holdfast.persistence._query:
     module: ansible.builtin.ping
   register: reached
@@ -61,19 +61,19 @@ EXAMPLES = r"""
 
 RETURN = r"""
 answered_by:
-  description: Options of the candidate that answered, joined by colons. Empty when none did.
+  description: Colon-separated option values of the successful candidate. Empty if all candidates failed.
   type: str
   returned: always
   sample: https://198.18.7.12:8008
 result:
-  description: What the module returned, empty when no candidate answered.
+  description: The module's result. Empty if all candidates failed.
   type: dict
   returned: always
   sample: {scope: orders, leader: node1, timeline: 1, paused: false, pending_restart: [], unmet: []}
 errors:
-  description: Why the candidates before failed.
+  description: Errors from the failed attempts.
   type: list
   elements: str
   returned: always
-  sample: ["https://198.18.7.11:8008: no answer"]
+  sample: ["https://198.18.7.11:8008: no response"]
 """

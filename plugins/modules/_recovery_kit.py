@@ -3,24 +3,24 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Documentation of the action plugin `_recovery_kit`."""
+"""Documentation for the `_recovery_kit` action plugin."""
 
 from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: _recovery_kit
-short_description: Write a recovery kit, or restore the passphrases in it
+short_description: Write a recovery kit or restore passphrases from one
 version_added: 0.3.0
 author: The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
   - The kit is an Ansible Vault file on the controller. Its passphrase is read from E(HOLDFAST_KIT_PASSPHRASE).
 options:
-  action: {description: What to do., type: str, choices: [write, restore], required: true}
-  path: {description: The kit. Without one V(restore) only checks that no passphrase is missing., type: path, default: ""}
+  action: {description: Operation to perform., type: str, choices: [write, restore], required: true}
+  path: {description: "Path of the kit. If empty, V(restore) only checks that no passphrase is missing.", type: path, default: ""}
 attributes:
   check_mode: {description: Validates the kit and writes nothing., support: full}
-  diff_mode: {description: The contents are secret., support: none}
+  diff_mode: {description: "Does not return a diff, because the kit contains secrets.", support: none}
 """
 
 EXAMPLES = r"""
@@ -32,5 +32,5 @@ EXAMPLES = r"""
 """
 
 RETURN = r"""
-msg: {description: Why the kit cannot be used., type: str, returned: failure, sample: recovery_kit is not set}
+msg: {description: The error message., type: str, returned: failure, sample: recovery_kit is not set}
 """

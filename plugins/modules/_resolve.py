@@ -3,7 +3,7 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Documentation of the action plugin `_resolve`."""
+"""Documentation for the `_resolve` action plugin."""
 
 from __future__ import annotations
 
@@ -15,19 +15,20 @@ author: The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
   - Evaluates the inventory once, on the controller, and returns each host's part of the cluster as plain data without secrets.
-  - The role P(holdfast.persistence.cluster#role) stores a host's plan in the variable C(cluster_plan), which the other roles render.
-  - What depends on a host's facts is in its plan only after M(holdfast.persistence._host_probe) has run there.
+  - The P(holdfast.persistence.cluster#role) role stores each host's plan in C(cluster_plan), from which the other roles render their
+    configuration.
+  - Values that depend on host facts are included only after M(holdfast.persistence._host_probe) has run on that host.
 options:
   variables:
-    description: Variables that override those of every host.
+    description: Variable overrides applied to every host.
     type: dict
     default: {}
 attributes:
   check_mode:
-    description: The action only reads.
+    description: Makes no changes, so it runs normally in check mode.
     support: full
   diff_mode:
-    description: There is nothing to compare.
+    description: Does not produce a diff.
     support: none
 """
 
@@ -47,7 +48,7 @@ EXAMPLES = r"""
 
 RETURN = r"""
 plans:
-  description: The plan of each host in the play, by name.
+  description: Plans for all hosts in the play, keyed by hostname.
   type: dict
   returned: success
   sample: {node1: {name: orders, address: 192.0.2.11}}

@@ -3,57 +3,57 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Module that notes on a host who works on the cluster, and refuses a second one."""
+"""Acquire a lock on a host to prevent concurrent playbook runs."""
 
 from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: _run_lock
-short_description: Let only one run of a playbook at a time change the cluster
+short_description: Prevent concurrent playbook runs from changing the cluster
 version_added: 0.3.0
 author: The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
-  - Notes on the host who works on the cluster. A second run is refused, and told who that is, as long as the first one lives.
-  - Its action plugin starts a small process on the controller, which renews the note until ansible-playbook ends, in whatever way, and then
-    deletes it. A controller that is gone renews nothing, and the note is void a minute later.
-  - In check mode nothing is noted and nobody is refused.
+  - Creates a lock file on the host. While the lock is held, other runs fail with an error that identifies the holder.
+  - The action plugin starts a small process on the controller that renews the lock and releases it when ansible-playbook exits for any
+    reason. If the controller goes down, the lock expires after one minute.
+  - In check mode, the lock is neither acquired nor checked.
 options:
   path:
-    description: File of the note. It is gone after a boot.
+    description: Path of the lock file. The default location is cleared on reboot.
     type: path
     default: /run/holdfast/run.lock
   id:
-    description: What tells the run from others. The action plugin gives it.
+    description: Unique identifier of the run. Set by the action plugin.
     type: str
     required: true
   who:
-    description: User, controller and playbook, for people. The action plugin gives it.
+    description: Human-readable description of the user, controller and playbook. Set by the action plugin.
     type: str
     required: true
   dead:
-    description: The run of this O(id) is known to be dead; its note is void. The action plugin gives it.
+    description: The O(id) of a terminated run whose lock can be taken over. Set by the action plugin.
     type: str
     default: ""
   seconds:
-    description: For how long a note that nobody renews is valid.
+    description: Number of seconds after which the lock expires unless it is renewed.
     type: int
     default: 60
 attributes:
   check_mode:
-    description: Nothing is noted.
+    description: Does not acquire the lock.
     support: full
   diff_mode:
-    description: There is nothing to show.
+    description: Does not produce a diff.
     support: none
 """
 
 EXAMPLES = r"""
-- name: Refuse while another run changes the cluster
+- name: Acquire the run lock
   holdfast.persistence._run_lock:
   become: true
 
-- name: Wait longer until a run counts as dead
+- name: Acquire the run lock with a longer expiry
   holdfast.persistence._run_lock:
     seconds: 300
   become: true
@@ -61,14 +61,14 @@ EXAMPLES = r"""
 
 RETURN = r"""
 taken:
-  description: Whether the note was made now; not where this run had made it already.
+  description: Whether the lock was newly acquired. False if this run already held it.
   type: bool
   returned: success
   sample: true
 holder:
-  description: What tells the other run from others.
+  description: Identifier of the run that holds the lock.
   type: str
-  returned: where another run is refused
+  returned: when another run holds the lock
   sample: "controller:41832:1284519"
 """
 
@@ -81,7 +81,7 @@ from ansible.module_utils.basic import AnsibleModule
 from ..module_utils.files.content import make_folders, read_text, replace_file
 from ..module_utils.files.lock import locked
 
-# What a task may give; the action plugin adds whose lock this is.
+# Options that a task can set. The action plugin adds the lock holder's identity.
 ARGUMENTS = {
     "path": {"type": "path", "default": "/run/holdfast/run.lock"},
     "seconds": {"type": "int", "default": 60},
@@ -90,19 +90,19 @@ GUARD_SECONDS = 10
 
 
 def holder(path: str, seconds: int) -> dict[str, str]:
-    """Return the note that is valid, empty if there is none."""
+    """Return the current lock record, or an empty dict if it is missing, invalid or expired."""
     try:
         age = time.time() - os.stat(path).st_mtime
         note = json.loads(read_text(path) or "{}")
     except (FileNotFoundError, ValueError):
         return {}
-    # A clock that was set back makes no note valid for ever.
+    # Use the absolute age so that the lock still expires if the clock is set back.
     whole = isinstance(note, dict) and {"id", "who"} <= set(note)
     return note if whole and abs(age) < seconds else {}
 
 
 def take(path: str, mine: dict[str, str], seconds: int, dead: str = "") -> tuple[bool, dict[str, str]]:
-    """Make the note unless another run than the dead one has it; return (whether it was made now, the note of whoever had it).
+    """Acquire the lock unless another live run holds it. Return (newly acquired, conflicting lock record).
 
     Raises OSError.
     """
@@ -110,11 +110,11 @@ def take(path: str, mine: dict[str, str], seconds: int, dead: str = "") -> tuple
     guard = os.open(path + ".guard", os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
     try:
         if not locked(guard, GUARD_SECONDS):
-            return False, {"id": "", "who": "Another run that begins at this moment"}
+            return False, {"id": "", "who": "another run that is just starting"}
         found = holder(path, seconds)
         if found and found["id"] not in (mine["id"], dead):
             return False, found
-        # The second one stays for holdfast-metrics: a switchover can be over between two scrapes, and would count as a failover.
+        # The .begun file is kept for holdfast-metrics. Otherwise, a switchover between two scrapes would count as a failover.
         for name in (path, f"{path}.begun"):
             replace_file(name, json.dumps(mine) + "\n", mode=0o600)
         return not found or found["id"] == dead, {}
@@ -141,12 +141,12 @@ def main() -> None:
             params["path"], {"id": params["id"], "who": params["who"]}, params["seconds"], params["dead"]
         )
     except OSError as error:
-        module.fail_json(msg=f"run_lock: {error}")
+        module.fail_json(msg=f"Cannot acquire the run lock: {error}.")
     if other:
         module.fail_json(
             holder=other["id"],
-            msg=f"Nothing was changed. {other['who']} is changing this cluster now: wait until that run has ended, then run again. "
-            f"A run that is dead is forgotten after {params['seconds']} s.",
+            msg=f"Nothing was changed. The cluster is locked by {other['who']}. Wait for that run to finish, then rerun the playbook. "
+            f"A stale lock expires after {params['seconds']} s.",
         )
     module.exit_json(changed=False, taken=taken)
 

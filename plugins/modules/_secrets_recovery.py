@@ -3,62 +3,62 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Module that reads the settings in which a host's services keep secrets, for the action of the same name."""
+"""Read the configuration files that contain secrets, for the `_secrets_recovery` action plugin."""
 
 from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: _secrets_recovery
-short_description: Make a lost folder of secrets again from the hosts
+short_description: Rebuild a lost secrets directory from the hosts
 version_added: 0.3.0
 author:
   - The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
-  - Reads on a host the secrets and certificates that its services use, and writes them into the folder on the controller.
+  - Reads the secrets and certificates used by a host's services and writes them to the secrets directory on the controller.
     Run it on all hosts.
-  - Passwords of applications are on no host, only what checks them. That is taken as the secret, and the passwords stay valid.
-  - The private key of the authority is on no host either. The folder gets a new authority beside the one that hosts trust, and is
-    left in the rotation's step C(begin); M(holdfast.persistence._tls_rotation) takes the next ones.
-  - What the folder has already remains. A secret that is another one on the host is a failure.
+  - Hosts store only hashes of application passwords. The hashes are recovered as the secrets, so the passwords remain valid.
+  - The CA private key is not stored on any host. A new CA is created alongside the trusted one, leaving a rotation at the C(begin) step.
+    Use M(holdfast.persistence._tls_rotation) to complete it.
+  - Existing files are preserved. The task fails if an existing secret differs from the one on the host.
 options:
   folder:
-    description: Folder of secrets on the controller.
+    description: Secrets directory on the controller.
     type: path
     required: true
   tls_folder:
-    description: Folder of certificates on the controller.
+    description: Certificate directory on the controller.
     type: path
     required: true
   tls_dir:
-    description: Folder of certificates on the host.
+    description: Certificate directory on the host.
     type: path
     default: /etc/ssl/holdfast
   organization:
-    description: Organization in the subject of the new authority.
+    description: Organization in the subject of the new CA certificate.
     type: str
     required: true
   ca_days:
-    description: Days for which the new authority is valid.
+    description: Validity period of the new CA, in days.
     type: int
     default: 3650
   postgresql_port:
-    description: Port of PostgreSQL, which is a part of its socket's name.
+    description: PostgreSQL port, used to locate the Unix socket.
     type: int
     default: 5432
   postgresql_users:
-    description: Users of PostgreSQL whose passwords the folder keeps.
+    description: PostgreSQL users whose passwords are stored in the secrets directory.
     type: list
     elements: str
     default: []
   valkey_users:
-    description: Users of Valkey whose passwords the folder keeps.
+    description: Valkey users whose passwords are stored in the secrets directory.
     type: list
     elements: str
     default: []
 attributes:
   check_mode:
-    description: Says what would be written.
+    description: Reports which files would be written.
     support: full
   diff_mode:
     description: Secrets are never shown.
@@ -66,14 +66,14 @@ attributes:
 """
 
 EXAMPLES = r"""
-- name: Bring secrets and certificates back to the controller
+- name: Recover secrets and certificates to the controller
   holdfast.persistence._secrets_recovery:
     folder: /home/operator/inventory/.secrets
     tls_folder: /home/operator/inventory/.secrets/tls
     organization: orders
     postgresql_users: [app]
 
-- name: Say what would come back
+- name: Preview the recovery
   holdfast.persistence._secrets_recovery:
     folder: /home/operator/inventory/.secrets
     tls_folder: /home/operator/inventory/.secrets/tls
@@ -83,7 +83,7 @@ EXAMPLES = r"""
 
 RETURN = r"""
 written:
-  description: Names of the files that were missing in the folder and are there now; in check mode would be.
+  description: Names of the files that were recovered, or would be in check mode.
   returned: success
   type: list
   elements: str
@@ -123,7 +123,7 @@ ARGUMENTS: dict[str, Any] = {
 
 
 def read(patterns: tuple[str, ...]) -> dict[str, str]:
-    """Return the content of the files that there are, by path."""
+    """Return the contents of all matching files, keyed by path."""
     found = {}
     for path in (path for pattern in patterns for path in sorted(glob.glob(pattern)) if os.path.isfile(path)):
         with open(path, encoding="utf-8") as stream:
@@ -132,7 +132,7 @@ def read(patterns: tuple[str, ...]) -> dict[str, str]:
 
 
 def verifiers(port: int, users: list[str]) -> dict[str, str]:
-    """Return what PostgreSQL checks the passwords of users with, by name. Raises Refusal."""
+    """Return the PostgreSQL password verifiers, keyed by user name. Raises Refusal."""
     driver = find_driver()
     try:
         connection = connect(SOCKET, port)
@@ -140,7 +140,10 @@ def verifiers(port: int, users: list[str]) -> dict[str, str]:
             cursor.execute(VERIFIERS, (users,))
             return dict(cursor.fetchall())
     except driver.Error as error:
-        raise Refusal(f"PostgreSQL of this host: {' '.join(str(error).split())}", "Start it, then run again") from error
+        raise Refusal(
+            f"the local PostgreSQL query failed: {' '.join(str(error).split())}",
+            "Start PostgreSQL and rerun the playbook.",
+        ) from error
 
 
 def main() -> None:
@@ -154,7 +157,7 @@ def main() -> None:
             changed=False, files=files, verifiers=verifiers(params["postgresql_port"], users) if users else {}
         )
     except (Refusal, OSError, UnicodeDecodeError) as error:
-        module.fail_json(msg=f"secrets_recovery: {error}")
+        module.fail_json(msg=f"Cannot recover secrets: {error}")
 
 
 if __name__ == "__main__":

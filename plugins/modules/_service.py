@@ -3,7 +3,7 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Documentation of the action plugin `_service`."""
+"""Documentation for the `_service` action plugin."""
 
 from __future__ import annotations
 
@@ -16,44 +16,44 @@ author:
 description:
   - This module is private to the collection. It can change or be removed in any release.
   - Removes units and paths, installs helper programs, writes files and manages units, in this order and in one module execution.
-  - It replaces handlers. C(/run/holdfast/units) records which content of its files each unit has loaded,
-    so the next run completes one that was interrupted between writing a file and restarting the unit.
-    Without a record, a file counts as loaded if it is older than the unit.
-  - An entry of O(files), O(units) or O(programs) can itself be a list of entries. An entry whose key C(only_if) is false is left out.
+  - Replaces handlers. C(/run/holdfast/units) records the file contents that each unit has loaded, so if a run is interrupted between
+    writing a file and restarting the unit, the next run performs the restart. Without a record, a file is considered loaded if it has not
+    changed since the unit started.
+  - Entries in O(files), O(units) and O(programs) can be nested lists. An entry is skipped if its C(only_if) key is false.
   - A helper program is a file C(roles/ROLE/files/NAME.py) with a function C(main). It is installed in
-    C(/usr/local/lib/holdfast/programs/NAME) with the code that it imports. Of its units C(NAME.path), C(NAME.timer) and C(NAME.service),
-    the first that exists is enabled and started. A service is restarted when its code, settings or unit change.
+    C(/usr/local/lib/holdfast/programs/NAME) with the code that it imports. The first existing unit among C(NAME.path), C(NAME.timer) and
+    C(NAME.service) is enabled and started. A service is restarted when its code, settings or unit change.
 options:
   files:
     description:
       - Files and directories; see O(holdfast.persistence._service_apply#module:files). Each file is replaced atomically.
-      - In place of C(content), an entry can have C(template), the name of one of the role's templates, with additional C(vars); C(src),
-        the name of one of the role's files; or C(lines), a list.
+      - Instead of C(content), an entry can specify C(template) (a template in the role, with optional C(vars)), C(src) (a file in the role)
+        or C(lines) (a list of lines).
     type: list
     elements: raw
     default: []
   units:
     description:
       - Units, each with a C(name), and optionally C(state) (V(started) or V(stopped)), C(enabled) and C(no_block).
-      - A unit is restarted if it has not loaded a file in its list C(restart_on), and reloaded for one in C(reload_on).
+      - A unit is restarted if a file in C(restart_on) has changed since it was loaded, and reloaded if a file in C(reload_on) has changed.
       - C(restart_by) is a command that replaces C(systemctl restart). C(guard) is a command that must succeed before a restart, within
-        C(guard_timeout) seconds. C(starts) names the units that this one activates, whose files systemd must also have loaded.
-      - A unit that needs one of the actions in its list C(defer), such as C(restart), is left as it is and returned in RV(deferred).
+        C(guard_timeout) seconds. C(starts) lists the units that this unit activates. Their unit files must also be loaded by systemd.
+      - A unit that needs an action listed in C(defer), such as C(restart), is left unchanged and returned in RV(deferred).
     type: list
     elements: raw
     default: []
   programs:
     description:
-      - Helper programs, each with a C(name), and optionally C(state) (V(present) or V(absent)), C(settings) (written as JSON, for C(user)
-        only), C(settings_file), C(sensitive), C(files), and C(command) (the path of a launcher).
-      - References to secrets are replaced as by P(holdfast.persistence._reveal#lookup).
+      - Helper programs, each with a C(name), and optionally C(state) (V(present) or V(absent)), C(settings) (written to a JSON file that
+        only C(user) can read), C(settings_file), C(sensitive), C(files), and C(command) (the path of a launcher).
+      - Secret references are resolved in the same way as by P(holdfast.persistence._reveal#lookup).
     type: list
     elements: raw
     default: []
   kernel_settings:
     description:
       - Values for the running kernel, by sysctl name or by absolute path below C(/sys).
-      - Settings that the machine does not allow to change, as in a container, cause one warning.
+      - Settings that cannot be changed, for example in a container, produce a single warning.
     type: dict
     default: {}
   absent_units:
@@ -62,7 +62,9 @@ options:
     elements: str
     default: []
   absent_paths:
-    description: Paths to delete. System directories, and those that contain a mount point, are rejected. A mount point itself is emptied.
+    description: >-
+      Paths to delete. System directories and directories that contain a mount point are rejected. If a path is itself a mount point, only
+      its contents are deleted.
     type: list
     elements: str
     default: []
@@ -88,7 +90,7 @@ EXAMPLES = r"""
         defer: [restart]
   register: example
 
-- name: Restart it on one host at a time
+- name: Restart the service on one host at a time
   holdfast.persistence._service:
     units: "{{ example.deferred }}"
   throttle: 1
@@ -108,13 +110,13 @@ units:
   returned: success
   sample: {example.service: {state: active, actions: [], reasons: []}}
 deferred:
-  description: The units that still need an action, as O(units) takes them.
+  description: Units with a deferred action, in the format of O(units).
   type: list
   elements: dict
   returned: success
   sample: [{name: example.service, restart_on: [/etc/example.conf]}]
 called:
-  description: Programs of an earlier release that a unit of another name still starts. They can be deleted once no unit does.
+  description: Legacy helpers that are still started by a differently named unit. They can be deleted once no unit references them.
   type: list
   elements: str
   returned: success

@@ -15,9 +15,9 @@ author:
   - The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
-  - The action M(holdfast.persistence._service) runs this module with the code and the files that it has prepared. Use that action.
+  - Called by the M(holdfast.persistence._service) action, which prepares the code and files. Use that action instead.
   - C(/usr/local/lib/holdfast/programs/NAME) is a symbolic link to a build in the same directory. A new build is written completely and
-    compiled before the link moves, so that a start or an interrupted run finds either the old program or the new one.
+    compiled before the link is switched, so a starting service or an interrupted run never sees a partial build.
 options:
   programs:
     description: The helper programs.
@@ -27,27 +27,27 @@ options:
     suboptions:
       name: {description: Name of the program., type: str, required: true}
       files:
-        description: Content of each file, by its path in the program's directory. Without files the program is deleted.
+        description: File contents, keyed by path relative to the program directory. If empty, the program is deleted.
         type: dict
         default: {}
       commands:
-        description: Paths at which the program is called, which are therefore not left over from an earlier release.
+        description: Launcher paths, which are excluded from the cleanup of legacy files.
         type: list
         elements: path
         default: []
   files:
-    description: Files and directories. Missing parent directories are created for root, with mode 0755.
+    description: Files and directories. Missing parent directories are created with owner root and mode 0755.
     type: list
     elements: dict
     default: []
     suboptions:
       path: {description: Absolute path., type: path, required: true}
-      content: {description: Content of the file. A trailing NUL is removed. A path without content is a directory., type: str}
+      content: {description: "Content of the file. A trailing NUL is removed. If omitted, the path is created as a directory.", type: str}
       owner: {description: Name of the owning user., type: str, default: root}
-      group: {description: Name of the owning group. The name of the user if not given., type: str}
+      group: {description: Name of the owning group. Defaults to the owner's name., type: str}
       mode: {description: "Permissions in octal. The default is V(0644), or V(0755) for a directory.", type: str}
-      sensitive: {description: Never show the content in a diff., type: bool, default: false}
-      validate: {description: Command that validates the new file. C(%s) stands for its path., type: list, elements: str}
+      sensitive: {description: Whether to hide the content in diff output., type: bool, default: false}
+      validate: {description: Command that validates the new file. C(%s) is replaced with the file path., type: list, elements: str}
   units:
     description: See O(holdfast.persistence._service#module:units).
     type: list
@@ -77,7 +77,7 @@ attributes:
 """
 
 EXAMPLES = r"""
-- name: Install a program of one file
+- name: Install a single-file program
   holdfast.persistence._service_apply:
     programs:
       - name: example
@@ -129,13 +129,13 @@ UNITS = "/etc/systemd/system"
 
 
 def install(name: str, files: Mapping[str, str]) -> None:
-    """Write a new build and move the program's link to it. Raises OSError, after which the old one is in place."""
+    """Write a new build and switch the program's symlink to it. On OSError, the old build remains in place."""
     make_folders(FOLDER, FOLDER_MODE)
     build = tempfile.mkdtemp(prefix=f".{name}.", dir=FOLDER)
     try:
         write_files(build, files)
         compileall.compile_dir(build, quiet=2, stripdir=build, prependdir=path_of(name))
-        # Whatever the umask is: services of other users read them, too.
+        # Override the umask, because services running as other users must read these files.
         for folder, _folders, names in os.walk(build):
             os.chmod(folder, FOLDER_MODE)
             for each in names:
@@ -151,7 +151,7 @@ def install(name: str, files: Mapping[str, str]) -> None:
 
 
 def write_files(build: str, files: Mapping[str, str]) -> None:
-    """Write the files of a build, each on disk."""
+    """Write the files of a build and flush each to disk."""
     for relative, content in files.items():
         path = os.path.join(build, relative)
         os.makedirs(os.path.dirname(path), exist_ok=True)
@@ -163,7 +163,7 @@ def write_files(build: str, files: Mapping[str, str]) -> None:
 
 
 def clean(name: str) -> None:
-    """Delete what belongs to no build in use."""
+    """Delete unused builds."""
     for entry in read_build(name).others:
         path = os.path.join(FOLDER, entry)
         if os.path.islink(path):
@@ -173,7 +173,7 @@ def clean(name: str) -> None:
 
 
 def read_old(names: Collection[str]) -> Old:
-    """Return what an earlier release may have left. The units of these programs are about to be written anew."""
+    """Find files left by an earlier release. The named programs' units are ignored because they are about to be rewritten."""
     files, code = {}, []
     for place in filter(os.path.isdir, PLACES):
         for entry in os.scandir(place):
@@ -193,14 +193,14 @@ def stem(path: str) -> str:
 
 
 def needs_change(name: str, files: Mapping[str, str], build: Build) -> bool:
-    """Return whether a program is not as wished."""
+    """Return whether a program differs from its desired state."""
     if files:
         return not build.exists or bool(build.others) or bool(differences(path_of(name), files, build))
     return build.exists or bool(build.others) or os.path.islink(path_of(name))
 
 
 def keep_folders(module: AnsibleModule) -> dict[str, Any]:
-    """Read, replace where not in check mode, return the folders' part of the result. Raises Refusal and OSError."""
+    """Reconcile the program directories and return their part of the result. Raises Refusal and OSError."""
     desired_items = {element["name"]: element["files"] for element in module.params["programs"]}
     builds = {name: read_build(name) for name in desired_items}
     if blockers := [build.blocker for build in builds.values() if build.blocker]:
@@ -228,14 +228,14 @@ def keep_folders(module: AnsibleModule) -> dict[str, Any]:
 
 
 def keep_units(module: AnsibleModule, pending: list[str]) -> tuple[dict[str, Any], list[dict[str, Any]]]:
-    """Return the result for each unit, and the options of those that are left for a later call. Raises Refusal and OSError."""
+    """Return the result for each unit and the options of the deferred units. Raises Refusal and OSError."""
     results, deferred = {}, []
     enabled = [
         unit["name"] for unit in module.params["units"] if unit.get("enabled") and "enable" not in unit.get("defer", ())
     ]
     if pending and len(enabled) > 1 and not module.check_mode:
         # Each `enable` reloads all unit files, even if the unit is already enabled.
-        # If this call fails, the call for the unit at fault reports why.
+        # If this call fails, the per-unit call below reports the error.
         disabled = [name for name in enabled if module.run_command(["systemctl", "is-enabled", name])[0]]
         if disabled:
             module.run_command(["systemctl", "enable", *disabled], environ_update={"SYSTEMCTL_SKIP_SYSV": "1"})
@@ -250,7 +250,7 @@ def keep_units(module: AnsibleModule, pending: list[str]) -> tuple[dict[str, Any
 
 
 def run(module: AnsibleModule) -> dict[str, Any]:
-    """Remove what is absent, then apply programs, files, kernel settings and units in this order. Raises Refusal and OSError."""
+    """Remove absent units and paths, then apply programs, files, kernel settings and units. Raises Refusal and OSError."""
     params = module.params
     removed = remove_all(module, params["absent_units"], params["absent_paths"])
     folders = keep_folders(module)
@@ -275,7 +275,7 @@ def run(module: AnsibleModule) -> dict[str, Any]:
 
 
 class ServiceModule(AnsibleModule):
-    """A module whose journal entry has names only, and no code, settings or file content."""
+    """A module that logs only names to the journal, omitting code, settings and file contents."""
 
     def _log_invocation(self) -> None:
         names = [entry["name"] for entry in (*self.params["programs"], *self.params["units"])]

@@ -3,60 +3,60 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Module that answers all questions of a status screen at once."""
+"""Run all status queries for a host in one module execution."""
 
 from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: _status
-short_description: Ask a host all that a status screen shows, at once
+short_description: Gather host and cluster status in one task
 version_added: 0.3.0
 author:
   - The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
-  - Asks a host about itself, and the first host of each group about its engine as a whole. What does not answer hides nothing else.
-  - Its action plugin takes the questions from C(cluster_plan), which the role P(holdfast.persistence.cluster#role) sets. A host that cannot
-    be reached is no failure.
-  - M(holdfast.persistence._report) shows and judges the answers.
+  - Gathers local status from every host and cluster-wide status from the first host of each group. Queries fail independently.
+  - The action plugin derives the queries from C(cluster_plan), which is set by the P(holdfast.persistence.cluster#role) role.
+    An unreachable host does not fail the task.
+  - M(holdfast.persistence._report) displays and evaluates the results.
 options:
   rules:
-    description: Whether all that the rules of C(check.yml) need is asked as well.
+    description: Whether to also gather the data required by the C(check.yml) rules.
     type: bool
     default: false
   retry:
-    description: Run only the engine queries of hosts whose first result, registered as C(__status), has errors.
+    description: Whether to rerun only the engine queries, and only on hosts whose first result (registered as C(__status)) contains errors.
     type: bool
     default: false
   query:
     description: Run only this query, such as V(host). The task then returns its result directly, and fails if there is none.
     type: str
   warn:
-    description: With O(query), only print a warning for each finding of this rule.
+    description: Name of a rule whose findings are printed as warnings. Used with O(query).
     type: str
   questions:
-    description: JSON with C(options) and C(candidates) of each question, the servers that may answer. The action plugin gives it.
+    description: JSON containing the C(options) and C(candidates) (servers to try) for each query. Set by the action plugin.
     type: json
 requirements:
-  - What the engines of the host need, as M(holdfast.persistence.valkey_cluster_info) and the like say
+  - The requirements of the info modules for the host's services, such as M(holdfast.persistence.valkey_cluster_info)
 attributes:
   check_mode:
-    description: It only reads.
+    description: Makes no changes, so it runs normally in check mode.
     support: full
   diff_mode:
-    description: There is nothing to show.
+    description: Does not produce a diff.
     support: none
 seealso:
   - module: holdfast.persistence._report
 """
 
 EXAMPLES = r"""
-- name: Ask hosts and engines
+- name: Gather host and cluster status
   holdfast.persistence._status:
   become: true
   register: __status
 
-- name: Ask others about the engines of which a host that is away was to tell
+- name: Retry the queries of unreachable hosts on other hosts
   holdfast.persistence._status:
     retry: true
   become: true
@@ -66,13 +66,13 @@ EXAMPLES = r"""
 RETURN = r"""
 answers:
   description:
-    - By question its C(result), which is empty without one, and the C(errors) of those that did not answer.
-    - C(answered_by) names the server where several were asked in turn.
+    - The C(result) of each query, which is empty on failure, and the C(errors) from failed attempts.
+    - If several servers were tried, C(answered_by) identifies the one that responded.
   type: dict
   returned: success
   sample: {"haproxy": {"answered_by": "", "errors": ["[Errno 2] No such file or directory"], "result": {}}}
 errors:
-  description: Why the host could not be asked at all.
+  description: Errors that prevented the host from being queried.
   type: list
   elements: str
   returned: success
@@ -103,7 +103,7 @@ def main() -> None:
     try:
         module.exit_json(changed=False, answers=ask(run, json.loads(module.params["questions"] or "{}")), errors=[])
     except ValueError as error:
-        module.fail_json(msg=f"questions: {error}")
+        module.fail_json(msg=f"Invalid value for questions: {error}")
 
 
 if __name__ == "__main__":

@@ -3,7 +3,7 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Module that knocks at TLS servers to see which certificates they show and take."""
+"""Probe TLS servers to verify which certificates they present and accept."""
 
 from __future__ import annotations
 
@@ -15,96 +15,96 @@ author:
   - The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
-  - Connects to each server and fails where one shows another certificate than its file has, or does not take the cluster's own.
-  - During a rotation of the authority it also shows that servers trust the new one already, or the old one no more.
-  - It changes nothing, and sends nothing after the handshake.
+  - Connects to each server and fails if its certificate differs from the file on disk or it rejects the cluster's own certificate.
+  - During a CA rotation, also verifies that servers trust the new CA or no longer trust the old one.
+  - Makes no changes and sends no data after the handshake.
 options:
   endpoints:
-    description: The servers.
+    description: Servers to check.
     type: list
     elements: dict
     required: true
     suboptions:
       name:
-        description: Name for messages.
+        description: Server name to use in messages.
         type: str
         required: true
       address:
-        description: Address.
+        description: Server address.
         type: str
         required: true
       port:
-        description: Port.
+        description: Server port.
         type: int
         required: true
       certificate:
-        description: Path on the host of the PEM with the certificate that it is to show.
+        description: Path on the host of the PEM certificate that the server should present.
         type: path
         required: true
       protocol:
-        description: How TLS begins.
+        description: Protocol used to negotiate TLS.
         type: str
         choices: [tls, postgresql]
         default: tls
       demands:
-        description: Whether it refuses certificates that it does not trust.
+        description: Whether the server rejects untrusted client certificates.
         type: bool
         default: true
       clients:
-        description: Whether it trusts the clients' authority beside the members'.
+        description: Whether the server trusts the client CA in addition to the internal CA.
         type: bool
         default: false
   ca_cert:
-    description: Path on the host of the trusted certificates.
+    description: Path of the CA bundle on the host.
     type: path
     required: true
   folder:
     description:
-      - Folder on the controller with the authority. During a rotation client certificates are made from it that show what servers trust.
-      - None are made where it is empty.
+      - CA directory on the controller. During a rotation, it is used to issue client certificates that test which CAs the servers trust.
+      - If empty, no test certificates are issued.
     type: path
     default: ""
   organization:
-    description: Organization in the subject of those.
+    description: Organization in the subject of the test certificates.
     type: str
     default: ""
   trusted:
-    description: PEM of a client certificate that servers must take. Comes from O(folder).
+    description: PEM client certificate that servers must accept. Generated from O(folder).
     type: str
     default: ""
   distrusted:
-    description: PEM of a client certificate that servers must refuse. Comes from O(folder).
+    description: PEM client certificate that servers must reject. Generated from O(folder).
     type: str
     default: ""
   clients_trusted:
-    description: As O(trusted), for servers with O(endpoints[].clients).
+    description: Same as O(trusted), for servers with O(endpoints[].clients) enabled.
     type: str
     default: ""
   clients_distrusted:
-    description: As O(distrusted), for servers with O(endpoints[].clients).
+    description: Same as O(distrusted), for servers with O(endpoints[].clients) enabled.
     type: str
     default: ""
   patience:
-    description: Seconds to wait until all is as it should be.
+    description: Maximum number of seconds to wait for all checks to pass.
     type: float
     default: 15
   fail:
-    description: Whether a problem is a failure.
+    description: Whether to fail the task if a problem is found.
     type: bool
     default: true
 requirements:
   - cryptography >= 42 (on the controller, for O(folder))
 attributes:
   check_mode:
-    description: It changes nothing.
+    description: Makes no changes, so it runs normally in check mode.
     support: full
   diff_mode:
-    description: There is no difference to show.
+    description: Does not produce a diff.
     support: none
 """
 
 EXAMPLES = r"""
-- name: See that PostgreSQL uses its new certificate
+- name: Verify that PostgreSQL uses the new certificate
   holdfast.persistence._tls_check:
     ca_cert: /etc/ssl/holdfast/ca.crt
     endpoints:
@@ -114,7 +114,7 @@ EXAMPLES = r"""
         protocol: postgresql
         certificate: /etc/ssl/holdfast/postgresql.pem
 
-- name: See that Patroni's REST API uses its new certificate
+- name: Verify that the Patroni REST API uses the new certificate
   holdfast.persistence._tls_check:
     ca_cert: /etc/ssl/holdfast/ca.crt
     endpoints:
@@ -126,10 +126,10 @@ EXAMPLES = r"""
 
 RETURN = r"""
 problems:
-  description: What is wrong, by name of the server.
+  description: Problems found, keyed by server name.
   type: dict
   returned: always
-  sample: {"PostgreSQL (192.0.2.11:5432)": it still trusts the old authority}
+  sample: {"PostgreSQL (192.0.2.11:5432)": the server still trusts the old CA}
 """
 
 import contextlib
@@ -146,7 +146,7 @@ PROOFS = ("trusted", "distrusted", "clients_trusted", "clients_distrusted")
 
 @contextlib.contextmanager
 def as_files(folder: str, pems: dict[str, str]) -> Iterator[dict[str, str]]:
-    """Give PEMs as files that only root can read, for as long as it takes."""
+    """Write PEM data to temporary files readable only by root, and delete them on exit."""
     paths: dict[str, str] = {}
     try:
         for kind, pem in pems.items():
@@ -160,7 +160,7 @@ def as_files(folder: str, pems: dict[str, str]) -> Iterator[dict[str, str]]:
 
 
 def run(module: AnsibleModule) -> dict[str, str]:
-    """Look until nothing is wrong or the time is over; return what is wrong, by name."""
+    """Probe until all servers pass or the timeout expires, and return the remaining problems by server name."""
     params = module.params
     pems = {kind: params[kind] for kind in PROOFS if params[kind]}
     with as_files(module.tmpdir if pems else "", pems) as paths:
@@ -184,9 +184,9 @@ def main() -> None:
     found = run(module)
     if found and module.params["fail"]:
         module.fail_json(
-            msg="certificates: "
+            msg="The certificate check failed for "
             + "; ".join(f"{name}: {text}" for name, text in found.items())
-            + ". Read the service's journal, then run again",
+            + ". Check the service's journal, then rerun the playbook.",
             problems=found,
         )
     module.exit_json(changed=False, problems=found)

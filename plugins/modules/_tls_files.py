@@ -3,42 +3,42 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Documentation of the action tls_files, which does its work on the controller."""
+"""Documentation for the `_tls_files` action plugin."""
 
 from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: _tls_files
-short_description: Issue a host's certificates on the controller and place them on the host
+short_description: Issue a host's certificates on the controller and deploy them
 version_added: 0.3.0
 author:
   - The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
-  - Keeps a certificate authority in a folder on the controller, issues the certificates that are missing, changed or
-    about to expire, and brings them to the host.
-  - Each certificate and its private key are one file, so a killed run never leaves a key without its certificate.
-  - A run in which nothing is to be issued or placed costs one task.
-  - With O(provider=own) the folder is filled by somebody else's authority; the files are checked and placed.
-  - If the controller's environment has C(HOLDFAST_CA_PASSPHRASE), the keys of the authorities are kept encrypted by it.
+  - Maintains a CA in a directory on the controller, issues certificates that are missing, changed or
+    about to expire, and copies them to the host.
+  - Each certificate is stored in the same file as its private key, so an interrupted run cannot leave a mismatched pair.
+  - Only one task runs if there is nothing to issue or deploy.
+  - With O(provider=own), the certificates come from an external CA and are only validated and deployed.
+  - If C(HOLDFAST_CA_PASSPHRASE) is set in the controller's environment, it is used to encrypt the CA keys.
 options:
   provider:
-    description: Who issues.
+    description: Whether certificates are issued by the internal CA or by your own CA.
     type: str
     choices: [internal, own]
     default: internal
   folder:
     description:
-      - Folder on the controller with C(ca.crt), C(hosts/<host>/<service>.pem), and for O(provider=internal) C(ca.key)
+      - Directory on the controller containing C(ca.crt), C(hosts/<host>/<service>.pem) and, with O(provider=internal), C(ca.key)
         and C(clients/<name>.{key,crt}).
     type: path
     required: true
   dest:
-    description: Folder on the host.
+    description: Destination directory on the host.
     type: path
     required: true
   host:
-    description: Name of the host's folder below C(hosts).
+    description: Name of the host's subdirectory under C(hosts).
     type: str
     required: true
   organization:
@@ -56,7 +56,7 @@ options:
         type: str
         required: true
       common_name:
-        description: Common name in the subject. None where empty.
+        description: Common name in the subject. Omitted if empty.
         type: str
         default: ""
       names:
@@ -65,7 +65,7 @@ options:
         elements: str
         default: []
       usages:
-        description: What the certificate is for.
+        description: Extended key usages of the certificate.
         type: list
         elements: str
         choices: [server, client]
@@ -75,54 +75,54 @@ options:
         type: str
         default: root
   clients:
-    description: Names of people and applications. Their certificates stay on the controller.
+    description: Users and applications to issue client certificates for. These certificates remain on the controller.
     type: list
     elements: str
     default: []
   forms:
     description:
-      - What clients get beside their PEM pair, a list by name, of C(der) (C(<name>.der), the key as PKCS#8) and C(pkcs12)
+      - Formats to generate in addition to PEM, as a list per client. Choose from C(der) (C(<name>.der), a PKCS#8 key) and C(pkcs12)
         (C(<name>.p12), with its password in C(<name>.p12.password)).
     type: dict
     default: {}
   days:
-    description: Days for which a new certificate is valid.
+    description: Validity period of new certificates, in days.
     type: int
     default: 365
   client_days:
-    description: Days for which a new certificate of O(clients) is valid; V(0) for O(days).
+    description: Validity period of new certificates for O(clients), in days. V(0) uses O(days).
     type: int
     default: 0
   renew_days:
-    description: Certificates with fewer days left are issued anew.
+    description: Renew certificates that expire in fewer than this many days.
     type: int
     default: 30
   ca_days:
-    description: Days for which a new authority is valid.
+    description: Validity period of a new CA, in days.
     type: int
     default: 3650
   revoked:
-    description: Serial numbers, hexadecimal, for C(revoked.crl) on the host. A certificate of O(folder) among them is issued anew.
+    description: Hexadecimal serial numbers to list in C(revoked.crl) on the host. Matching certificates in O(folder) are reissued.
     type: list
     elements: str
     default: []
   keys_folder:
-    description: Folder from which the authorities' keys are read, if not from O(folder). Nothing is written there.
+    description: Directory to read the CA keys from instead of O(folder). It is never written to.
     type: path
     default: ""
 requirements:
   - cryptography >= 42 (on the controller)
 attributes:
   check_mode:
-    description: Says what would be issued and placed.
+    description: Reports which certificates would be issued and deployed.
     support: full
   diff_mode:
-    description: Shows why, never a key.
+    description: Shows the reason for each change. Keys are never shown.
     support: full
 """
 
 EXAMPLES = r"""
-- name: Issue and place the certificates of the host
+- name: Issue and deploy the host certificates
   holdfast.persistence._tls_files:
     folder: "{{ inventory_dir }}/.secrets/tls"
     dest: /etc/ssl/holdfast
@@ -134,7 +134,7 @@ EXAMPLES = r"""
         names: ["{{ inventory_hostname }}", 192.0.2.11, localhost, 127.0.0.1]
         owner: etcd
 
-- name: Place the certificates of a PKI of one's own, which are checked first
+- name: Validate and deploy certificates from an external PKI
   holdfast.persistence._tls_files:
     provider: own
     folder: /srv/pki/payroll
@@ -150,12 +150,12 @@ EXAMPLES = r"""
 
 RETURN = r"""
 issued:
-  description: Why each certificate was issued, by service; in check mode why it would be.
+  description: The reason each certificate was issued, or would be in check mode, keyed by service.
   type: dict
   returned: always
   sample: {etcd: "expires at 2027-01-31 10:00 UTC"}
 changed_paths:
-  description: Files that were written on the host; in check mode those that would be.
+  description: Files that were written on the host, or would be in check mode.
   type: list
   elements: str
   returned: always
@@ -199,9 +199,9 @@ ARGUMENTS = {
 
 
 def main() -> None:
-    """Refuse to run without the action of the same name."""
+    """Fail if invoked without the corresponding action plugin."""
     module = AnsibleModule(argument_spec=ARGUMENTS, supports_check_mode=True)
-    module.fail_json(msg="tls_files works on the controller; it was run on a host without its action plugin")
+    module.fail_json(msg="_tls_files must run on the controller through its action plugin.")
 
 
 if __name__ == "__main__":

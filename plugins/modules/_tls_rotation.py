@@ -3,66 +3,66 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Documentation of the action tls_rotation, which does its work on the controller."""
+"""Documentation for the `_tls_rotation` action plugin."""
 
 from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: _tls_rotation
-short_description: Take a step of a rotation of certificates, in their folder on the controller
+short_description: Perform one certificate rotation step on the controller
 version_added: 0.3.0
 author:
   - The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
-  - Changes the folder that M(holdfast.persistence._tls_files) issues from; that module then issues and places what the step asks for.
-  - A step that is under way can be taken again and continues. Another one is refused until it is proven.
-  - Used by the playbook C(rotate_certificates.yml). It runs on the controller and connects to nothing.
+  - Updates the CA directory. M(holdfast.persistence._tls_files) then issues and deploys the certificates that the step requires.
+  - Repeating an unfinished step resumes it. No other step can start until the current one has been verified.
+  - Used by the C(rotate_certificates.yml) playbook. Runs on the controller and does not connect to any host.
 options:
   folder:
-    description: Folder on the controller with C(ca.crt) and C(ca.key).
+    description: Directory on the controller containing C(ca.crt) and C(ca.key).
     type: path
     required: true
   organization:
-    description: Organization in the subject of a new authority.
+    description: Organization in the subject of a new CA certificate.
     type: str
     required: true
   step:
     description:
-      - V(leaves) issues all certificates anew by the authority that is there.
-      - V(begin) makes a new authority that is trusted beside the old one. V(switch) issues by it. V(finish) ends the trust in the old one.
-        Each issues all certificates anew, as some servers read the trusted ones only together with a new certificate of their own.
+      - V(leaves) reissues all certificates from the existing CA.
+      - V(begin) creates a new CA that is trusted alongside the old one, V(switch) starts issuing from it, and V(finish) stops trusting the
+        old CA. Each step reissues all certificates, because some servers reload the CA bundle only when their own certificate changes.
     type: str
     choices: [leaves, begin, switch, finish]
     required: true
   proven:
-    description: Note that every host is as the step wants it, in place of taking it.
+    description: Whether to record the step as verified on all hosts instead of performing it.
     type: bool
     default: false
   ca_days:
-    description: Days for which a new authority is valid.
+    description: Validity period of a new CA, in days.
     type: int
     default: 3650
 requirements:
   - cryptography >= 42 (on the controller)
 attributes:
   check_mode:
-    description: Says what would be done in the folder.
+    description: Reports the changes that would be made in the directory.
     support: full
   diff_mode:
-    description: There is no difference to show; RV(steps) says everything.
+    description: Does not produce a diff. RV(steps) lists all changes.
     support: none
 """
 
 EXAMPLES = r"""
-- name: Trust a new authority beside the old one
+- name: Trust a new CA alongside the old one
   holdfast.persistence._tls_rotation:
     folder: "{{ inventory_dir }}/.secrets/tls"
     organization: example
     step: begin
   run_once: true
 
-- name: Say what the last step of a rotation would do
+- name: Preview the final rotation step
   holdfast.persistence._tls_rotation:
     folder: "{{ inventory_dir }}/.secrets/tls"
     organization: example
@@ -73,16 +73,16 @@ EXAMPLES = r"""
 
 RETURN = r"""
 step:
-  description: The step under way, empty for none.
+  description: The step in progress, or an empty string.
   type: str
   returned: success
   sample: begin
 steps:
-  description: What was done in the folder; in check mode what would be done.
+  description: Changes that were made in the directory, or would be in check mode.
   type: list
   elements: str
   returned: success
-  sample: [make the key of a new authority]
+  sample: [generate a new CA key]
 """
 
 from ansible.module_utils.basic import AnsibleModule
@@ -97,9 +97,9 @@ ARGUMENTS = {
 
 
 def main() -> None:
-    """Refuse to run without the action of the same name."""
+    """Fail if invoked without the corresponding action plugin."""
     module = AnsibleModule(argument_spec=ARGUMENTS, supports_check_mode=True)
-    module.fail_json(msg="tls_rotation works on the controller; it was run on a host without its action plugin")
+    module.fail_json(msg="_tls_rotation must run on the controller through its action plugin.")
 
 
 if __name__ == "__main__":

@@ -3,115 +3,112 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Module that configures all Valkey instances of a host and applies what the servers take while they run."""
+"""Configure the Valkey instances on a host, applying changes at runtime where possible."""
 
 from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: _valkey_config
-short_description: Configure the Valkey instances of a host, live where the servers allow it
+short_description: Configure the Valkey instances on a host without restarting them
 version_added: 0.3.0
 author:
   - The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
-  - Writes the configuration file of each instance, the ACL file that they share and their data folders.
-  - Gives running servers these settings and users; a certificate that is newer on disk than in the server is loaded again.
-    No client is disconnected by any of it.
-  - Nothing is restarted. What only a restart can bring about is returned in RV(restart_needed).
-  - Settings are compared with the running server itself, so that a run that was killed at any point, or somebody's
-    C(CONFIG SET), is seen and completed by the next run. A server gets its settings before its file does, so a value
-    that the server refuses never reaches the file that it starts from.
-  - It talks to the servers through their Unix sockets (directive C(unixsocket) of O(config)), so it needs no
-    certificate.
+  - Writes each instance's configuration file and the shared ACL file, and creates the data directories.
+  - Applies the settings and ACL to running servers and reloads changed certificates, without disconnecting clients.
+  - Never restarts a server. Instances that require a restart are returned in RV(restart_needed).
+  - Compares settings with the running server, so it detects and corrects drift caused by an interrupted run or a manual C(CONFIG SET).
+    Settings are applied at runtime first, so a value that the server rejects is never written to its configuration file.
+  - Connects over Unix sockets (the C(unixsocket) directive in O(config)), so no certificate is required.
 options:
   instances:
-    description: The instances of this host, all of them.
+    description: All instances on this host.
     type: list
     elements: dict
     required: true
     suboptions:
       port:
-        description: Port for clients; it also names unit, files and data folder. The cluster bus takes this plus 10000.
+        description: Client port, also used to name the systemd unit, files and data directory. The cluster bus uses this port plus 10000.
         type: int
         required: true
       maxmemory:
         description:
-          - Memory for data, as V(2gb), V(512mb) or bytes. Without it the instance takes its part of O(memory_fraction).
+          - Memory limit for data, such as V(2gb), V(512mb) or a number of bytes. Defaults to a share of O(memory_fraction).
         type: str
       settings:
-        description: Settings of this instance alone, they win over O(settings).
+        description: Instance-specific settings, which override O(settings).
         type: dict
         default: {}
       weight:
-        description: Not used here; M(holdfast.persistence.valkey_cluster) shares the slots by it.
+        description: Ignored by this module. M(holdfast.persistence.valkey_cluster) uses it to distribute slots.
         type: float
       role:
-        description: Not used here; M(holdfast.persistence.valkey_cluster) prefers this role for the instance.
+        description: Ignored by this module. M(holdfast.persistence.valkey_cluster) uses it as the preferred role.
         type: str
         choices: [primary, replica]
       slots:
-        description: Not used here; slots that M(holdfast.persistence.valkey_cluster) gives to the instance.
+        description: Ignored by this module. M(holdfast.persistence.valkey_cluster) pins these slots to the instance.
         type: str
       state:
-        description: Not used here; M(holdfast.persistence.valkey_cluster) takes an absent instance out of the cluster.
+        description: Ignored by this module. M(holdfast.persistence.valkey_cluster) removes absent instances from the cluster.
         type: str
         choices: [present, absent]
   config:
     description:
-      - Text of the configuration that the instances share.
-      - C({port}) and C({bus_port}) stand for an instance's own numbers, in all settings.
-      - C({since 9.0:words}) stands for the words where the instance's server is of that version or later, else for nothing.
+      - Configuration text shared by all instances.
+      - C({port}) and C({bus_port}) are replaced with the instance's ports in all settings.
+      - C({since 9.0:words}) expands to C(words) if the instance runs that version or later, and is removed otherwise.
     type: str
     required: true
   settings:
-    description: Settings that are added to O(config), where they win. Booleans become C(yes) and C(no).
+    description: Additional settings, which override O(config). Booleans are converted to C(yes) and C(no).
     type: dict
     default: {}
   acl:
     description:
-      - Text of the ACL file. It should hold hashes of passwords, not passwords.
-      - C({since 9.0:words}) as in O(config), by the oldest server that runs, as all load the same file.
-      - Its path is directive C(aclfile) of O(config).
+      - Content of the ACL file. Use password hashes rather than plaintext passwords.
+      - C({since 9.0:words}) works as in O(config). Because the file is shared, it is evaluated against the oldest running version.
+      - The file path is taken from the C(aclfile) directive in O(config).
     type: str
     required: true
   username:
-    description: ACL user that this module logs in as.
+    description: ACL user to authenticate as.
     type: str
     default: admin
   password:
-    description: Password of O(username).
+    description: Password for O(username).
     type: str
     required: true
   previous_passwords:
-    description: Passwords that O(username) had before; tried where the server does not know O(password) yet.
+    description: Previous passwords for O(username), tried if the server does not accept O(password) yet.
     type: list
     elements: str
     default: []
   replication_username:
-    description: ACL user that replicas log in as at their primary.
+    description: ACL user that replicas use to authenticate to their primary.
     type: str
     default: replication
   replication_password:
-    description: Password of O(replication_username).
+    description: Password for O(replication_username).
     type: str
     required: true
   version:
     description:
-      - Version of the servers where none runs and none is installed, as in check mode on a bare host.
-      - A running server's own version counts first, then that of the program C(valkey-server).
+      - Version to assume if Valkey is neither running nor installed, for example in check mode on a new host.
+      - The version of the running server takes precedence, followed by that of the C(valkey-server) binary.
     type: str
     default: ""
   memory_fraction:
-    description: Part of the host's memory that the data of all instances together may take.
+    description: Fraction of the host's memory available for data across all instances.
     type: float
     default: 0.6
   config_dir:
-    description: Folder of the configuration files, named C(valkey-PORT.conf).
+    description: Directory for the C(valkey-PORT.conf) configuration files.
     type: path
     default: /etc/valkey
   run_dir:
-    description: Folder where this module remembers what running servers have loaded; emptied at boot.
+    description: Directory in which the module tracks the files loaded by running servers. It is cleared at boot.
     type: path
     default: /run/holdfast/valkey
   owner:
@@ -124,10 +121,10 @@ options:
     default: valkey
 attributes:
   check_mode:
-    description: Says what would be written, set live and need a restart. Works where nothing is installed yet.
+    description: Reports pending file changes, runtime changes and required restarts. Works before Valkey is installed.
     support: full
   diff_mode:
-    description: Shows files and live settings before and after, without secrets.
+    description: Shows changes to files and runtime settings, with secrets masked.
     support: full
 """
 
@@ -144,7 +141,7 @@ EXAMPLES = r"""
     replication_password: "{{ valkey_replication_password }}"
   register: valkey_configured
 
-- name: Say what would be set live and what needs a restart
+- name: Preview runtime changes and required restarts
   holdfast.persistence._valkey_config:
     instances:
       - port: 7001
@@ -158,7 +155,7 @@ EXAMPLES = r"""
 
 RETURN = r"""
 instances:
-  description: What was found and done, one entry an instance; in check mode what would be done.
+  description: The state of each instance and the changes applied to it. In check mode, the changes that would be applied.
   type: list
   elements: dict
   returned: always
@@ -167,23 +164,23 @@ instances:
       description: Port of the instance.
       type: int
     running:
-      description: Whether the server runs.
+      description: Whether the server is running.
       type: bool
     maxmemory:
-      description: Memory for data in bytes.
+      description: Memory limit for data, in bytes.
       type: int
     live:
-      description: Names of the settings that were set live.
+      description: Names of the settings applied at runtime.
       type: list
       elements: str
     restart:
       description:
-        - Names of the settings that wait for a restart; C(program) where the server's program was replaced on disk, as by
-          an upgrade of its package.
+        - Names of the settings that require a restart. Includes C(program) if the server binary has been replaced, for example by
+          a package upgrade.
       type: list
       elements: str
     loaded:
-      description: Files that the running server was made to load again.
+      description: Files reloaded by the running server.
       type: list
       elements: str
   sample:
@@ -195,12 +192,12 @@ restart_needed:
   returned: always
   sample: [7002]
 intact:
-  description: Whether every instance has a usable C(nodes.conf), or in replication mode has run before.
+  description: Whether every instance has a usable C(nodes.conf). In replication mode, whether every instance has been started before.
   type: bool
   returned: always
   sample: true
 running:
-  description: Whether all instances run.
+  description: Whether all instances are running.
   type: bool
   returned: always
   sample: true
@@ -225,7 +222,7 @@ from ..module_utils.valkey.host.steps import Found, Running, Step
 
 
 def total_memory() -> int:
-    """Return the bytes of memory that this host may use: its own, or less where its control group is limited."""
+    """Return the host's total memory in bytes, capped by any cgroup limit."""
     with open("/proc/meminfo", encoding="ascii") as stream:
         total = int(next(line for line in stream if line.startswith("MemTotal:")).split()[1]) * 1024
     for path in ("/sys/fs/cgroup/memory.max", "/sys/fs/cgroup/memory/memory.limit_in_bytes"):
@@ -236,7 +233,7 @@ def total_memory() -> int:
 
 
 def installed_version(module: AnsibleModule) -> str:
-    """Return the version of the program on disk, nothing where it is not installed."""
+    """Return the installed valkey-server version, or an empty string if it is not installed."""
     program = module.get_bin_path("valkey-server")
     if program is None:
         return ""
@@ -246,9 +243,9 @@ def installed_version(module: AnsibleModule) -> str:
 
 
 class Instance:
-    """One instance on this host: its server, if that runs, what it shall be, and what was done.
+    """A local instance with its desired state, server connection and applied changes.
 
-    Parameters: params, the module's; template; installed, the version on disk. Raises Refusal.
+    params: the module parameters. installed: the installed Valkey version. Raises Refusal.
     """
 
     def __init__(self, params: Mapping[str, Any], template: steps.Template, installed: str) -> None:
@@ -273,11 +270,11 @@ class Instance:
 
     @property
     def loaded(self) -> list[str]:
-        """Files that the server was made to load again, in check mode those that it would."""
+        """Files that were reloaded, or would be in check mode."""
         return [*self._loaded, *self.change.stale]
 
     def inspect(self, acl: str, check_mode: bool) -> Found:
-        """Return what stands here, and plan what becomes of it. acl: the wished users. Raises Refusal."""
+        """Return the actual state and plan the changes. acl is the desired ACL file content. Raises Refusal."""
         found = Found(
             read_text(self.desired.path), os.path.isdir(self.desired.settings["dir"]), self._running(acl, check_mode)
         )
@@ -295,7 +292,7 @@ class Instance:
                     content = stream.read()
                 self._digests[path] = digest(content)
                 stale += [] if server.has_loaded(path, content) else [path]
-        # Nothing is recorded of a restarted server, and only loading its users shows whether someone has changed them.
+        # A restarted server has no recorded state, so ACL drift can only be detected by reloading the file.
         unchanged = server.memory.acl == server.acl_digest() if server.memory.acl else check_mode
         return Running(
             version=server.version,
@@ -309,12 +306,12 @@ class Instance:
         )
 
     def expect(self, step: Step) -> None:
-        """Note what a step would load, for check mode."""
+        """Record the file that a step would reload, for check mode."""
         if step.verb == steps.LOAD_ACL:
             self._loaded.append(step.path)
 
     def do(self, step: Step) -> None:
-        """Do a step at the running server. Raises Refusal."""
+        """Apply a step to the running server. Raises Refusal."""
         server = self._server
         if server is None:
             return
@@ -332,7 +329,7 @@ class Instance:
             server.remember()
 
     def _set(self, server: Server, settings: Mapping[str, str]) -> None:
-        """Set what can be set, and verify it by reading it back."""
+        """Apply the settings that can be changed at runtime, and read them back to verify."""
         refused = server.set_live(dict(settings))
         for name in refused:
             self.live.pop(name, None)
@@ -341,7 +338,7 @@ class Instance:
             steps.check_set(self.desired, list(self.live), server.settings(dict(self.desired.settings)))
 
     def result(self) -> dict[str, Any]:
-        """Return the entry of the module's result."""
+        """Return this instance's entry in the module result."""
         return {
             "port": self.desired.port,
             "running": self._server is not None,
@@ -352,7 +349,7 @@ class Instance:
         }
 
     def diff(self) -> dict[str, str]:
-        """Return what a diff shows of the running server."""
+        """Return the diff of the runtime settings."""
         return steps.live_diff(self.desired, self.live, self.change.before, self.loaded)
 
     def close(self) -> None:
@@ -362,21 +359,21 @@ class Instance:
 
 
 class Host:
-    """This host's files and folders."""
+    """File and directory operations on this host."""
 
     def __init__(self, module: AnsibleModule) -> None:
         self._module = module
 
     def ids(self) -> tuple[int, int]:
-        """Return the numbers of the servers' user and group. Raises Refusal if they are not there."""
+        """Return the UID and GID that the servers run as. Raises Refusal if the user or group does not exist."""
         params = self._module.params
         try:
             return pwd.getpwnam(params["owner"]).pw_uid, grp.getgrnam(params["group"]).gr_gid
         except KeyError as error:
-            raise Refusal(f"valkey: the host has no such user or group ({error})", "Install valkey-server") from error
+            raise Refusal(f"The Valkey user or group does not exist ({error})", "Install valkey-server.") from error
 
     def own(self, path: str) -> bool:
-        """Give a data folder to the servers' user; return whether that changed it, in check mode whether it would."""
+        """Set a data directory's ownership and mode, and return whether they changed. Honors check mode."""
         if not os.path.isdir(path):
             return False
         changed = self._module.set_owner_if_different(path, self._module.params["owner"], False)
@@ -384,12 +381,12 @@ class Host:
         return self._module.set_mode_if_different(path, 0o750, changed)
 
     def write(self, path: str, text: str) -> None:
-        """Write a file that root owns and the servers may read."""
+        """Write a file that is owned by root and readable by the servers."""
         _uid, gid = self.ids()
         replace_file(path, text, mode=0o640, uid=0, gid=gid)
 
     def do(self, step: Step, instance: Instance) -> None:
-        """Do a step. Raises Refusal."""
+        """Apply a step. Raises Refusal."""
         if step.verb == steps.FOLDER:
             os.mkdir(step.path, 0o750)
         elif step.verb == steps.WRITE:
@@ -402,12 +399,12 @@ class Host:
                     raise
                 if step.before and step.before != step.text:
                     self.write(step.path, step.before)
-                remedy = "Correct valkey_users; the servers keep the users they had"
+                remedy = "The previous ACL remains in effect. Correct valkey_users."
                 raise Refusal(f"valkey {step.port}: {error}", remedy) from error
 
 
 def run(module: AnsibleModule) -> dict[str, Any]:
-    """Read, plan, (check mode stops) act; return the module's result. Raises Refusal, OSError."""
+    """Configure the instances and return the module result. Raises Refusal, OSError."""
     params, host = module.params, Host(module)
     installed = installed_version(module) or params["version"]
     requested = steps.templates(
@@ -439,7 +436,7 @@ def has_identity(directory: str) -> bool:
 
 
 def converge(module: AnsibleModule, host: Host, instances: dict[int, Instance], installed: str) -> dict[str, Any]:
-    """Do what is left of the plan; return the module's result. Raises Refusal, OSError."""
+    """Apply the pending steps and return the module result. Raises Refusal, OSError."""
     each = list(instances.values())
     acl = steps.acl_for(module.params["acl"], [one.version for one in each if one.version], installed)
     before = read_text(each[0].desired.settings["aclfile"])

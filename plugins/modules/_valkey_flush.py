@@ -3,23 +3,23 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Module that deletes all keys of a Valkey cluster."""
+"""Delete all keys in a Valkey cluster."""
 
 from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: _valkey_flush
-short_description: Delete all keys of a Valkey cluster
+short_description: Delete all keys in a Valkey cluster
 version_added: 0.3.0
 author:
   - The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
-  - For a cache whose database was taken to an earlier state. What it holds is newer than the database then, and wrong.
-  - Every slot must have a primary that answers, so that no key stays behind.
+  - Invalidates a cache after its database has been restored to an earlier point in time and no longer matches the cached data.
+  - Every slot must have a reachable primary, so that no keys are missed.
 options:
   nodes:
-    description: Where members of the cluster listen, each as C(address:port). The first that answers is asked for the others.
+    description: Seed nodes in C(address:port) format. The first reachable node is used to discover the rest of the cluster.
     type: list
     elements: str
     required: true
@@ -28,7 +28,7 @@ extends_documentation_fragment:
   - holdfast.persistence.valkey.sentinel
 attributes:
   check_mode:
-    description: Says how many keys would be deleted.
+    description: Reports the number of keys that would be deleted.
     support: full
   diff_mode:
     description: Shows the number of keys before and after.
@@ -38,11 +38,11 @@ seealso:
 """
 
 EXAMPLES = r"""
-- name: Empty the cache
+- name: Flush the cache
   holdfast.persistence._valkey_flush:
     nodes: ["198.18.0.11:7001", "198.18.0.12:7001"]
 
-- name: Count what would be deleted
+- name: Count the keys that would be deleted
   holdfast.persistence._valkey_flush:
     nodes: ["198.18.0.11:7001", "198.18.0.12:7001"]
   check_mode: true
@@ -50,7 +50,7 @@ EXAMPLES = r"""
 
 RETURN = r"""
 deleted:
-  description: Number of keys that were deleted, or would be.
+  description: Number of keys deleted. In check mode, the number that would be deleted.
   type: int
   returned: success
   sample: 48213
@@ -74,7 +74,7 @@ ARGUMENTS: dict[str, Any] = {
 
 
 def run(module: AnsibleModule) -> dict[str, Any]:
-    """Delete, or say what would be. Returns the result. Raises Refusal, ValkeyError."""
+    """Delete all keys unless in check mode, and return the module result. Raises Refusal, ValkeyError."""
     with Fleet(connection.options_from(module.params)) as fleet:
         cluster = Target(endpoints(module.params["nodes"]), fleet)
         view = cluster.inspect()

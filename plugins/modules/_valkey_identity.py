@@ -3,72 +3,72 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Module that gives Valkey instances of this host back their identity in the cluster."""
+"""Restore the cluster identity of the local Valkey instances."""
 
 from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: _valkey_identity
-short_description: Rebuild a lost or damaged nodes.conf of Valkey instances
+short_description: Rebuild missing or corrupt Valkey nodes.conf files
 version_added: 0.3.0
 author:
   - The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
-  - An instance without its C(nodes.conf) starts as a stranger, one with a damaged file not at all. What was in the file the other
-    members know, so it is written again from what they say; a damaged file stays beside it.
-  - Files that can be used are left alone, and so is an instance that has neither a file nor data, which is new.
-  - It refuses where nobody can tell, and where an instance that owns slots has lost its data as well.
-  - Run it before the instances are started. One that runs has all in memory and is told to write its file again.
+  - An instance starts as a new node if its C(nodes.conf) is missing, and fails to start if the file is corrupt. This module rebuilds
+    the file from the other members' view of the cluster. A corrupt file is renamed and kept in the same directory.
+  - Valid files are not modified. An instance with neither a file nor data is treated as new and skipped.
+  - Fails if the identity cannot be recovered from any member, or if an instance that owns slots has also lost its data.
+  - Run this module before starting the instances. If an instance is already running, it rewrites the file from memory.
 options:
   address:
-    description: Address at which the other members reach this host.
+    description: Address that the other members use to connect to this host.
     type: str
     required: true
   ports:
-    description: Client ports of the instances of this host.
+    description: Client ports of the instances on this host.
     type: list
     elements: int
     required: true
   data_dir:
-    description: Folder that has a folder for each instance, named after its port, with its data and its C(nodes.conf).
+    description: Base data directory. Each instance stores its data and C(nodes.conf) in a subdirectory named after its port.
     type: path
     default: /var/lib/valkey
   nodes:
-    description: All nodes of the cluster, as for M(holdfast.persistence.valkey_cluster); only where they listen is used.
+    description: All cluster nodes, in the same format as for M(holdfast.persistence.valkey_cluster). Only the address and port are used.
     type: list
     elements: dict
     required: true
     suboptions:
       address:
-        description: Address or name at which this module reaches the node.
+        description: IP address or host name of the node.
         type: str
         required: true
       port:
-        description: Client port, the TLS port with O(tls).
+        description: Client port. If O(tls) is enabled, specify the TLS port.
         type: int
         required: true
       host:
-        description: Not used here.
+        description: Ignored by this module.
         type: str
       zone:
-        description: Not used here.
+        description: Ignored by this module.
         type: str
         default: ""
       weight:
-        description: Not used here.
+        description: Ignored by this module.
         type: float
         default: 1.0
       role:
-        description: Not used here.
+        description: Ignored by this module.
         type: str
         choices: [primary, replica]
       slots:
-        description: Not used here.
+        description: Ignored by this module.
         type: str
         default: ""
       state:
-        description: Not used here.
+        description: Ignored by this module.
         type: str
         choices: [present, absent]
         default: present
@@ -76,30 +76,42 @@ extends_documentation_fragment:
   - holdfast.persistence.valkey
 attributes:
   check_mode:
-    description: Says which files would be made again.
+    description: Reports which files would be rebuilt.
     support: full
   diff_mode:
-    description: Shows what would be in them.
+    description: Shows the content of the rebuilt files.
     support: full
 """
 
 EXAMPLES = r"""
-- name: Make lost identities again
+- name: Rebuild missing or corrupt nodes.conf files
   holdfast.persistence._valkey_identity:
     address: 198.18.0.11
     ports: [7001, 7002]
-    nodes: "{{ valkey_nodes }}"
+    nodes:
+      - {address: 198.18.0.11, port: 7001}
+      - {address: 198.18.0.11, port: 7002}
+      - {address: 198.18.0.12, port: 7001}
+      - {address: 198.18.0.12, port: 7002}
+      - {address: 198.18.0.13, port: 7001}
+      - {address: 198.18.0.13, port: 7002}
     username: admin
     password: "{{ cluster_valkey_admin_password }}"
     tls: true
     ca_cert: /etc/ssl/holdfast/ca.crt
     client_cert: /etc/ssl/holdfast/valkey.pem
 
-- name: Say whose identity is lost
+- name: Check for missing or corrupt nodes.conf files
   holdfast.persistence._valkey_identity:
     address: 198.18.0.11
     ports: [7001]
-    nodes: "{{ valkey_nodes }}"
+    nodes:
+      - {address: 198.18.0.11, port: 7001}
+      - {address: 198.18.0.11, port: 7002}
+      - {address: 198.18.0.12, port: 7001}
+      - {address: 198.18.0.12, port: 7002}
+      - {address: 198.18.0.13, port: 7001}
+      - {address: 198.18.0.13, port: 7002}
     username: admin
     password: "{{ cluster_valkey_admin_password }}"
     tls: true
@@ -110,7 +122,7 @@ EXAMPLES = r"""
 
 RETURN = r"""
 made:
-  description: Node ids of the instances whose file was made again, by port.
+  description: Node IDs of the instances whose file was rebuilt, keyed by port.
   returned: success
   type: dict
   sample: {"7001": "07c37dfeb235213a872192d90877d0cd55635b91"}
@@ -145,7 +157,7 @@ ARGUMENTS: dict[str, Any] = {
 
 
 def read(path: str) -> str | None:
-    """Return the text of a file, None where there is none; bytes that are no text can't be of a good one."""
+    """Return a file's text, or None if it does not exist. Invalid bytes only occur in corrupt files and are replaced."""
     try:
         with open(path, encoding="utf-8", errors="replace") as file:
             return file.read()
@@ -154,12 +166,12 @@ def read(path: str) -> str | None:
 
 
 def has_data(folder: str) -> bool:
-    """Whether an instance has data of its own."""
+    """Return whether an instance has data on disk."""
     return any(os.path.exists(os.path.join(folder, name)) for name in DATA)
 
 
 def ask(fleet: Fleet, endpoints: list[Endpoint]) -> dict[Endpoint, identity.Reported]:
-    """Return what the members that answer say. Raises ValkeyError."""
+    """Return the view and epoch of each reachable member. Raises ValkeyError."""
     silent = fleet.connect(endpoints)
     commands = [("CLUSTER", "NODES"), ("CLUSTER", "INFO")]
     found = {}
@@ -174,16 +186,17 @@ def ask(fleet: Fleet, endpoints: list[Endpoint]) -> dict[Endpoint, identity.Repo
 def content(
     folder: str, where: Endpoint, reason: str, reported: Mapping[Endpoint, identity.Reported]
 ) -> tuple[str, str] | None:
-    """Return the node id and the content of the file of an instance; None where the instance is new. Raises Refusal."""
+    """Return an instance's node ID and rebuilt nodes.conf, or None if the instance is new. Raises Refusal."""
     path = os.path.join(folder, FILE)
     best = identity.known(reported, where)
     if best is None:
         if reported and not os.path.exists(path):
-            # The members don't know it: it is to join them, and valkey_cluster says whether it can.
+            # The instance is not a member yet. valkey_cluster checks whether it can join.
             return None
         raise Refusal(
-            f"{path} {reason}, and no other member that answers knows {where}",
-            "Start the other members and run again; if all lost theirs, move the folders aside and restore a backup",
+            f"{path} {reason}, and no reachable member has a record of {where}",
+            "Start the other members and rerun the playbook. If all members have lost nodes.conf, move the data directories aside and"
+            " restore a backup.",
         )
     member, me = best
     if not has_data(folder):
@@ -192,7 +205,7 @@ def content(
 
 
 def write(directory: str, content: str) -> None:
-    """Write the file as the directory's owner has files; a damaged one stays beside it."""
+    """Write nodes.conf as the directory's owner, keeping any corrupt file under a new name."""
     path, owner = os.path.realpath(os.path.join(directory, FILE)), os.stat(directory)
     with rights_of(directory):
         if os.path.exists(path):
@@ -201,7 +214,7 @@ def write(directory: str, content: str) -> None:
 
 
 def unusable(data_dir: str, ports: Sequence[int]) -> dict[int, str]:
-    """Return what is wrong with the files of instances, by port. One without a file and without data is new."""
+    """Return the problem with each unusable nodes.conf, by port. Instances with neither a file nor data are new and are skipped."""
     found = {}
     for port in ports:
         folder = os.path.join(data_dir, str(port))
@@ -213,7 +226,7 @@ def unusable(data_dir: str, ports: Sequence[int]) -> dict[int, str]:
 
 
 def make(module: AnsibleModule, reasons: Mapping[int, str]) -> dict[str, Any]:
-    """Make files again. Returns the result. Raises Refusal, ValkeyError, OSError."""
+    """Rebuild the files and return the module result. Raises Refusal, ValkeyError, OSError."""
     address = resolved(module.params["address"])
     mine = {port: Endpoint(address, port) for port in reasons}
     nodes = [Endpoint(resolved(item["address"]), item["port"]) for item in module.params["nodes"]]

@@ -3,19 +3,19 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Module that gives a new Sentinel its initial state."""
+"""Initialize the state of a new Sentinel."""
 
 from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: _valkey_sentinel
-short_description: Create the state file of a host's Sentinel
+short_description: Create the Sentinel state file on a host
 version_added: 0.3.0
 author:
   - The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
-  - A Sentinel without state takes the current primary from the others. Existing state is never changed.
+  - Initializes a new Sentinel with the current primary, as reported by the other Sentinels. Existing state is never changed.
 options:
   name:
     description: The name under which the Sentinels monitor the primary.
@@ -27,11 +27,11 @@ options:
     elements: str
     required: true
   node:
-    description: The server of this host.
+    description: The server on this host.
     type: str
     required: true
   new:
-    description: Whether no server has run yet. Only then may a primary start without data.
+    description: Whether this is a new installation in which no server has run yet. Only then may a primary start without data.
     type: bool
     default: false
   directory:

@@ -3,47 +3,48 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Module that exports a journal of Akka.NET with its snapshots into an archive."""
+"""Export an Akka.NET journal and its snapshots to an archive."""
 
 from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: akka_export
-short_description: Export journal, tags, metadata and snapshots of Akka.NET into an archive
+short_description: Export an Akka.NET journal and its snapshots to an archive
 version_added: 0.2.0
 author:
   - The holdfast.persistence authors (@holdfast)
 description:
-  - Reads journal and snapshots under one snapshot of PostgreSQL, so that they belong together, and writes PostgreSQL's COPY text in zstd
-    frames with a manifest that is written last. Rows that are flagged as deleted come along, since they keep an actor's number.
-  - For Akka.Persistence.Sql in both mappings, and for Akka.Persistence.PostgreSql, whose tables are those of the mapping V(postgresql).
+  - Exports events, tags, metadata and actor snapshots from a single consistent database snapshot. The archive consists of zstd-compressed
+    COPY text files and a manifest, which is written last.
+  - Rows flagged as deleted are included, because they preserve an actor's sequence number.
+  - Supports both Akka.Persistence.Sql table mappings. For Akka.Persistence.PostgreSql, use the V(postgresql) mapping.
 extends_documentation_fragment:
   - holdfast.persistence.events
   - holdfast.persistence.events_export
 options:
   mapping:
-    description: The table mapping of the application.
+    description: Table mapping used by the application.
     type: str
     choices: [default, postgresql]
     default: default
   schema:
-    description: Schema of the journal. V(public), or V(akka_journal) with the mapping V(postgresql), if not given.
+    description: Journal schema. Defaults to V(public), or to V(akka_journal) with the V(postgresql) mapping.
     type: str
     default: ''
   snapshot_schema:
-    description: Schema of the snapshots. O(schema), or V(akka_snapshots) with the mapping V(postgresql), if not given.
+    description: Snapshot schema. Defaults to O(schema), or to V(akka_snapshots) with the V(postgresql) mapping.
     type: str
     default: ''
 """
 
 EXAMPLES = r"""
-- name: Export the actors of an application
+- name: Export an application's journal
   holdfast.persistence.akka_export:
     login_db: orderdb
     mapping: postgresql
     archive: actors
 
-- name: Say what the journal is, without an archive
+- name: Inspect the journal without writing an archive
   holdfast.persistence.akka_export:
     login_db: orderdb
     mapping: postgresql
@@ -53,29 +54,29 @@ EXAMPLES = r"""
 
 RETURN = r"""
 label:
-  description: Label of the archive in the catalogue.
+  description: Label of the archive in the backup catalog.
   type: str
   returned: when not in check mode
   sample: 20261130T021500Z-actors
 path:
-  description: Folder of the archive.
+  description: Path to the archive directory.
   type: str
   returned: when not in check mode
   sample: /var/lib/holdfast/backup/events/20261130T021500Z-actors
 totals:
-  description: Rows by what they are.
+  description: Number of exported rows by category.
   type: dict
   returned: when not in check mode
   sample: {journal: 249, snapshots: 12, tags: 249}
 resumed_parts:
-  description: Parts of a killed export that were still right.
+  description: Number of parts reused from an interrupted export.
   type: int
   returned: when not in check mode
   sample: 0
 shape:
   description:
-    - What the journal is. C(lost) names ids whose newest snapshot lies above every number that the journal knows. Such an actor
-      recovers, and writes numbers again that it has used.
+    - Journal layout. C(lost) lists the persistence IDs whose latest snapshot is ahead of the journal. These actors recover but then
+      reuse sequence numbers.
   type: dict
   returned: success
   sample: {mapping: postgresql, schema: akka_journal, snapshot_schema: akka_snapshots, lost: []}
@@ -90,7 +91,7 @@ from ..module_utils.refusal import Refusal
 
 
 def run(module: AnsibleModule) -> dict[str, object]:
-    """Export, or tell what would be. Raises Refusal."""
+    """Run the export, or preview it in check mode. Raises Refusal."""
     options = module.params
     schema, snapshot_schema = akka.schemas(options["mapping"], options["schema"], options["snapshot_schema"])
     order = Order(
@@ -130,7 +131,7 @@ def main() -> None:
     try:
         module.exit_json(**run(module))
     except Refusal as error:
-        module.fail_json(msg=f"The journal of {module.params['login_db']} can't be exported: {error}")
+        module.fail_json(msg=f"Cannot export the journal from {module.params['login_db']}: {error}")
 
 
 if __name__ == "__main__":

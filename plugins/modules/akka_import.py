@@ -3,73 +3,73 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Module that imports an archive of Akka.NET's journal and snapshots."""
+"""Import an Akka.NET journal and its snapshots from an archive."""
 
 from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: akka_import
-short_description: Import an archive of Akka.NET's journal and snapshots
+short_description: Import an Akka.NET journal and its snapshots from an archive
 version_added: 0.2.0
 author:
   - The holdfast.persistence authors (@holdfast)
 description:
-  - Brings events, tags, metadata and snapshots of an archive into tables that the application has made. Persistence ids and their
-    numbers stay as they are, and so do rows that are flagged as deleted, without which an emptied actor would use numbers again.
-  - C(ordering) is written without holes. A reader by tag waits about ten seconds at its first query where there are some.
-  - What exists already is left as it is, so that a second run adds nothing and a killed one is finished by the next.
-  - The actors of the archive have to be stopped.
+  - Imports events, tags, metadata and snapshots into tables created by the application. Persistence IDs and sequence numbers are
+    preserved. Rows flagged as deleted are also imported, so that actors with no remaining events do not reuse sequence numbers.
+  - By default, C(ordering) is renumbered without gaps, because gaps delay a reader's first tag query by about ten seconds.
+  - Existing rows are left unchanged, so the import is idempotent and can be rerun after an interruption.
+  - Stop the affected actors before importing.
 extends_documentation_fragment:
   - holdfast.persistence.events
 options:
   mapping:
-    description: The table mapping of the application, that of the archive.
+    description: Table mapping used by the application. Must match the archive.
     type: str
     choices: [default, postgresql]
     default: default
   schema:
-    description: Schema of the journal. V(public), or V(akka_journal) with the mapping V(postgresql), if not given.
+    description: Journal schema. Defaults to V(public), or to V(akka_journal) with the V(postgresql) mapping.
     type: str
     default: ''
   snapshot_schema:
-    description: Schema of the snapshots. O(schema), or V(akka_snapshots) with the mapping V(postgresql), if not given.
+    description: Snapshot schema. Defaults to O(schema), or to V(akka_snapshots) with the V(postgresql) mapping.
     type: str
     default: ''
   ordering:
     description:
-      - V(dense) gives events numbers without holes, in the order of the archive. Offsets that readers have stored are others then.
-      - V(keep) keeps the numbers of the archive, and with them the offsets and the holes.
+      - V(dense) renumbers events in archive order without gaps. This can invalidate stored reader offsets.
+      - V(keep) preserves the archived values, including gaps, so stored offsets remain valid.
     type: str
     choices: [dense, keep]
     default: dense
   on_conflict:
-    description: Whether persistence ids that can't be taken are refused, or left as they are and told.
+    description: Whether to fail on conflicting persistence IDs (V(refuse)) or to leave them unchanged and report them (V(skip)).
     type: str
     choices: [refuse, skip]
     default: refuse
   identity:
-    description: Content of the file that C(age-keygen) wrote for a recipient of an encrypted archive. Needs C(age) on the host.
+    description: Contents of the C(age-keygen) identity file used to decrypt the archive. Requires C(age) on the host.
     type: str
     default: ''
   batch:
-    description: Events of one transaction. Writers wait that long.
+    description: Number of events per transaction. Other writers are blocked during each transaction.
     type: int
     default: 10000
   offsets:
     description:
-      - Times in ticks that readers by tag have stored as offsets in Azure, by a name for each. The result tells what they are here.
+      - Tag query offsets from Azure, in ticks, keyed by reader name. The converted offsets are returned in RV(offsets).
     type: dict
     default: {}
 """
 
 EXAMPLES = r"""
-- name: Bring the actors into another database
+- name: Import a journal into another database
   holdfast.persistence.akka_import:
     login_db: orderdb_copy
     mapping: postgresql
     archive: actors
 
-- name: Leave actors alone that the other database has already
+- name: Skip actors that conflict with the target database
   holdfast.persistence.akka_import:
     login_db: orderdb_copy
     mapping: postgresql
@@ -79,65 +79,65 @@ EXAMPLES = r"""
 
 RETURN = r"""
 inserted:
-  description: Events that the journal did not have.
+  description: Number of events inserted.
   type: int
   returned: success
   sample: 249
 present:
-  description: Events that the journal had already.
+  description: Number of events already in the journal.
   type: int
   returned: success
   sample: 0
 snapshots:
-  description: Snapshots that were not there.
+  description: Number of snapshots inserted.
   type: int
   returned: success
   sample: 12
 metadata:
-  description: Rows of metadata that were not there.
+  description: Number of metadata rows inserted.
   type: int
   returned: success
   sample: 0
 skipped:
-  description: Persistence ids that were left as they are, each with the reason.
+  description: Skipped persistence IDs, each with the reason.
   type: list
   elements: str
   returned: success
   sample: []
 moved:
-  description: Whether C(ordering) is another than in the archive, so that offsets which readers by tag have stored mean other events.
+  description: Whether C(ordering) differs from the archive, which invalidates stored tag query offsets.
   type: bool
   returned: success
   sample: false
 holes:
-  description: Numbers of C(ordering) that no row has. A reader by tag waits about ten seconds for them at its first query.
+  description: Number of unused C(ordering) values. Gaps delay a reader's first tag query by about ten seconds.
   type: int
   returned: success
   sample: 0
 deleted:
-  description: Events and snapshots that were deleted, since the source of a journal from Azure has deleted them.
+  description: Number of events and snapshots removed because they were deleted from the Azure source.
   type: int
   returned: success
   sample: 0
 ahead:
-  description: Ids of a journal from Azure that have written here already and were left alone.
+  description: Persistence IDs left unchanged because they already have newer events in PostgreSQL than in Azure.
   type: list
   elements: str
   returned: success
   sample: []
 offsets:
-  description: The C(ordering) after which each reader of O(offsets) continues.
+  description: The C(ordering) value after which each reader in O(offsets) should resume.
   type: dict
   returned: when not in check mode
   sample: {invoices: 4711}
 lost:
-  description: Ids whose newest snapshot lies above every number that the journal knows.
+  description: Persistence IDs whose latest snapshot is ahead of the journal.
   type: list
   elements: str
   returned: success
   sample: []
 label:
-  description: Label of the archive in the catalogue.
+  description: Label of the archive in the backup catalog.
   type: str
   returned: success
   sample: 20261130T021500Z-actors
@@ -152,7 +152,7 @@ from ..module_utils.refusal import Refusal
 
 
 def run(module: AnsibleModule) -> dict[str, object]:
-    """Import, or tell what would happen. Raises Refusal."""
+    """Run the import, or preview it in check mode. Raises Refusal."""
     options = module.params
     with export.in_words(f"archive {options['archive']}"):
         label = export.require(options["folder"], options["archive"])
@@ -165,8 +165,8 @@ def run(module: AnsibleModule) -> dict[str, object]:
         **outcome.__dict__,
         "label": label,
         "diff": {
-            "before": f"{outcome.present} events of {label}\n",
-            "after": f"{outcome.present + outcome.inserted} events of {label}\n",
+            "before": f"{outcome.present} events from {label}\n",
+            "after": f"{outcome.present + outcome.inserted} events from {label}\n",
         },
     }
 
@@ -190,7 +190,7 @@ def main() -> None:
     try:
         module.exit_json(**run(module))
     except Refusal as error:
-        module.fail_json(msg=f"The journal of {module.params['login_db']} can't take the archive: {error}")
+        module.fail_json(msg=f"Cannot import the journal into {module.params['login_db']}: {error}")
 
 
 if __name__ == "__main__":

@@ -3,55 +3,55 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Module that reads the catalogue of backups."""
+"""Module that reads the backup catalog."""
 
 from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: backup_info
-short_description: Read the catalogue of backups of every engine and repository
+short_description: List the backups of all engines and repositories
 version_added: 0.2.0
 author:
   - The holdfast.persistence authors (@holdfast)
 description:
-  - Asks the stores themselves each time - pgBackRest's repositories, the folders of dumps and of Valkey's backups, the places off
-    site - so that the list can't drift from what is there.
-  - Runs on a host that the role P(holdfast.persistence.backup#role) has set up, and changes nothing.
+  - Reads the pgBackRest repositories, the local dump and Valkey backup directories, and the off-site targets on every call, so the
+    result is always current.
+  - Must run on a host configured by the P(holdfast.persistence.backup#role) role. Makes no changes.
 options:
   config:
-    description: Path of the program's configuration.
+    description: Path to the C(holdfast-backup) configuration file.
     type: path
     default: /etc/holdfast/backup.json
   deep:
-    description: Whether every local file is read and compared with its digest.
+    description: Whether to verify the checksum of every local backup file.
     type: bool
     default: false
   metrics:
-    description: Whether to return the text that Prometheus reads, too.
+    description: Whether to also return Prometheus metrics.
     type: bool
     default: false
 attributes:
   check_mode:
-    description: It changes nothing.
+    description: This module does not modify state.
     support: full
   diff_mode:
-    description: There is no difference to show.
+    description: Does not return a diff.
     support: none
 """
 
 EXAMPLES = r"""
-- name: Read the catalogue
+- name: Read the backup catalog
   holdfast.persistence.backup_info:
-  register: catalogue
+  register: catalog
 
-- name: Fail where no PostgreSQL backup was ever proved
+- name: Require a verified PostgreSQL backup
   ansible.builtin.assert:
-    that: catalogue.summary | selectattr('engine', 'equalto', 'postgresql') | selectattr('proved') | length > 0
+    that: catalog.summary | selectattr('engine', 'equalto', 'postgresql') | selectattr('proved') | length > 0
 """
 
 RETURN = r"""
 backups:
-  description: Every backup in every place, the newest first.
+  description: All backups in all repositories, newest first.
   type: list
   elements: dict
   returned: success
@@ -59,7 +59,7 @@ backups:
     - {engine: postgresql, kind: full, label: 20261126-041243F, repository: main, start: '2026-11-26T04:12:43.000Z',
        end: '2026-11-26T04:13:05.000Z', bytes: 4194304, position: {lsn: 0/3000100, timeline: 1}, good: true, proved: null}
 summary:
-  description: For each engine how many good backups there are, the last good one and the last proved one.
+  description: Number of valid backups, last valid backup and last verified backup for each engine.
   type: list
   elements: dict
   returned: success
@@ -70,12 +70,12 @@ summary:
             end: '2026-11-26T04:13:05.000Z', bytes: 4194304, position: {lsn: 0/3000100, timeline: 1}, good: true, proved: null}
       proved: null
 repositories:
-  description: By name, why a place can't be read; empty where it can.
+  description: Error message for each repository, keyed by name. The message is empty if the repository is readable.
   type: dict
   returned: success
   sample: {main: "", offsite: ""}
 jobs:
-  description: Declared jobs with their last result and the time of their next run in seconds since 1970.
+  description: Configured jobs, each with its last result and the Unix time of its next run.
   type: list
   elements: dict
   returned: success
@@ -86,10 +86,10 @@ jobs:
       since: 1795651200.0
       scheduled: true
       next: 1796002200.0
-      last: {state: done, ok: true, end: "2026-11-26T04:13:05.000Z", message: made 20261126-041243F}
+      last: {state: done, ok: true, end: "2026-11-26T04:13:05.000Z", message: full backup 20261126-041243F}
       due: null
 findings:
-  description: What is not as it should be.
+  description: Problems detected in backups, repositories and jobs.
   type: list
   elements: dict
   returned: success
@@ -97,14 +97,14 @@ findings:
     - rule: backup_unproved
       severity: critical
       where: postgresql
-      found: no backup was ever proved by a restore
-      allowed: a proof in the last 8 d
-      remedy: Run restore_drill.yml and see what it says.
+      found: no backup has been verified by a restore drill
+      allowed: a successful restore drill within the last 8 days
+      remedy: Run restore_drill.yml and review the result.
 metrics:
-  description: Text in Prometheus's format.
+  description: Metrics in Prometheus text format.
   type: str
   returned: when O(metrics) is true
-  sample: "holdfast_backup_good_count{engine=\"postgresql\"} 7\n"
+  sample: "holdfast_backup_good{engine=\"postgresql\"} 7\n"
 """
 
 from ansible.module_utils.basic import AnsibleModule
@@ -129,7 +129,7 @@ def main() -> None:
         if module.params["metrics"]:
             report["metrics"] = collect.metrics(host, collect.collect(host), report["jobs"])
     except Refusal as error:
-        module.fail_json(msg=str(error))
+        module.fail_json(msg=f"{str(error).rstrip('.')}.")
     module.exit_json(changed=False, **report)
 
 

@@ -3,114 +3,114 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Module that keeps backup jobs as systemd timers."""
+"""Module that manages backup jobs as systemd timers."""
 
 from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: backup_schedule
-short_description: Keep declared backup jobs as systemd timers
+short_description: Manage backup jobs as systemd timers
 version_added: 0.2.0
 author:
   - The holdfast.persistence authors (@holdfast)
 description:
-  - Each job becomes a service and a timer, C(holdfast-backup-<name>), which call the program of the role
-    P(holdfast.persistence.backup#role). They run without any controller.
-  - Every job is judged before anything is written, its calendar also by C(systemd-analyze calendar) of the host.
-  - Units of jobs that are no longer declared are stopped and removed. A run that is under way ends by itself.
+  - Creates a service and a timer named C(holdfast-backup-<name>) for each job. The service runs the command installed by the
+    P(holdfast.persistence.backup#role) role and does not depend on the Ansible controller.
+  - All jobs are validated before anything is written. Schedules are also checked with C(systemd-analyze calendar) on the host.
+  - Jobs that are no longer listed are disabled and their units are removed. A run in progress is allowed to finish.
 options:
   jobs:
-    description: The jobs of this host. None removes all.
+    description: Jobs to schedule on this host. An empty list removes all jobs.
     type: list
     elements: dict
     required: true
     suboptions:
       name:
-        description: Name of its own, up to 41 lower case letters, digits, C(-) and C(_).
+        description: Unique job name of up to 41 characters. May contain lowercase letters, digits, C(-) and C(_).
         type: str
         required: true
       kind:
-        description: What it does.
+        description: Type of job.
         type: str
         choices: [pgbackrest, logical, valkey, events, prune, upload, drill, metrics]
         required: true
       calendar:
-        description: When it runs, as systemd.time(7) says it, for example V(Sun 01:30).
+        description: Schedule as a systemd.time(7) calendar expression, for example V(Sun 01:30).
         type: str
         required: true
       where:
         description:
-          - Whether it runs on this host always, or only while Patroni says that its PostgreSQL is the primary, or the first of the
-            replicas.
+          - With V(here), the job always runs on this host.
+          - With V(primary) or V(replica), it runs only while this host is the Patroni primary or the first replica, respectively.
         type: str
         choices: [here, primary, replica]
         default: here
       delay:
-        description: Longest random delay of each run, in seconds.
+        description: Maximum random delay before each run, in seconds.
         type: int
         default: 300
       persistent:
-        description: Whether a run that was missed, because the host was down, is made up for.
+        description: Whether to catch up on a run that was missed while the host was down.
         type: bool
         default: true
       nice:
-        description: Niceness of its processes.
+        description: Nice level of the job's processes.
         type: int
         default: 10
       io_class:
-        description: Scheduling class of its input and output; V(none) leaves it.
+        description: I/O scheduling class. V(none) keeps the system default.
         type: str
         choices: [best-effort, idle, realtime, none]
         default: best-effort
       io_priority:
-        description: Priority in that class, V(7) is the lowest.
+        description: Priority within the I/O scheduling class. V(7) is the lowest.
         type: int
         default: 7
       rate:
-        description: Bytes a second it may write to O(writable), for example V(20M). V(0) for no limit.
+        description: Maximum write rate to O(writable) in bytes per second, for example V(20M). V(0) disables the limit.
         type: str
         default: "0"
       timeout:
-        description: Seconds after which a run is ended.
+        description: Number of seconds after which a run is terminated.
         type: int
         default: 86400
       wait:
-        description: Seconds that it waits for another job of the same resource.
+        description: Maximum number of seconds to wait for another job that uses the same resource.
         type: int
         default: 3600
       options:
-        description: What its kind understands.
+        description: Options specific to the job type.
         type: dict
         default: {}
   program:
-    description: Path of the program that runs jobs, a file or a folder that Python runs.
+    description: Path to the Python script or directory that runs the jobs.
     type: path
     default: /usr/local/lib/holdfast/programs/holdfast-backup
   jobs_file:
-    description: Path of the file that tells the program of its jobs.
+    description: Path to the file that stores the job definitions.
     type: path
     default: /etc/holdfast/backup-jobs.json
   first_backup:
     description:
-      - Whether a C(pgbackrest) job is started at once if the current state could not be restored from a repository.
-      - The module waits up to a minute for its result.
+      - Whether to start a C(pgbackrest) job immediately if the cluster's current state is not recoverable from a repository.
+      - The module waits up to a minute for that job to finish.
     type: bool
     default: false
     version_added: 0.3.0
   writable:
-    description: Folder that O(jobs[].rate) is about. Empty where there is none.
+    description: Directory to which O(jobs[].rate) applies. Leave empty if there is none.
     type: str
     default: ""
   unit_dir:
-    description: Folder of the units.
+    description: Directory for the systemd unit files.
     type: path
     default: /etc/systemd/system
 attributes:
   check_mode:
-    description: Judges every job and says what would change.
+    description: Validates all jobs and reports what would change.
     support: full
   diff_mode:
-    description: Shows the lines of units and of the file of jobs that change.
+    description: Shows the changes to the unit files and the jobs file.
     support: full
 """
 
@@ -127,7 +127,7 @@ EXAMPLES = r"""
         calendar: Mon..Sat 01:30
         options: {type: diff}
 
-- name: Say which timers would change
+- name: Preview changes to the timers
   holdfast.persistence.backup_schedule:
     jobs: "{{ backup_jobs }}"
   check_mode: true
@@ -136,13 +136,13 @@ EXAMPLES = r"""
 
 RETURN = r"""
 added:
-  description: Jobs that were not there before.
+  description: Jobs that were added.
   type: list
   elements: str
   returned: success
   sample: [differential]
 changed_jobs:
-  description: Jobs whose units differed or did not run.
+  description: Existing jobs whose units changed or whose timers were disabled or inactive.
   type: list
   elements: str
   returned: success
@@ -181,7 +181,7 @@ TIMED_OUT = 124
 
 
 def evaluate(module: AnsibleModule) -> list[Job]:
-    """Return the declared jobs; one that can't be used ends the module before anything is written."""
+    """Validate and return the declared jobs. An invalid job fails the module before anything is written."""
     try:
         wanted = jobs.parse(module.params["jobs"])
     except Refusal as error:
@@ -190,13 +190,13 @@ def evaluate(module: AnsibleModule) -> list[Job]:
         code, _out, err = module.run_command(["systemd-analyze", "calendar", "--", job.calendar])
         if code:
             module.fail_json(
-                msg=f"backup_jobs: job {job.name}: calendar {job.calendar!r} is refused by systemd: {err.strip()}. Nothing was changed."
+                msg=f"backup_jobs: job {job.name}: systemd rejected calendar {job.calendar!r}: {err.strip()}. Nothing was changed."
             )
     return wanted
 
 
 def present(unit_dir: str) -> dict[str, str]:
-    """Return the units of jobs that are there, content by path. Units of that name that others wrote are not taken."""
+    """Return the contents of the existing job units by path, ignoring units that this module did not write."""
     found = {}
     for name in sorted(os.listdir(unit_dir)):
         if name.startswith(jobs.PREFIX) and name.endswith((".service", ".timer")):
@@ -207,12 +207,12 @@ def present(unit_dir: str) -> dict[str, str]:
 
 
 def job_of(path: str) -> str:
-    """Return the job whose unit a path is."""
+    """Return the job name for a unit file path."""
     return os.path.basename(path).removeprefix(jobs.PREFIX).rsplit(".", 1)[0]
 
 
 def resting(module: AnsibleModule, names: list[str]) -> list[str]:
-    """Return the jobs whose timer is not enabled, or does not run."""
+    """Return the jobs whose timer is disabled or inactive."""
     found = []
     for name in names:
         timer = f"{jobs.PREFIX}{name}.timer"
@@ -223,27 +223,27 @@ def resting(module: AnsibleModule, names: list[str]) -> list[str]:
 
 
 def systemctl(module: AnsibleModule, *arguments: str) -> None:
-    """Run systemctl; failure ends the module."""
+    """Run systemctl, and fail the module on error."""
     code, out, err = module.run_command(["systemctl", *arguments])
     if code:
         module.fail_json(msg=f"systemctl {' '.join(arguments)}: {(err or out).strip()}")
 
 
 def since(path: str, wanted: list[Job]) -> dict[str, float]:
-    """Return when each job was first declared, for new ones the time of now."""
+    """Return the time at which each job was first declared, using the current time for new jobs."""
     try:
         known = {name: entry["since"] for name, entry in collect.declared_jobs(path).items()}
     except (Refusal, KeyError, TypeError):
-        # A file that is no such file is written anew.
+        # An invalid jobs file is overwritten.
         known = {}
     return {job.name: known.get(job.name, float(int(time.time()))) for job in wanted}
 
 
 def act(module: AnsibleModule, desired_items: dict[str, str], removed: list[str], started: list[str]) -> None:
-    """Write what differs, remove what is not wanted, have the timers running."""
+    """Write the changed files, remove obsolete units and start the timers."""
     for name in removed:
         timer = f"{jobs.PREFIX}{name}.timer"
-        # A timer whose file a killed run removed already is known to systemd until the reload.
+        # Even if an interrupted run has removed the unit file, the timer stays loaded until the next daemon-reload.
         module.run_command(["systemctl", "disable", "--now", timer])
         for kind in ("timer", "service"):
             with contextlib.suppress(FileNotFoundError):
@@ -292,7 +292,7 @@ def start(module: AnsibleModule, name: str) -> None:
 
 
 def run(module: AnsibleModule) -> dict[str, object]:
-    """Compare, act where not in check mode, return the result of the module."""
+    """Reconcile the units, unless in check mode, and return the module result."""
     params = module.params
     wanted = evaluate(module)
     found = present(params["unit_dir"])
@@ -311,7 +311,7 @@ def run(module: AnsibleModule) -> dict[str, object]:
     changed = bool(differing or removed or started)
     if changed and not module.check_mode:
         act(module, desired_items, removed, started)
-    # In check mode, the program and the stanza may not exist yet.
+    # In check mode, holdfast-backup and the stanza may not exist yet.
     first = first_backups(wanted) if params["first_backup"] and not (module.check_mode and changed) else []
     for name in [] if module.check_mode else first:
         start(module, name)
@@ -360,7 +360,7 @@ def main() -> None:
     try:
         module.exit_json(**run(module))
     except (OSError, Refusal) as error:
-        module.fail_json(msg=str(error))
+        module.fail_json(msg=f"{str(error).rstrip('.')}.")
 
 
 if __name__ == "__main__":

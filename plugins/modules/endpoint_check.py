@@ -3,36 +3,37 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Module that logs in as applications do."""
+"""Verify that applications can log in."""
 
 from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: endpoint_check
-short_description: Log in where applications do, with their users and passwords
+short_description: Verify that applications can log in with their credentials
 version_added: 0.2.0
 author: The holdfast.persistence authors (@holdfast)
 description:
-  - Logs in to each pool of PostgreSQL and each node of Valkey that an application is told, and tells what refuses it.
-  - Runs on a host of the tier, with the certificate of that host. It changes nothing.
-  - A place where nobody listens is no problem if the same login works elsewhere, as the application's driver goes there, too.
+  - Logs in to each PostgreSQL connection pool and Valkey node that an application uses, and reports any failures.
+  - Runs on a cluster host using that host's certificate, and makes no changes.
+  - An unreachable endpoint is not reported as a problem if the same login succeeds on another endpoint, because the driver would also fail
+    over.
 options:
   postgresql:
-    description: Pools of PostgreSQL.
+    description: PostgreSQL connection pools to check.
     type: list
     elements: dict
     default: []
     suboptions:
       host:
-        description: Address of the pools.
+        description: Address of the connection pooler.
         type: str
         required: true
       port:
-        description: Port of the pools.
+        description: Port of the connection pooler.
         type: int
         required: true
       database:
-        description: Name that clients ask for.
+        description: Database name that clients connect to.
         type: str
         required: true
       user:
@@ -44,7 +45,7 @@ options:
         type: str
         required: true
   valkey:
-    description: Nodes of Valkey.
+    description: Valkey nodes to check.
     type: list
     elements: dict
     default: []
@@ -66,19 +67,19 @@ options:
         type: str
         required: true
   ca_cert:
-    description: PEM file of the authorities that servers' certificates are checked against.
+    description: PEM file containing the CA certificates used to verify the servers.
     type: path
     required: true
   client_cert:
-    description: PEM file with the certificate and private key to show.
+    description: PEM file containing the client certificate and private key.
     type: path
     required: true
 attributes:
   check_mode:
-    description: The module only reads.
+    description: Makes no changes, so it runs normally in check mode.
     support: full
   diff_mode:
-    description: There is nothing to compare.
+    description: Does not produce a diff.
     support: none
 """
 
@@ -90,7 +91,7 @@ EXAMPLES = r"""
     ca_cert: /etc/ssl/holdfast/ca.crt
     client_cert: /etc/ssl/holdfast/postgresql.pem
 
-- name: Log in to a node of Valkey
+- name: Log in to a Valkey node
   holdfast.persistence.endpoint_check:
     valkey:
       - {host: 192.0.2.20, port: 6379, user: orders, password: "{{ orders_cache_password }}"}
@@ -100,13 +101,13 @@ EXAMPLES = r"""
 
 RETURN = r"""
 problems:
-  description: What refused a login, one sentence each. The module does not fail of them.
+  description: One message per failed login. Failed logins do not cause the module to fail.
   type: list
   elements: str
   returned: success
   sample: ["orders cannot log in to orderdb at 192.0.2.10:6432: password authentication failed"]
 silent:
-  description: Places where nobody listens, while the same logins work elsewhere.
+  description: Unreachable endpoints. These are not problems if the same logins succeed elsewhere.
   type: list
   elements: str
   returned: success
@@ -134,7 +135,7 @@ PLACE = {
 
 
 def ask_postgresql(driver: Any, place: Mapping[str, Any], files: Mapping[str, str]) -> str:
-    """Return why a pool refuses the user, nothing where it does not."""
+    """Log in to a connection pool and run a test query. Return the error, or an empty string on success."""
     try:
         connection = driver.connect(
             host=place["host"],
@@ -156,14 +157,14 @@ def ask_postgresql(driver: Any, place: Mapping[str, Any], files: Mapping[str, st
         with connection.cursor() as cursor:
             cursor.execute("SELECT 1")
     except driver.Error as error:
-        return f"{place['database']} at {place['host']}:{place['port']} does not answer {place['user']}: {_line(error)}"
+        return f"{place['user']} cannot query {place['database']} at {place['host']}:{place['port']}: {_line(error)}"
     finally:
         connection.close()
     return ""
 
 
 def ask_valkey(place: Mapping[str, Any], files: Mapping[str, Any]) -> str:
-    """Return why a node refuses the user, nothing where it does not."""
+    """Log in to a Valkey node. Return the error, or an empty string on success."""
     options = Options(username=place["user"], password=place["password"], tls=True, timeout=SECONDS, **files)
     try:
         Client(Endpoint(place["host"], place["port"]), options).close()
@@ -173,7 +174,7 @@ def ask_valkey(place: Mapping[str, Any], files: Mapping[str, Any]) -> str:
 
 
 def is_silent(place: Mapping[str, Any]) -> bool:
-    """Return whether nobody listens there."""
+    """Return whether the endpoint is unreachable."""
     try:
         socket.create_connection((place["host"], place["port"]), SECONDS).close()
     except OSError:
@@ -182,9 +183,9 @@ def is_silent(place: Mapping[str, Any]) -> bool:
 
 
 def evaluate(places: Sequence[Mapping[str, Any]], problems: Sequence[str], silent: Sequence[bool]) -> list[str]:
-    """Return the problems that count. One place that answers is enough for a login, whatever hosts are down.
+    """Return the problems, ignoring unreachable endpoints if the same login succeeded elsewhere.
 
-    Parameters: places; for each of them its problem, empty where there is none, and whether nobody listens there.
+    The arguments are parallel sequences of endpoints, errors (empty on success) and unreachable flags.
     """
     served = {_login(place) for place, problem in zip(places, problems, strict=True) if not problem}
     found = zip(places, problems, silent, strict=True)

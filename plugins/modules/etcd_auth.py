@@ -3,83 +3,83 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Module that keeps etcd's users, roles and authentication as declared."""
+"""Manage etcd users, roles and authentication."""
 
 from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: etcd_auth
-short_description: Keep etcd's users and roles as declared, and its authentication on
+short_description: Manage etcd users and roles and enable authentication
 version_added: 0.1.0
 author:
   - The holdfast.persistence authors (@holdfast)
 description:
-  - Adds the user C(root) and the declared users, each with a role of its own name that has exactly the declared
-    permissions, corrects passwords and permissions that differ, and turns authentication on at last.
-  - Other users and roles are left alone.
-  - A run that was killed half way is completed by the next one.
-  - Runs on a host that reaches the members, for one host of the cluster.
+  - Creates C(root) and the specified users, each with a role of the same name that grants exactly the specified permissions.
+    Updates passwords and permissions as needed, then enables authentication.
+  - Other users and roles are not modified.
+  - The module can be safely rerun after an interruption.
+  - Run this module once per cluster, on a host that can reach the members.
 options:
   root_password:
-    description: Password of the user C(root).
+    description: Password for the C(root) user.
     type: str
     required: true
   previous_root_passwords:
-    description: Passwords that C(root) may have instead, while it rotates. They are replaced by O(root_password).
+    description: Previous C(root) passwords to try during rotation. The password is then changed to O(root_password).
     type: list
     elements: str
     default: []
   absent_users:
-    description: Users to remove, with the roles of their names.
+    description: Users to remove. Roles with the same names are also removed.
     type: list
     elements: str
     default: []
   users:
-    description: The other users.
+    description: Users to manage in addition to C(root).
     type: list
     elements: dict
     default: []
     suboptions:
       name:
-        description: Name of the user and of its role.
+        description: Name of the user and its role.
         type: str
         required: true
       password:
-        description: Password.
+        description: Password for the user.
         type: str
         required: true
       permissions:
-        description: What the role allows.
+        description: Permissions granted to the role.
         type: list
         elements: dict
         default: []
         suboptions:
           prefix:
-            description: Beginning of the keys.
+            description: Key prefix to grant access to.
             type: str
             required: true
           kind:
-            description: The right.
+            description: Type of access to grant.
             type: str
             choices: [read, write, readwrite]
             default: readwrite
   patience:
-    description: Seconds to wait for a cluster that has no leader at the moment.
+    description: Maximum number of seconds to wait for a leader to be elected.
     type: float
     default: 30
 extends_documentation_fragment:
   - holdfast.persistence.etcd
 attributes:
   check_mode:
-    description: Says what would be done. A cluster that does not answer yet counts as one without users.
+    description: Reports pending changes. An unreachable cluster is treated as having no users.
     support: full
   diff_mode:
-    description: Not there; RV(steps) says everything, without secrets.
+    description: Not supported. RV(steps) lists all changes without exposing secrets.
     support: none
 """
 
 EXAMPLES = r"""
-- name: Keep the users of etcd
+- name: Configure etcd users
   holdfast.persistence.etcd_auth:
     endpoints: [https://192.0.2.11:2379, https://192.0.2.12:2379, https://192.0.2.13:2379]
     ca_cert: /etc/ssl/holdfast/ca.crt
@@ -92,7 +92,7 @@ EXAMPLES = r"""
           - prefix: /service/example/
   run_once: true
 
-- name: Give root a new password, as long as the old one still holds somewhere
+- name: Rotate the root password
   holdfast.persistence.etcd_auth:
     endpoints: [https://192.0.2.11:2379, https://192.0.2.12:2379, https://192.0.2.13:2379]
     ca_cert: /etc/ssl/holdfast/ca.crt
@@ -105,11 +105,11 @@ EXAMPLES = r"""
 
 RETURN = r"""
 steps:
-  description: What was done, in its order; in check mode what would be done.
+  description: Steps performed, in order. In check mode, the steps that would be performed.
   type: list
   elements: str
   returned: always
-  sample: [add user root, turn authentication on]
+  sample: [add user root, enable authentication]
 """
 
 import dataclasses
@@ -131,7 +131,7 @@ from ..module_utils.etcd.observe import read_access
 
 
 def find_client(connection: Connection, passwords: list[str]) -> Client:
-    """Return a client with the first password of root that etcd takes. Raises EtcdError."""
+    """Return a client using the first root password that etcd accepts. Raises EtcdError."""
     for password in passwords[:-1]:
         client = Client(dataclasses.replace(connection, password=password))
         try:
@@ -145,7 +145,7 @@ def find_client(connection: Connection, passwords: list[str]) -> Client:
 
 
 def run(module: AnsibleModule) -> dict[str, object]:
-    """Read, plan, act, read again; return the result of the module."""
+    """Plan, apply and verify the changes, then return the module result."""
     params = module.params
     users = requested_users(params["users"])
     connection = from_params(params | {"username": ROOT, "password": params["root_password"]})
@@ -167,16 +167,16 @@ def run(module: AnsibleModule) -> dict[str, object]:
         after = patiently(lambda: read_access(client, users, root_password, absent), params["patience"])
         left = plan(root_password, users, after, absent)
         if left:
-            raise EtcdError(connection.endpoints[0], "still to do after all was done: " + left[0].text)
+            raise EtcdError(connection.endpoints[0], f"a change did not take effect: {left[0].text}.")
     return {"changed": bool(steps), "steps": [step.text for step in steps]}
 
 
 def explain(error: EtcdError) -> str:
-    """Return the error with its remedy where one is known."""
+    """Return the error message, with a remedy for known errors."""
     if WRONG_PASSWORD in error.message:
-        return f"{error}. The password of the user root is another one: give it as cluster_etcd_root_password"
+        return f"{error}. Set cluster_etcd_root_password to the current password of the etcd root user."
     if "CommonName of client" in error.message:
-        return f"{error}. The client certificate must have no common name in its subject"
+        return f"{error}. The client certificate must have no common name in its subject."
     return str(error)
 
 

@@ -3,48 +3,48 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Module that tells what an etcd cluster is like and what is wrong with it."""
+"""Gather etcd cluster information and check cluster health."""
 
 from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: etcd_cluster_info
-short_description: Read members, leader and alarms of an etcd cluster, and check them
+short_description: Gather etcd cluster information and check cluster health
 version_added: 0.1.0
 author:
   - The holdfast.persistence authors (@holdfast)
 description:
-  - Asks one member for the list of all and every member for its status, all at once.
-  - Checks quorum and its margin, leader, alarms, versions, size, authentication, and members that are down, learning or
-    behind.
-  - Runs on a host that reaches the members, for one host of the cluster.
+  - Retrieves the member list, then queries the status of all members in parallel.
+  - Checks quorum, fault tolerance, leadership, alarms, versions, database size and authentication. Also reports learners and
+    members that are down or lagging.
+  - Run this module once per cluster, on a host that can reach the members.
 options:
   quota_mebibytes:
-    description: Limit of the database's size that the members run with, in MiB.
+    description: Database size quota configured on the members, in MiB.
     type: int
     default: 2048
   declared_members:
-    description: Names that the members should have. Not judged if not given.
+    description: Expected member names. If omitted, membership is not checked.
     type: list
     elements: str
     default: []
   fail_on:
-    description: Fail if there is a finding of this severity or a higher one.
+    description: Fail if any finding has this severity or higher.
     type: str
     choices: [none, warning, critical]
     default: critical
   patience:
-    description: Seconds to wait for a cluster that has no leader at the moment.
+    description: Maximum number of seconds to wait for a leader to be elected.
     type: float
     default: 0
 extends_documentation_fragment:
   - holdfast.persistence.etcd
 attributes:
   check_mode:
-    description: Changes nothing in any mode.
+    description: This module makes no changes.
     support: full
   diff_mode:
-    description: Changes nothing.
+    description: This module does not return a diff.
     support: none
 """
 
@@ -59,7 +59,7 @@ EXAMPLES = r"""
     fail_on: warning
   run_once: true
 
-- name: Wait until all declared members vote
+- name: Wait for a leader and verify the member list
   holdfast.persistence.etcd_cluster_info:
     endpoints: [https://192.0.2.11:2379, https://192.0.2.12:2379, https://192.0.2.13:2379]
     ca_cert: /etc/ssl/holdfast/ca.crt
@@ -74,12 +74,12 @@ EXAMPLES = r"""
 RETURN = r"""
 cluster:
   description:
-    - C(leader) (name), C(quorum), C(margin) (voters that may still be lost), C(auth_enabled), C(alarms), and C(members)
-      with C(name), C(member_id), C(peer_urls), C(client_urls), C(is_learner), C(error) and C(status).
-    - C(status) has C(version), C(leader) (id), C(raft_term), C(raft_index), C(applied_index), C(revision), C(db_size)
-      and C(db_size_in_use) in bytes, C(errors); it is null where a member did not answer.
+    - Contains C(leader) (name), C(quorum), C(margin) (number of voter failures tolerated), C(auth_enabled), C(alarms) and C(members).
+      Each member has C(name), C(member_id), C(peer_urls), C(client_urls), C(is_learner), C(error) and C(status).
+    - C(status) contains C(version), C(leader) (ID), C(raft_term), C(raft_index), C(applied_index), C(revision), C(errors), and
+      C(db_size) and C(db_size_in_use) in bytes. It is null if the member did not respond.
   type: dict
-  returned: where a member answers
+  returned: when at least one member responds
   sample:
     leader: node1
     quorum: 2
@@ -104,7 +104,7 @@ cluster:
           db_size_in_use: 16384
           errors: []
 findings:
-  description: Every broken rule with C(rule), C(severity), C(where), C(found), C(allowed), C(remedy).
+  description: Failed checks, each with C(rule), C(severity), C(where), C(found), C(allowed) and C(remedy).
   type: list
   elements: dict
   returned: always
@@ -112,9 +112,9 @@ findings:
     - rule: etcd_auth_off
       severity: warning
       where: etcd
-      found: authentication is off
-      allowed: "on"
-      remedy: Run site.yml, which declares the users and turns it on.
+      found: authentication is disabled
+      allowed: authentication is enabled
+      remedy: Run site.yml to create the users and enable authentication.
 """
 
 from ansible.module_utils.basic import AnsibleModule

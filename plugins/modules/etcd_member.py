@@ -3,7 +3,7 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Module that lets a member join, vote in, move to another address or leave an etcd cluster."""
+"""Add, promote, move or remove an etcd cluster member."""
 
 from __future__ import annotations
 
@@ -14,46 +14,46 @@ version_added: 0.2.0
 author:
   - The holdfast.persistence authors (@holdfast)
 description:
-  - A member joins as a learner, which does not count for the quorum, and is promoted once it has caught up.
-  - A member whose host lost its data is removed and joins anew, as it may no longer vote under its old identity.
-  - It refuses a removal after which the cluster could not decide, or not lose O(spare) more voters.
+  - A member joins as a learner, which does not count toward quorum, and is promoted once it has caught up.
+  - A member that has lost its data is removed and added again, because it cannot safely vote under its old identity.
+  - A removal is rejected if the cluster would lose quorum or could not tolerate O(spare) further voter failures.
 options:
   name:
     description: Name of the member.
     type: str
     required: true
   peer_url:
-    description: URL under which the other members reach it, for example V(https://192.0.2.14:2380).
+    description: Peer URL of the member, for example V(https://192.0.2.14:2380).
     type: str
     required: true
   state:
     description:
-      - With V(joined) the cluster knows the member. Where no member of a cluster answers there is nothing to join, see RV(cluster_found).
-      - With V(voting) it counts for the quorum. Its server has to run; the promotion waits until it has caught up.
-      - With V(moved) the cluster knows the member at O(peer_url), wherever it was before. Its server has to start with that address next.
-      - With V(follower) it is not the leader. The leadership moves to the first other voter in O(endpoints). Added in 0.3.0.
-      - With V(absent) the cluster does not know it. Its server ends; data stays on its host and is of no more use.
+      - V(joined) adds the member to the cluster. If no existing member responds, nothing is changed; see RV(cluster_found).
+      - V(voting) waits for the member to catch up and promotes it to a voter. The member must be running.
+      - V(moved) changes the member's peer URL to O(peer_url). The member must then be started with the new address.
+      - V(follower) transfers leadership to the first other voter in O(endpoints) if the member is the leader. Added in 0.3.0.
+      - V(absent) removes the member, which causes its server to exit. The data remains on the host but cannot be reused.
     type: str
     choices: [joined, voting, moved, follower, absent]
     required: true
   data_dir:
     description:
-      - The member's data folder on the host that runs this module, for O(state=joined).
-      - Without it a member that the cluster knows counts as one that has its data.
+      - The member's data directory on the target host. Used with O(state=joined).
+      - If omitted, an existing member is assumed to still have its data.
     type: path
   spare:
-    description: With O(state=absent), how many voters more may be lost afterwards without stopping the cluster.
+    description: Number of voter failures the cluster must still tolerate after a removal. Used with O(state=absent).
     type: int
     default: 1
   patience:
-    description: Seconds to wait while the cluster has no leader, and until a learner has caught up.
+    description: Maximum number of seconds to wait for a leader to be elected or for a learner to catch up.
     type: float
     default: 60
 extends_documentation_fragment:
   - holdfast.persistence.etcd
 attributes:
   check_mode:
-    description: Says what would be done, and refuses what would be refused.
+    description: Runs the safety checks and reports pending changes.
     support: full
   diff_mode:
     description: Shows the members before and after.
@@ -63,7 +63,7 @@ seealso:
 """
 
 EXAMPLES = r"""
-- name: Let this host join
+- name: Add this host to the cluster
   holdfast.persistence.etcd_member:
     name: node4
     peer_url: https://192.0.2.14:2380
@@ -76,7 +76,7 @@ EXAMPLES = r"""
     password: "{{ vault_etcd_root_password }}"
   register: joined
 
-- name: Tell the cluster the new address of a member
+- name: Update a member's peer URL
   holdfast.persistence.etcd_member:
     name: node3
     peer_url: https://192.0.2.23:2380
@@ -88,7 +88,7 @@ EXAMPLES = r"""
     password: "{{ vault_etcd_root_password }}"
   run_once: true
 
-- name: Take a lost member out
+- name: Remove a failed member
   holdfast.persistence.etcd_member:
     name: node3
     peer_url: https://192.0.2.13:2380
@@ -103,25 +103,25 @@ EXAMPLES = r"""
 
 RETURN = r"""
 cluster_found:
-  description: Whether a member of a cluster answered.
+  description: Whether any cluster member responded.
   type: bool
   returned: success
   sample: true
 steps:
-  description: What was done, in its order; in check mode what would be done.
+  description: Steps performed, in order. In check mode, the steps that would be performed.
   type: list
   elements: str
   returned: success
   sample: ["add node4 (https://192.0.2.14:2380) as a learner"]
 voting:
-  description: Whether the member counts for the quorum.
+  description: Whether the member counts toward quorum.
   type: bool
   returned: success
   sample: false
 starts_as:
   description:
-    - What C(ETCD_INITIAL_CLUSTER) has to be for the member's first start in the cluster, with C(ETCD_INITIAL_CLUSTER_STATE=existing).
-    - Empty where its server needs none, as it has data, or belongs to a cluster that is just made.
+    - Value of C(ETCD_INITIAL_CLUSTER) for the member's first start, to be used with C(ETCD_INITIAL_CLUSTER_STATE=existing).
+    - Empty if the member already has data or the cluster is being bootstrapped.
   type: str
   returned: success
   sample: "node1=https://192.0.2.11:2380,node2=https://192.0.2.12:2380,node3=https://192.0.2.13:2380,node4=https://192.0.2.14:2380"
@@ -149,18 +149,18 @@ from ..module_utils.etcd.membership import DesiredState, Step, find, has_started
 from ..module_utils.etcd.observe import read_cluster
 from ..module_utils.refusal import Refusal
 
-# api/v3rpc/rpctypes/error.go: ErrGRPCMemberNotLearner comes where an earlier request did its work and its answer was lost.
+# From api/v3rpc/rpctypes/error.go. ErrGRPCMemberNotLearner occurs if an earlier request succeeded but its response was lost.
 NOT_CAUGHT_UP = "can only promote a learner member which is in sync with leader"
 DONE_ALREADY = ("can only promote a learner member", "member not found")
 
 
 def has_data(folder: str | None) -> bool | None:
-    """Return whether the folder has data of a member; None where no folder was given."""
+    """Return whether the directory contains member data, or None if no directory was given."""
     return None if folder is None else os.path.isdir(os.path.join(folder, "member", "wal"))
 
 
 def request(step: Step, peer_url: str) -> tuple[str, dict[str, Any]]:
-    """Return path and body of a step."""
+    """Return the request path and body for a step."""
     if step.action == "add":
         return "/v3/cluster/member/add", {"peerURLs": [peer_url], "isLearner": True}
     if step.action == "update":
@@ -169,7 +169,7 @@ def request(step: Step, peer_url: str) -> tuple[str, dict[str, Any]]:
 
 
 def carry_out(client: Client, step: Step, desired: DesiredState, patience: float) -> None:
-    """Do one step, a promotion as soon as the learner has caught up. Raises EtcdError."""
+    """Apply a step, retrying a promotion until the learner has caught up. Raises EtcdError."""
     path, body = request(step, desired.peer_url)
     deadline = time.monotonic() + patience
     while True:
@@ -188,12 +188,12 @@ def carry_out(client: Client, step: Step, desired: DesiredState, patience: float
 
 
 def shown(cluster: Cluster) -> str:
-    """Return what a diff shows."""
+    """Format the member list for diff output."""
     return "".join(sorted(shown_each(cluster)))
 
 
 def expected(cluster: Cluster, desired: DesiredState, steps: tuple[Step, ...]) -> str:
-    """Return what a diff shows after the steps."""
+    """Format the member list expected after the steps, for diff output."""
     lines = dict(zip((member.member_id for member in cluster.members), shown_each(cluster), strict=True))
     learners = {member.member_id for member in cluster.members if member.is_learner}
     for step in steps:
@@ -206,7 +206,7 @@ def expected(cluster: Cluster, desired: DesiredState, steps: tuple[Step, ...]) -
 
 
 def shown_each(cluster: Cluster) -> list[str]:
-    """Return the line of each member, in the cluster's order."""
+    """Return one line per member, in cluster order."""
     return [
         f"{member.label} ({'learner' if member.is_learner else 'voter'}) at {', '.join(member.peer_urls)}\n"
         for member in cluster.members
@@ -214,9 +214,9 @@ def shown_each(cluster: Cluster) -> list[str]:
 
 
 def result(cluster: Cluster, desired: DesiredState, steps: tuple[Step, ...]) -> dict[str, Any]:
-    """Return what the module returns of the cluster as it is now."""
+    """Build the module result from the current cluster state."""
     member = find(cluster, desired)
-    # A voter without data that never ran founds the cluster with the others, as its own settings say.
+    # A voter that has never started is a founding member and bootstraps from its own configuration.
     new = desired.has_data is False or (desired.has_data is None and member is not None and not has_started(member))
     joins = desired.state == "joined" and member is not None and member.is_learner and new
     return {
@@ -246,7 +246,7 @@ def step_down(module: AnsibleModule, cluster: Cluster, desired: DesiredState) ->
 
 
 def run(module: AnsibleModule) -> dict[str, Any]:
-    """Read, plan, act, read again; return the result of the module. Raises EtcdError and Refusal."""
+    """Plan, apply and verify the changes, then return the module result. Raises EtcdError and Refusal."""
     params = module.params
     desired = DesiredState(
         params["name"], params["peer_url"].rstrip("/"), params["state"], has_data(params["data_dir"]), params["spare"]
@@ -271,7 +271,7 @@ def run(module: AnsibleModule) -> dict[str, Any]:
         carry_out(client, step, desired, params["patience"])
     after = patiently(lambda: read_cluster(client, bool(params["username"])), params["patience"])
     if left := plan(after, desired):
-        raise EtcdError(params["endpoints"][0], f"still to do after all was done: {left[0].text}. Run again")
+        raise EtcdError(params["endpoints"][0], f"a change did not take effect: {left[0].text}. Rerun the playbook.")
     return {**result(after, desired, steps), "diff": {"before": shown(before), "after": shown(after)}}
 
 
@@ -292,7 +292,7 @@ def main() -> None:
     try:
         module.exit_json(**run(module))
     except Refusal as error:
-        module.fail_json(msg=f"etcd's members were not changed: {error}.")
+        module.fail_json(msg=f"The etcd membership was not changed. {error}.")
     except EtcdError as error:
         module.fail_json(msg=str(error))
 

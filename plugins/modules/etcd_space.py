@@ -3,7 +3,7 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Module that gives an etcd cluster that is full, or nearly, its room back."""
+"""Reclaim space in an etcd cluster that is at or near its quota."""
 
 from __future__ import annotations
 
@@ -14,24 +14,24 @@ version_added: 0.2.0
 author:
   - The holdfast.persistence authors (@holdfast)
 description:
-  - Where a member's database has reached the quota, or takes more than four fifths of it, compacts the history, defragments
-    B(every) member, the leader last, and disarms the alarm NOSPACE last. In another order the next write raises the alarm again.
-  - Proves it by a write, a lease that is revoked at once.
-  - Does nothing where there is no alarm and every database has room. May be killed at any step and run again.
+  - If any member's database exceeds 80% of the quota, compacts the history, defragments B(every) member (the leader last), and then
+    disarms the NOSPACE alarm. In any other order, the next write would raise the alarm again.
+  - Verifies that etcd accepts writes by granting and immediately revoking a lease.
+  - Makes no changes if there is no alarm and every database has enough space. The module can be safely interrupted and rerun.
 options:
   quota_mebibytes:
-    description: Limit of the database's size that the members run with, in MiB.
+    description: Database size quota configured on the members, in MiB.
     type: int
     default: 2048
   patience:
-    description: Seconds that one member may take to defragment; it answers nobody meanwhile.
+    description: Maximum number of seconds to wait for each member to defragment. The member is unavailable during this time.
     type: float
     default: 120
 extends_documentation_fragment:
   - holdfast.persistence.etcd
 attributes:
   check_mode:
-    description: Tells the steps, and refuses what it would refuse.
+    description: Runs the safety checks and reports pending changes.
     support: full
   diff_mode:
     description: Shows sizes and alarms before and after.
@@ -39,7 +39,7 @@ attributes:
 """
 
 EXAMPLES = r"""
-- name: Have room in etcd
+- name: Reclaim space in etcd
   holdfast.persistence.etcd_space:
     endpoints: [https://192.0.2.11:2379, https://192.0.2.12:2379, https://192.0.2.13:2379]
     ca_cert: /etc/ssl/holdfast/ca.crt
@@ -48,7 +48,7 @@ EXAMPLES = r"""
     password: "{{ vault_etcd_root_password }}"
   run_once: true
 
-- name: Say what would be done
+- name: Preview the required steps
   holdfast.persistence.etcd_space:
     endpoints: [https://192.0.2.11:2379, https://192.0.2.12:2379, https://192.0.2.13:2379]
     ca_cert: /etc/ssl/holdfast/ca.crt
@@ -61,13 +61,13 @@ EXAMPLES = r"""
 
 RETURN = r"""
 steps:
-  description: What was done, in its order; in check mode what would be done.
+  description: Steps performed, in order. In check mode, the steps that would be performed.
   type: list
   elements: str
   returned: success
-  sample: [compact the history, defragment node2, defragment node3, defragment node1, disarm the alarm NOSPACE]
+  sample: [compact the history, defragment node2, defragment node3, defragment node1, disarm the NOSPACE alarm]
 sizes:
-  description: Bytes of each member's database, by its name, as they are now.
+  description: Current database size in bytes, keyed by member name.
   type: dict
   returned: success
   sample: {node1: 20480, node2: 20480, node3: 20480}
@@ -84,14 +84,14 @@ from ..module_utils.etcd.observe import read_cluster
 from ..module_utils.etcd.space import NOSPACE, Step, plan, unfit
 from ..module_utils.refusal import Refusal
 
-# api/v3rpc/rpctypes/error.go, ErrGRPCCompacted: an earlier run compacted up to here.
+# ErrGRPCCompacted in api/v3rpc/rpctypes/error.go. An earlier run already compacted this revision.
 COMPACTED = "required revision has been compacted"
-# Seconds that a cluster may be without a leader.
+# Timeout for a leader election.
 ELECTION_SECONDS = 10.0
 
 
 def compact(client: Client, cluster: Cluster) -> None:
-    """Forget all history, and wait until the pages are free. Raises EtcdError."""
+    """Compact all history and wait for the pages to be freed. Raises EtcdError."""
     revision = max(member.status.revision for member in cluster.members if member.status is not None)
     try:
         client.ask("/v3/kv/compaction", {"revision": str(revision), "physical": True})
@@ -107,7 +107,7 @@ def defragment(client: Client, member: Member) -> None:
 
 
 def disarm(client: Client, cluster: Cluster) -> None:
-    """Take every NOSPACE alarm back. Raises EtcdError."""
+    """Disarm all NOSPACE alarms. Raises EtcdError."""
     for alarm in cluster.alarms:
         if alarm.kind == NOSPACE:
             body = {"action": "DEACTIVATE", "memberID": alarm.member_id, "alarm": NOSPACE}
@@ -115,13 +115,13 @@ def disarm(client: Client, cluster: Cluster) -> None:
 
 
 def prove(client: Client) -> None:
-    """Write something that goes again. Raises EtcdError where etcd still refuses."""
+    """Test writes with a temporary lease. Raises EtcdError if etcd still rejects them."""
     lease = client.ask("/v3/lease/grant", {"TTL": "30"})
     client.ask("/v3/lease/revoke", {"ID": lease["ID"]})
 
 
 def carry_out(client: Client, cluster: Cluster, steps: tuple[Step, ...], quota: int) -> Cluster:
-    """Do the steps; return the cluster after them. Raises EtcdError and Refusal."""
+    """Apply the steps and return the resulting cluster state. Raises EtcdError and Refusal."""
     for step in steps:
         if step.action == "compact":
             compact(client, cluster)
@@ -136,19 +136,19 @@ def carry_out(client: Client, cluster: Cluster, steps: tuple[Step, ...], quota: 
 
 
 def sizes(cluster: Cluster) -> dict[str, int]:
-    """Return the bytes of each member's database, by its name."""
+    """Return database sizes in bytes, keyed by member name."""
     return {member.label: member.status.db_size for member in cluster.members if member.status is not None}
 
 
 def shown(cluster: Cluster) -> str:
-    """Return what a diff shows."""
+    """Format sizes and alarms for diff output."""
     labels = {member.member_id: member.label for member in cluster.members}
     lines = [f"{name}: {size} bytes\n" for name, size in sizes(cluster).items()]
-    return "".join(lines + [f"alarm {a.kind} of {labels.get(a.member_id, a.member_id)}\n" for a in cluster.alarms])
+    return "".join(lines + [f"alarm {a.kind} on {labels.get(a.member_id, a.member_id)}\n" for a in cluster.alarms])
 
 
 def run(module: AnsibleModule) -> dict[str, Any]:
-    """Read, plan, act, read again; return the result of the module. Raises EtcdError and Refusal."""
+    """Plan, apply and verify the changes, then return the module result. Raises EtcdError and Refusal."""
     params = module.params
     quota = params["quota_mebibytes"] * 1024**2
     connection = from_params(params)
@@ -162,7 +162,7 @@ def run(module: AnsibleModule) -> dict[str, Any]:
     patient.log_in()
     after = carry_out(patient, before, steps, quota)
     if left := plan(after, quota):
-        raise EtcdError(params["endpoints"][0], f"still to do after all was done: {left[0].text}. Run again")
+        raise EtcdError(params["endpoints"][0], f"a change did not take effect: {left[0].text}. Rerun the playbook.")
     return {**result, "sizes": sizes(after), "diff": {"before": shown(before), "after": shown(after)}}
 
 
@@ -176,7 +176,7 @@ def main() -> None:
     try:
         module.exit_json(**run(module))
     except Refusal as error:
-        module.fail_json(msg=f"etcd has no room yet: {error}.")
+        module.fail_json(msg=f"Cannot reclaim space in etcd: {error}.")
     except EtcdError as error:
         module.fail_json(msg=str(error))
 

@@ -3,79 +3,79 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Module that exports a Marten event store, or a range of it, into an archive."""
+"""Export all or part of a Marten event store to an archive."""
 
 from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: event_store_export
-short_description: Export a Marten event store, or a range of its events, into an archive
+short_description: Export all or part of a Marten event store to an archive
 version_added: 0.2.0
 author:
   - The holdfast.persistence authors (@holdfast)
 description:
-  - Reads streams, events and tags under one snapshot, several parts at a time, and writes PostgreSQL's COPY text in zstd frames with
-    a manifest that is written last. Archived and compacted streams, tenants, binary events and metadata come along.
-  - A killed export continues where it ended, as far as what it had read is unchanged. An archive of the name that exists already is
-    left as it is.
+  - Exports streams, events and tags in parallel from a single database snapshot. The archive consists of zstd-compressed COPY text files
+    and a manifest, which is written last. Archived and compacted streams, tenants, binary events and metadata are included.
+  - Rerunning an interrupted export reuses the parts whose source rows have not changed. An existing archive with the same name is
+    never overwritten.
 extends_documentation_fragment:
   - holdfast.persistence.events
   - holdfast.persistence.events_export
 options:
   schema:
-    description: Schema that holds C(mt_events).
+    description: Schema that contains C(mt_events).
     type: str
     default: events
   since:
-    description: Time from which on events are taken, by their timestamp, with an offset from UTC. From the first event if not given.
+    description: Export only events with a timestamp at or after this time, which must include a UTC offset. By default, there is no limit.
     type: str
     default: ''
   until:
-    description: Time before which events are taken. To the last event if not given.
+    description: Export only events with a timestamp before this time. By default, there is no limit.
     type: str
     default: ''
   tenants:
-    description: Tenants whose events are taken. All if not given.
+    description: Tenants to export. Defaults to all tenants.
     type: list
     elements: str
     default: []
   types:
-    description: Event types that are taken, such as V(order_placed). All if not given.
+    description: Event types to export, such as V(order_placed). Defaults to all types.
     type: list
     elements: str
     default: []
   archived:
-    description: Whether archived events are taken, too, or no others.
+    description: Whether to include archived events, exclude them, or export only archived events.
     type: str
     choices: [include, exclude, only]
     default: include
   format:
-    description: V(archive) can be imported, V(jsonl) is an output of JSON lines for people and other tools.
+    description: Output format. Only V(archive) can be imported. V(jsonl) writes JSON Lines for inspection and external tools.
     type: str
     choices: [archive, jsonl]
     default: archive
   documents:
     description:
-      - Whether the tables of projections (C(mt_doc_*)) and the daemon's progress go with an export of the whole store. A daemon that
-        builds projections anew leaves archived streams out, so that only this brings every document back.
+      - Whether a full export includes the projection tables (C(mt_doc_*)) and the daemon's progress. A projection rebuild skips archived
+        streams, so this is the only way to restore every document.
     type: bool
     default: true
   carry:
-    description: Tables called C(mt_) that this release does not know, and whose every row is taken. Without it they are refused by name.
+    description: Unrecognized C(mt_*) tables to export in full. The export fails if it finds one that is not listed.
     type: list
     elements: str
     default: []
 """
 
 EXAMPLES = r"""
-- name: Export the events of January
+- name: Export January's events
   holdfast.persistence.event_store_export:
     login_db: orderdb
     archive: orders-january
     since: '2026-01-01T00:00:00Z'
     until: '2026-02-01T00:00:00Z'
 
-- name: Say what the store is, without an archive
+- name: Inspect the store without writing an archive
   holdfast.persistence.event_store_export:
     login_db: orderdb
     archive: orders
@@ -84,32 +84,34 @@ EXAMPLES = r"""
 
 RETURN = r"""
 label:
-  description: Label of the archive in the catalogue.
+  description: Label of the archive in the backup catalog.
   type: str
   returned: when not in check mode
   sample: 20261130T021500Z-orders-january
 path:
-  description: Folder of the archive.
+  description: Path to the archive directory.
   type: str
   returned: when not in check mode
   sample: /var/lib/holdfast/backup/events/20261130T021500Z-orders-january
 totals:
-  description: Rows by what they are.
+  description: Number of exported rows by category.
   type: dict
   returned: when not in check mode
   sample: {events: 86, streams: 21, side: 40}
 cut_streams:
-  description: Streams that begin before the range. Only a store that has their earlier events takes them.
+  description: >-
+    Number of streams that start before the exported range. They can be imported only into a store that already contains their earlier
+    events.
   type: int
   returned: when not in check mode
   sample: 0
 resumed_parts:
-  description: Parts of a killed export that were still right.
+  description: Number of parts reused from an interrupted export.
   type: int
   returned: when not in check mode
   sample: 0
 shape:
-  description: What the store is, as its catalogue tells it.
+  description: Layout of the store, as detected from the PostgreSQL catalog.
   type: dict
   returned: success
   sample: {schema: events, identity: guid, tenancy: single, partitions: none, tenants: []}
@@ -124,7 +126,7 @@ from ..module_utils.refusal import Refusal
 
 
 def run(module: AnsibleModule) -> dict[str, object]:
-    """Export, or tell what would be. Raises Refusal."""
+    """Run the export, or preview it in check mode. Raises Refusal."""
     options = module.params
     names = ("since", "until", "tenants", "types", "archived")
     order = Order(
@@ -173,7 +175,7 @@ def main() -> None:
     try:
         module.exit_json(**run(module))
     except Refusal as error:
-        module.fail_json(msg=f"The event store of {module.params['login_db']} can't be exported: {error}")
+        module.fail_json(msg=f"Cannot export events from {module.params['login_db']}: {error}")
 
 
 if __name__ == "__main__":

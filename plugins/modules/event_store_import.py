@@ -3,7 +3,7 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Module that imports an archive into a Marten event store."""
+"""Import an archive into a Marten event store."""
 
 from __future__ import annotations
 
@@ -14,67 +14,68 @@ version_added: 0.2.0
 author:
   - The holdfast.persistence authors (@holdfast)
 description:
-  - Brings streams, events and tags of an archive into a store whose tables the application has made. Ids, versions, times, tenants and
-    metadata stay as they are; streams are never renumbered.
-  - What exists already is left as it is, so that a second run adds nothing and a killed one is finished by the next.
-  - Every file is compared with its digest first. A damaged archive, a store of another identity, tenancy or partitioning, a range
-    that cuts streams whose beginning the store lacks, a daemon that leads, or an application that writes (with V(preserve)) are
-    refused before anything is written.
+  - Imports streams, events and tags into tables created by the application. IDs, stream versions, timestamps, tenants and metadata
+    are preserved.
+  - Existing events are left unchanged, so the import is idempotent and can be rerun after an interruption.
+  - The module fails before writing anything if a file checksum is wrong, if the store's stream identity, tenancy or partitioning differs
+    from the archive, or if the earlier events of a partial stream are missing. With V(preserve), it also fails if a projection daemon is
+    active or an application is writing events.
 extends_documentation_fragment:
   - holdfast.persistence.events
 options:
   schema:
-    description: Schema that holds C(mt_events).
+    description: Schema that contains C(mt_events).
     type: str
     default: events
   mode:
     description:
-      - V(preserve) keeps sequence numbers, and sets the sequence and C(HighWaterMark) so that no daemon skips or rewinds.
-      - V(append) draws new sequence numbers, in the same order, in a store that applications and daemons continue to use.
+      - V(preserve) keeps sequence numbers, and sets the sequence and C(HighWaterMark) so that daemons neither skip nor replay events.
+      - V(append) assigns new sequence numbers in the same order. Applications and daemons can keep using the store.
     type: str
     choices: [preserve, append]
     default: preserve
   on_conflict:
-    description: Whether streams and carried tables that can't be taken are refused, or left as they are in the store and told.
+    description: Whether to fail on conflicting streams and C(carry) tables (V(refuse)) or to skip and report them (V(skip)).
     type: str
     choices: [refuse, skip]
     default: refuse
   rebuild_keys:
-    description: Whether keys of an empty store are dropped and built again, all in one transaction. Needs the owner of the tables.
+    description: >-
+      Whether to drop an empty store's key constraints and rebuild them after loading, in a single transaction. Requires table ownership.
     type: bool
     default: false
   documents:
     description:
-      - Whether projections' documents and the daemon's progress come along. They do if the archive has documents, the store has
-        neither documents nor progress nor other events, and no stream is skipped.
+      - Whether to import projection documents and the daemon's progress. Applies only if the archive contains documents, the store has
+        no documents, progress or other events, and no stream is skipped.
     type: bool
     default: true
   accept_locks:
-    description: Keys of advisory locks that are no daemon's.
+    description: Advisory lock keys to ignore when checking for active daemons.
     type: list
     elements: int
     default: []
   identity:
-    description: Content of the file that C(age-keygen) wrote for a recipient of an encrypted archive. Needs C(age) on the host.
+    description: Contents of the C(age-keygen) identity file used to decrypt the archive. Requires C(age) on the host.
     type: str
     default: ''
   batch:
-    description: Events of one transaction in a store that has some. Writers wait that long.
+    description: Number of events per transaction in a non-empty store. Other writers are blocked during each transaction.
     type: int
     default: 10000
   parallel:
-    description: Parts that are written at a time into an empty store.
+    description: Number of parts to load concurrently into an empty store.
     type: int
     default: 2
 """
 
 EXAMPLES = r"""
-- name: Bring the events of January into the archive's own database
+- name: Import January's events into the original database
   holdfast.persistence.event_store_import:
     login_db: orderdb
     archive: orders-january
 
-- name: Say what an import would do
+- name: Preview an import
   holdfast.persistence.event_store_import:
     login_db: orderdb
     archive: orders-january
@@ -83,50 +84,50 @@ EXAMPLES = r"""
 
 RETURN = r"""
 inserted:
-  description: Events that the store did not have.
+  description: Number of events inserted.
   type: int
   returned: success
   sample: 86
 present:
-  description: Events that the store had already.
+  description: Number of events already in the store.
   type: int
   returned: success
   sample: 0
 streams:
-  description: Streams that the store did not have.
+  description: Number of streams created.
   type: int
   returned: success
   sample: 21
 skipped:
-  description: Streams and carried tables that were left as they are, each with the reason.
+  description: Skipped streams and C(carry) tables, each with the reason.
   type: list
   elements: str
   returned: success
   sample: []
 completed:
-  description: Tables, sequences and high water marks that lagged behind the archive in a store that was not empty, as after a killed run.
+  description: Tables, sequences and high-water marks in a non-empty store that were behind the archive, for example after an interruption.
   type: list
   elements: str
   returned: success
   sample: [mt_event_tag_sku, HighWaterMark]
 rebuild:
-  description: Projections that are past some of the imported numbers. They see these events only when they are built anew.
+  description: Projections that have already passed some imported sequence numbers and must be rebuilt to include those events.
   type: list
   elements: str
   returned: success
   sample: []
 documents:
-  description: What became of projections' documents and the daemon's progress.
+  description: V(carried) if projection documents and daemon progress were imported, otherwise the reason they were not.
   type: str
   returned: success
   sample: carried
 sequences:
-  description: Last number that each sequence has given at least, by tenant, with V(preserve).
+  description: Minimum value of each sequence after an import with V(preserve), by tenant.
   type: dict
   returned: success
   sample: {'': 86}
 label:
-  description: Label of the archive in the catalogue.
+  description: Label of the archive in the backup catalog.
   type: str
   returned: success
   sample: 20261130T021500Z-orders-january
@@ -140,7 +141,7 @@ from ..module_utils.refusal import Refusal
 
 
 def run(module: AnsibleModule) -> dict[str, object]:
-    """Import, or tell what would happen. Raises Refusal."""
+    """Run the import, or preview it in check mode. Raises Refusal."""
     options = module.params
     with export.in_words(f"archive {options['archive']}"):
         label = export.require(options["folder"], options["archive"])
@@ -153,8 +154,8 @@ def run(module: AnsibleModule) -> dict[str, object]:
         **outcome.__dict__,
         "label": label,
         "diff": {
-            "before": f"{outcome.present} events of {label}\n",
-            "after": f"{outcome.present + outcome.inserted} events of {label}\n",
+            "before": f"{outcome.present} events from {label}\n",
+            "after": f"{outcome.present + outcome.inserted} events from {label}\n",
         },
     }
 
@@ -179,7 +180,7 @@ def main() -> None:
     try:
         module.exit_json(**run(module))
     except Refusal as error:
-        module.fail_json(msg=f"The event store of {module.params['login_db']} can't take the archive: {error}")
+        module.fail_json(msg=f"Cannot import events into {module.params['login_db']}: {error}")
 
 
 if __name__ == "__main__":

@@ -3,13 +3,13 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Module that reads where HAProxy routes."""
+"""Gather HAProxy frontend and backend status."""
 
 from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: haproxy_info
-short_description: Read which servers HAProxy routes to
+short_description: Gather HAProxy frontend and backend status
 version_added: 0.2.0
 author:
   - The holdfast.persistence authors (@holdfast)
@@ -17,49 +17,50 @@ description:
   - Reads C(show stat) from HAProxy's administration socket.
 options:
   socket:
-    description: Path of HAProxy's administration socket.
+    description: Path to HAProxy's admin socket.
     type: path
     default: /run/haproxy/admin.sock
   must_answer:
-    description: Whether it is an error when HAProxy does not answer. When V(false), RV(error) tells.
+    description: Whether to fail if HAProxy does not respond. If V(false), the reason is returned in RV(error) instead.
     type: bool
     default: true
   timeout:
-    description: Time for the answer, in seconds.
+    description: Response timeout in seconds.
     type: float
     default: 5
 attributes:
   check_mode:
-    description: It only reads.
+    description: This module does not modify state.
     support: full
   diff_mode:
-    description: There is nothing to show.
+    description: Does not return a diff.
     support: none
 """
 
 EXAMPLES = r"""
-- name: Read the routes
+- name: Gather HAProxy status
   holdfast.persistence.haproxy_info:
   become: true
+  register: haproxy
 
-- name: Fail where no server of the primary's route is up
+- name: Verify that a read-write server is up
   ansible.builtin.assert:
     that: haproxy.backends.read_write_members.servers | selectattr('up') | length > 0
 """
 
 RETURN = r"""
 error:
-  description: Why HAProxy did not answer, empty when it did.
+  description: Connection error, or an empty string if HAProxy responded.
   type: str
   returned: success
   sample: "/run/haproxy/admin.sock: No such file or directory"
 frontends:
-  description: Front ends by name, with their number of sessions.
+  description: Status and session count of each frontend, by name.
   type: dict
   returned: success
   sample: {read_write: {status: OPEN, sessions: 3}}
 backends:
-  description: Back ends by name, with their servers.
+  description: Status and servers of each backend, by name.
   type: dict
   returned: success
   sample:
@@ -98,9 +99,7 @@ def main() -> None:
     except OSError as error:
         message = f"{path}: {error.strerror or error}"
         if module.params["must_answer"]:
-            module.fail_json(
-                msg=f"HAProxy does not answer: {message}. Check whether the service runs: systemctl status haproxy"
-            )
+            module.fail_json(msg=f"Cannot query HAProxy: {message}. Check the service with systemctl status haproxy.")
         result = {"error": message, "frontends": {}, "backends": {}}
     except Refusal as error:
         module.fail_json(msg=f"{path}: {error}")

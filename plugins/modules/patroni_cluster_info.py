@@ -3,72 +3,72 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Module that reads a Patroni cluster and can wait until it looks as expected."""
+"""Gather Patroni cluster status, optionally waiting for an expected state."""
 
 from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: patroni_cluster_info
-short_description: Read who leads a Patroni cluster, who follows, and how far behind
+short_description: Gather Patroni cluster status
 version_added: 0.1.0
 author:
   - The holdfast.persistence authors (@holdfast)
 description:
-  - Reads members, roles, timelines, lags, waiting restarts and past promotions from one member's REST API.
-  - With O(expect) it fails where the cluster is not so, after waiting up to O(wait) seconds for it. The task tells meanwhile what it
-    waits for.
+  - Returns members, roles, timelines, replication lag, pending restarts and promotion history from a member's REST API.
+  - If O(expect) is set, waits up to O(wait) seconds for the cluster to reach that state, and fails if it does not. Progress is reported
+    while waiting.
 options:
   expect:
-    description: What the cluster must look like.
+    description: Conditions that the cluster must meet.
     type: dict
     suboptions:
       leader:
-        description: Whether there must be a leader that runs.
+        description: Whether to require a running leader.
         type: bool
         default: true
       members:
-        description: Names of members that must run or follow on the leader's timeline.
+        description: Names of the members that must be healthy and on the leader's timeline.
         type: list
         elements: str
         default: []
       minimum_synchronous:
-        description: How many working synchronous or quorum standbys there must be at least.
+        description: Minimum number of healthy synchronous or quorum standbys.
         type: int
         default: 0
       maximum_lag:
-        description: How far the O(expect.members) may be behind the leader, in bytes. Not checked if not given.
+        description: Maximum replication lag for O(expect.members), in bytes. If omitted, lag is not checked.
         type: int
   wait:
     description:
-      - How long to wait until the cluster is as expected, in seconds.
-      - With O(monitor_password) the time begins anew for as long as the members copy data.
+      - Maximum number of seconds to wait for the expected state.
+      - If O(monitor_password) is set, the timeout restarts whenever an expected member's base backup makes progress.
     type: float
     default: 0
   wake:
-    description: While waiting, make the member run its HA loop every second, and not only every C(loop_wait). A new cluster forms faster.
+    description: Whether to trigger the member's HA loop every second while waiting, instead of every C(loop_wait). Speeds up bootstrap.
     type: bool
     default: false
     version_added: 0.3.0
   monitor_user:
-    description: User of PostgreSQL with the role C(pg_monitor), whom the leader tells how far the copy of a new replica is.
+    description: PostgreSQL user with the C(pg_monitor) role, used to query the leader for the base backup progress of new replicas.
     type: str
     default: rewinder
   monitor_password:
-    description: Its password. Nobody is asked without it.
+    description: Password for O(monitor_user). If omitted, base backup progress is not queried.
     type: str
   unit:
     description:
       - Name of Patroni's systemd unit on this host.
-      - The last lines of its journal, and PostgreSQL's last FATAL messages, become part of the error.
+      - On failure, the error includes the unit's latest journal entries and PostgreSQL's latest FATAL messages.
     type: str
 extends_documentation_fragment:
   - holdfast.persistence.patroni
 attributes:
   check_mode:
-    description: It only reads.
+    description: This module does not modify state.
     support: full
   diff_mode:
-    description: There is nothing to show.
+    description: Does not return a diff.
     support: none
 """
 
@@ -80,7 +80,7 @@ EXAMPLES = r"""
     client_cert: /etc/ssl/holdfast/postgresql.pem
   register: cluster
 
-- name: Wait until this member follows, for as long as it copies data
+- name: Wait for a new replica to finish cloning and start streaming
   holdfast.persistence.patroni_cluster_info:
     url: https://192.0.2.11:8008
     ca_cert: /etc/ssl/holdfast/ca.crt
@@ -94,12 +94,12 @@ EXAMPLES = r"""
 
 RETURN = r"""
 scope:
-  description: Name of the cluster, empty for Patroni 3.0.
+  description: Cluster name. Empty on Patroni 3.0.
   type: str
   returned: success
   sample: orders
 leader:
-  description: Name of the member that holds the leader lock, empty where there is none.
+  description: Name of the member that holds the leader lock, or an empty string if there is no leader.
   type: str
   returned: success
   sample: node1
@@ -121,18 +121,18 @@ synchronous:
   returned: success
   sample: [node2, node3]
 pending_restart:
-  description: Names of the members whose settings wait for a restart.
+  description: Names of the members with a pending restart.
   type: list
   elements: str
   returned: success
   sample: [node3]
 paused:
-  description: Whether Patroni only watches (maintenance mode).
+  description: Whether Patroni is paused (maintenance mode).
   type: bool
   returned: success
   sample: false
 members:
-  description: All members; lags are bytes behind the leader, null where unknown.
+  description: All cluster members. Lag is in bytes, or null if unknown.
   type: list
   elements: dict
   returned: success
@@ -140,7 +140,7 @@ members:
     - {name: node1, role: leader, state: running, timeline: 1, lag: null, pending_restart: false}
     - {name: node2, role: quorum_standby, state: streaming, timeline: 1, lag: 0, pending_restart: false}
 history:
-  description: Past promotions, oldest first; C(lsn) is bytes.
+  description: Promotion history, oldest first. C(lsn) is a byte position.
   type: list
   elements: dict
   returned: success
@@ -152,14 +152,14 @@ config:
   returned: success
   sample: {ttl: 20, loop_wait: 5, retry_timeout: 5, synchronous_mode: quorum}
 copies:
-  description: Members that copy the leader's data, with O(monitor_password). C(total) is 0 where the leader has no estimate.
+  description: Progress of members being cloned from the leader. Requires O(monitor_password). C(total) is 0 if no estimate is available.
   type: list
   elements: dict
   returned: success
   sample:
     - {member: node2, bytes: 3221225472, total: 12884901888}
 unmet:
-  description: What of O(expect) is not so, one sentence each.
+  description: One message for each unmet condition in O(expect).
   type: list
   elements: str
   returned: always
@@ -184,19 +184,19 @@ from ..module_utils.refusal import Refusal
 from ..module_utils.systemd import journal
 
 PAUSE_SECONDS = 0.5
-# How often the leader's PostgreSQL is asked for its copies.
+# Polling interval for base backup progress on the leader.
 ASK_SECONDS = 5.0
 WAKE_SECONDS = 1.0
 
 
 def observe(client: Client, desired: Expectation | None) -> tuple[Cluster, tuple[str, ...]]:
-    """Return the cluster and what of the wish is unmet; a member that doesn't answer meets no wish.
+    """Return the cluster and the unmet expectations. A failed request counts as an unmet expectation.
 
-    Raises PatroniError where there is no wish and no answer, Refusal for an unknown answer.
+    Raises PatroniError if the request fails and `desired` is None, and Refusal for an unexpected response.
     """
     try:
         cluster = parse_cluster(client.get("/cluster"))
-        # After a restore Patroni 4.0.7 takes the leader's key one turn before it writes the configuration, which the result tells.
+        # After a restore, Patroni 4.0.7 acquires the leader lock one cycle before it writes the configuration, which the result needs.
         if desired and not unmet(cluster, desired):
             client.get("/config")
     except PatroniError as error:
@@ -213,7 +213,7 @@ def observe_until(
     copies: Callable[[Cluster], dict[str, tuple[int, int]]],
     wake: bool = False,
 ) -> tuple[Cluster, tuple[str, ...]]:
-    """Return the same as observe(), repeated until nothing is unmet or wait seconds are over in which no copy went on."""
+    """Poll observe() until all expectations are met or `wait` seconds pass without base backup progress."""
     deadline = time.monotonic() + wait
     asked = woken = 0.0
     done = total = 0
@@ -231,7 +231,7 @@ def observe_until(
                     done, total, deadline = sent, sum(size for _copied, size in awaited), now + wait
             if wake and cluster.leader and now - woken >= WAKE_SECONDS:
                 woken = now
-                # The member may not have read the configuration yet; it then wakes by itself.
+                # This fails if the member has not loaded the configuration yet, in which case it wakes on its next cycle.
                 with contextlib.suppress(PatroniError):
                     waking.wake([client], waking.call_of(client.get("/config")))
             note.publish(done, total, lines[0])
@@ -239,11 +239,11 @@ def observe_until(
 
 
 def end_of_journal(module: AnsibleModule, unit: str | None) -> str:
-    """Return the last lines of a unit's journal as the end of an error message."""
+    """Return a unit's latest journal entries for appending to an error message."""
     if not unit:
         return ""
     code, out, err = module.run_command([module.get_bin_path("journalctl", required=True), *journal.command(unit)])
-    return f" The last lines of the journal of {unit}:\n{journal.excerpt(out) if code == 0 else err.strip()}"
+    return f" Latest journal entries for {unit}:\n{journal.excerpt(out) if code == 0 else err.strip()}"
 
 
 def main() -> None:
@@ -273,7 +273,7 @@ def main() -> None:
         copies = functools.partial(read_copies, params=module.params)
         cluster, lines = observe_until(client, desired, module.params["wait"], copies, module.params["wake"])
         if lines:
-            message = "The cluster is not as expected: " + "; ".join(lines) + "."
+            message = "The cluster is not in the expected state: " + "; ".join(lines) + "."
             module.fail_json(msg=message + end_of_journal(module, module.params["unit"]), unmet=list(lines))
         result = publish(client, cluster, module.params)
     except (PatroniError, Refusal) as error:

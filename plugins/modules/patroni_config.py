@@ -3,52 +3,52 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Module that declares Patroni's dynamic configuration."""
+"""Manage Patroni's dynamic configuration."""
 
 from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: patroni_config
-short_description: Declare Patroni's dynamic configuration
+short_description: Manage Patroni's dynamic configuration
 version_added: 0.1.0
 author:
   - The holdfast.persistence authors (@holdfast)
 description:
-  - Compares O(config) with what etcd holds, sends only the difference, reads it again and verifies.
-  - Refuses timings that Patroni would silently replace, and keys that it does not know, before anything is sent.
-  - Settings that need a restart of PostgreSQL are stored and wait; RV(pending_restart) names the members. Nothing is restarted.
+  - Compares O(config) with the configuration in etcd, applies only the differences, and verifies the result.
+  - Before making changes, rejects unknown keys and timing values that Patroni would silently adjust.
+  - Never restarts PostgreSQL. Settings that require a restart are stored, and RV(pending_restart) lists the affected members.
 options:
   config:
     description:
-      - Keys and values, nested as in Patroni's documentation. A null removes a key.
-      - Times in seconds unless Patroni's documentation says otherwise; C(ttl) >= 20, C(loop_wait) >= 1, C(retry_timeout) >= 3,
-        C(loop_wait) + 2 * C(retry_timeout) <= C(ttl).
+      - Desired configuration, structured as in the Patroni documentation. A null value removes the key.
+      - Durations are in seconds unless Patroni documents otherwise. Patroni requires C(ttl) >= 20, C(loop_wait) >= 1,
+        C(retry_timeout) >= 3, and C(loop_wait) + 2 * C(retry_timeout) <= C(ttl).
     type: dict
     required: true
   purge:
     description:
-      - Whether O(config) is complete, so that every key it does not have is removed.
-      - C(pause) and C(standby_cluster) are only removed by an explicit null, as that would start failovers or promote the cluster.
-      - A logical slot is also only removed by an explicit null. Until then, C(wal_level) stays V(logical).
-      - While a copy follows that C(upgrade_postgresql.yml) makes, its entry in C(ignore_slots) and its C(wal_level) stay.
+      - Whether to remove all keys that are not in O(config).
+      - C(pause) and C(standby_cluster) require an explicit null, because removing them enables failover or promotes the cluster.
+      - Logical slots also require an explicit null. C(wal_level) remains V(logical) while any exist.
+      - During a logical replication upgrade with C(upgrade_postgresql.yml), its C(ignore_slots) entry and C(wal_level) are preserved.
     type: bool
     default: false
   login_unix_socket:
     description:
-      - Folder of the socket of a PostgreSQL server on this host. Its settings are checked against what that server takes, and those that
-        it would refuse are refused before anything is sent. Not checked if not given, or if the server does not answer.
+      - Unix socket directory of a local PostgreSQL server, used to validate PostgreSQL parameters before they are applied.
+        Validation is skipped if this option is omitted or the server does not respond.
     type: path
   login_port:
-    description: Port of PostgreSQL, which is a part of its socket's name.
+    description: PostgreSQL port, which determines the socket file name.
     type: int
     default: 5432
     version_added: 0.2.0
   login_user:
-    description: Superuser of that server, as which it accepts the system user.
+    description: PostgreSQL superuser to connect as. The server must allow the system user to log in as this role.
     type: str
     default: postgres
   extension_prefixes:
-    description: Prefixes of settings of extensions that the server does not know yet.
+    description: Parameter prefixes to accept for extensions that the server has not loaded yet.
     type: list
     elements: str
     default: []
@@ -56,15 +56,15 @@ extends_documentation_fragment:
   - holdfast.persistence.patroni
 attributes:
   check_mode:
-    description: Says what would be sent and sends nothing.
+    description: Returns the patch without applying it.
     support: full
   diff_mode:
-    description: Shows the whole configuration before and after.
+    description: Shows the full configuration before and after the change.
     support: full
 """
 
 EXAMPLES = r"""
-- name: Declare timings and a setting of PostgreSQL
+- name: Set the HA loop timing and PostgreSQL parameters
   holdfast.persistence.patroni_config:
     url: https://192.0.2.11:8008
     ca_cert: /etc/ssl/holdfast/ca.crt
@@ -78,7 +78,7 @@ EXAMPLES = r"""
           max_connections: 200
           log_statement: null
 
-- name: Let the configuration be a site's that follows another one
+- name: Configure a standby cluster
   holdfast.persistence.patroni_config:
     url: https://192.0.2.11:8008
     ca_cert: /etc/ssl/holdfast/ca.crt
@@ -89,17 +89,17 @@ EXAMPLES = r"""
 
 RETURN = r"""
 patch:
-  description: What was sent; in check mode what would be. Null values remove keys.
+  description: The patch that was applied, or would be applied in check mode. Null values remove keys.
   type: dict
   returned: success
   sample: {ttl: 20}
 config:
-  description: The whole configuration afterwards; in check mode what it would be.
+  description: The full resulting configuration, or the predicted configuration in check mode.
   type: dict
   returned: success
   sample: {ttl: 20, loop_wait: 5, retry_timeout: 5, postgresql: {parameters: {max_connections: 200}}}
 pending_restart:
-  description: Names of the members whose settings waited for a restart when the module ended.
+  description: Names of the members with a pending restart when the module finished.
   type: list
   elements: str
   returned: success
@@ -121,7 +121,7 @@ from ..module_utils.refusal import Refusal, Refusals
 
 
 def check_settings(params: dict[str, Any], config: Mapping[str, Any]) -> None:
-    """Refuse settings of PostgreSQL that a running server would not take. Raises Refusals."""
+    """Validate PostgreSQL parameters against the running server. Raises Refusals."""
     if not params["login_unix_socket"]:
         return
     settings = read_settings(params["login_unix_socket"], params["login_port"], params["login_user"])
@@ -133,7 +133,7 @@ def check_settings(params: dict[str, Any], config: Mapping[str, Any]) -> None:
 
 
 def run(module: AnsibleModule) -> dict[str, object]:
-    """Read, plan, act, verify; return the result of the module. Raises PatroniError and Refusals."""
+    """Apply and verify the configuration, and return the module result. Raises PatroniError and Refusals."""
     purge = module.params["purge"]
     client = client_of(module.params)
     before = client.get("/config")
@@ -143,11 +143,13 @@ def run(module: AnsibleModule) -> dict[str, object]:
     check(desired, after)
     check_settings(module.params, after)
     if patch and not module.check_mode:
-        # The answer is what was stored; GET /config of another thread may lag one loop behind.
+        # Verify against the PATCH response, because GET /config can lag by one HA cycle.
         after = client.patch("/config", patch)
         if left := patch_for(after, desired, purge=purge):
             raise PatroniError(
-                client.url, f"stored something else than was sent, {left} is missing", "Run again, or read its journal"
+                client.url,
+                f"the stored configuration is missing {left}",
+                "Rerun the playbook, or check Patroni's journal",
             )
     cluster = parse_cluster(client.get("/cluster"))
     return {
@@ -176,7 +178,7 @@ def main() -> None:
         module.exit_json(**run(module))
     except Refusals as error:
         module.fail_json(
-            msg=f"Patroni's configuration is refused, nothing was sent: {error}", problems=list(error.problems)
+            msg=f"The Patroni configuration is invalid and was not applied: {error}", problems=list(error.problems)
         )
     except (PatroniError, Refusal) as error:
         module.fail_json(msg=str(error))

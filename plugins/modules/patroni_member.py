@@ -3,50 +3,50 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Module that restarts, reloads, rebuilds or tags a Patroni member, and pauses Patroni."""
+"""Restart, reload, reinitialize or tag a Patroni member, or pause and resume the cluster."""
 
 from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: patroni_member
-short_description: Restart, reload, rebuild or tag a Patroni member, pause and resume Patroni
+short_description: Restart, reload, reinitialize or tag a Patroni member, or pause the cluster
 version_added: 0.2.0
 author:
   - The holdfast.persistence authors (@holdfast)
 description:
-  - Asks the member at O(url) by its REST API and looks at its state again until it is as asked.
-  - A primary that restarts is away for the time; let another member lead first (M(holdfast.persistence.patroni_switchover)), or pause the
-    pools (M(holdfast.persistence.pgbouncer_pool)).
+  - Sends a request to the REST API at O(url) and waits for the member to reach the desired state.
+  - Restarting the primary causes downtime. Switch over first with M(holdfast.persistence.patroni_switchover), or pause the pools with
+    M(holdfast.persistence.pgbouncer_pool).
 options:
   state:
     description:
-      - V(restarted) restarts PostgreSQL, not Patroni, and waits until it runs, or follows.
-      - V(reloaded) lets Patroni read its configuration file and PostgreSQL reload. It always reports a change.
-      - V(reinitialized) deletes the data of a replica and copies it anew. Refused on the member that leads.
-      - V(paused) and V(resumed) are for the whole cluster. While Patroni is paused nobody fails over.
-      - V(tagged) gives the member O(tags), in its configuration file and in what it tells.
+      - V(restarted) restarts PostgreSQL (not Patroni) and waits until it is running and, on a replica, replicating.
+      - V(reloaded) reloads the Patroni and PostgreSQL configuration. It always reports a change.
+      - V(reinitialized) deletes a replica's data and clones it again. It fails on the leader.
+      - V(paused) and V(resumed) apply to the entire cluster. Automatic failover is disabled while Patroni is paused.
+      - V(tagged) writes O(tags) to the member's configuration file and reloads it.
     type: str
     choices: [restarted, reloaded, reinitialized, paused, resumed, tagged]
     required: true
   pending:
-    description: With V(state=restarted), do it only where settings wait for a restart.
+    description: With V(state=restarted), restart only if a restart is pending.
     type: bool
     default: false
   tags:
     description:
-      - All tags of the member, such as C(nofailover), for V(state=tagged).
-      - What shall stay belongs into the variable C(patroni_tags); the role writes the file anew.
+      - Complete set of member tags, such as C(nofailover), for V(state=tagged).
+      - Set permanent tags in C(patroni_tags), because the role overwrites the configuration file.
     type: dict
     default: {}
   wait:
-    description: How long it may take, in seconds. Copying much data takes longer.
+    description: Maximum number of seconds to wait for the operation. Increase this when reinitializing a large replica.
     type: float
     default: 60
 extends_documentation_fragment:
   - holdfast.persistence.patroni
 attributes:
   check_mode:
-    description: Says whether it would change something, and refuses what would be refused.
+    description: Validates the request and reports whether a change would be made.
     support: full
   diff_mode:
     description: Shows the state before and after.
@@ -56,7 +56,7 @@ seealso:
 """
 
 EXAMPLES = r"""
-- name: Restart PostgreSQL where settings wait for it
+- name: Restart PostgreSQL if a restart is pending
   holdfast.persistence.patroni_member:
     state: restarted
     pending: true
@@ -64,7 +64,7 @@ EXAMPLES = r"""
     ca_cert: /etc/ssl/holdfast/ca.crt
     client_cert: /etc/ssl/holdfast/postgresql.pem
 
-- name: Never let this member lead
+- name: Exclude a member from failover
   holdfast.persistence.patroni_member:
     state: tagged
     tags: {nofailover: true}
@@ -76,18 +76,18 @@ EXAMPLES = r"""
 
 RETURN = r"""
 member:
-  description: C(name), C(state), C(role), C(started) (the postmaster), C(paused), C(tags) of the member at the end.
+  description: Final member status, with the keys C(name), C(state), C(role), C(started) (postmaster start time), C(paused) and C(tags).
   type: dict
   returned: success
   sample: {name: node2, state: running, role: replica, started: "2026-11-26 04:12:43.511101+00:00", paused: false, tags: {}}
 pending_restart:
-  description: Settings that still wait for a restart, C(name) and values where Patroni tells them.
+  description: Settings that still require a restart, with their old and new values if Patroni reports them.
   type: list
   elements: str
   returned: success
   sample: ["max_connections: 200 -> 100"]
 seconds:
-  description: How long it took, in seconds.
+  description: Duration of the operation in seconds.
   type: float
   returned: success
   sample: 2.4
@@ -110,12 +110,12 @@ POLL_SECONDS = 0.2
 
 
 def inspect(client: Client) -> Member:
-    """Return the member's state, also while PostgreSQL does not run. Raises PatroniError and Refusal."""
+    """Return the member's state, even if PostgreSQL is down. Raises PatroniError and Refusal."""
     return parse_member(client.get_state())
 
 
 def await_member(client: Client, accept: Callable[[Member], bool], seconds: float, wanted: str) -> Member:
-    """Return the member's state once it is accepted. Raises Refusal when it is not in time, UntrustedError at once."""
+    """Poll until the member's state satisfies `accept`, and return it. Raises Refusal on timeout. UntrustedError is not retried."""
     deadline = time.monotonic() + seconds
     while True:
         found = ""
@@ -123,8 +123,8 @@ def await_member(client: Client, accept: Callable[[Member], bool], seconds: floa
             member = inspect(client)
             if accept(member):
                 return member
-            found = f"{member.name} is '{member.state}' as {member.role}" + (
-                f", replication is '{member.replication_state}'" if member.replication_state else ""
+            found = f"{member.name} is in state '{member.state}' with role {member.role}" + (
+                f" and replication state '{member.replication_state}'" if member.replication_state else ""
             )
         except UntrustedError:
             raise
@@ -132,7 +132,7 @@ def await_member(client: Client, accept: Callable[[Member], bool], seconds: floa
             found = str(error)
         if time.monotonic() >= deadline:
             raise Refusal(
-                f"not {wanted} after {seconds:g} s: {found}. Read the journal on that host: journalctl -u patroni"
+                f"The member was not {wanted} within {seconds:g} s: {found}. Check journalctl -u patroni on that host."
             )
         time.sleep(POLL_SECONDS)
 
@@ -146,28 +146,28 @@ def restart(client: Client, before: Member, params: dict[str, Any]) -> Member:
 
 
 def reinitialize(client: Client, before: Member, params: dict[str, Any]) -> Member:
-    """Copy a replica anew. Raises Refusal and PatroniError."""
+    """Reinitialize a replica. Raises Refusal and PatroniError."""
     client.post("/reinitialize", {"force": True}, params["wait"])
     return await_member(
-        client, lambda member: member.works and member.started != before.started, params["wait"], "copied anew"
+        client, lambda member: member.works and member.started != before.started, params["wait"], "reinitialized"
     )
 
 
 def reload_member(client: Client, _before: Member, params: dict[str, Any]) -> Member:
-    """Let the member read its configuration. Raises Refusal and PatroniError."""
+    """Reload the member's configuration. Raises Refusal and PatroniError."""
     client.post("/reload", {}, params["timeout"])
-    return await_member(client, lambda member: member.works, params["wait"], "running after the reload")
+    return await_member(client, lambda member: member.works, params["wait"], "reloaded and running")
 
 
 def pause(client: Client, _before: Member, params: dict[str, Any]) -> Member:
-    """Pause or resume Patroni, and wait until the member knows. Raises Refusal and PatroniError."""
+    """Pause or resume Patroni, and wait until the member reports the change. Raises Refusal and PatroniError."""
     wanted = params["state"] == "paused"
     client.patch("/config", {"pause": True if wanted else None})
     return await_member(client, lambda member: member.paused == wanted, params["wait"], params["state"])
 
 
 def tag(client: Client, _before: Member, params: dict[str, Any]) -> Member:
-    """Write the tags, reload, and wait until the member tells them. Raises Refusal, PatroniError and OSError."""
+    """Write the tags, reload, and wait until the member reports them. Raises Refusal, PatroniError and OSError."""
     found = os.stat(params["config_file"])
     replace_file(
         params["config_file"],
@@ -178,9 +178,7 @@ def tag(client: Client, _before: Member, params: dict[str, Any]) -> Member:
     )
     client.post("/reload", {}, params["timeout"])
     wanted = effective_tags(params["tags"])
-    return await_member(
-        client, lambda member: effective_tags(member.tags) == wanted, params["wait"], "known by these tags"
-    )
+    return await_member(client, lambda member: effective_tags(member.tags) == wanted, params["wait"], "tagged")
 
 
 def read_file(path: str) -> str:
@@ -190,11 +188,11 @@ def read_file(path: str) -> str:
 
 
 def is_done(client: Client, member: Member, params: dict[str, Any]) -> bool:
-    """Return whether there is nothing to do. Raises Refusal for what is refused, PatroniError and OSError."""
+    """Return whether the member is already in the desired state. Raises Refusal, PatroniError and OSError."""
     state = params["state"]
     if state == "reinitialized" and member.leads:
         raise Refusal(
-            f"{member.name} leads, so its data is the cluster's: run switchover.yml first. Nothing was changed"
+            f"Cannot reinitialize {member.name} because it is the leader. Run switchover.yml first. Nothing was changed."
         )
     if state == "restarted":
         return params["pending"] and not member.pending_restart
@@ -218,7 +216,7 @@ ACTIONS = {
 
 
 def reported(member: Member) -> dict[str, Any]:
-    """Return what the module tells of a member."""
+    """Return the member as a dict for the module result."""
     return {
         "name": member.name,
         "state": member.state,
@@ -230,7 +228,7 @@ def reported(member: Member) -> dict[str, Any]:
 
 
 def run(module: AnsibleModule) -> dict[str, Any]:
-    """Read, decide, act, verify; return the result of the module."""
+    """Apply the desired state and return the module result."""
     params = module.params
     client = client_of(params)
     before = inspect(client)

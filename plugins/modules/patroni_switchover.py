@@ -3,44 +3,45 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Module that hands the leadership of a Patroni cluster to another member."""
+"""Perform a Patroni switchover."""
 
 from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: patroni_switchover
-short_description: Hand the leadership of a Patroni cluster to another member
+short_description: Perform a Patroni switchover
 version_added: 0.2.0
 author:
   - The holdfast.persistence authors (@holdfast)
 description:
-  - Refuses what would lose commits or fail, before anything changes. Chooses the member that takes over, a synchronous standby with the
-    least lag, unless O(candidate) names it. Asks Patroni, then watches until that member is a primary that takes writes.
-  - Clients see the old primary stop, unless their pools wait; O(pools) pauses these on all balancers at once, right before the request.
-    They are resumed by M(holdfast.persistence.pgbouncer_pool) with V(state=armed) on each balancer, which must be at work;
-    where Patroni refuses, they are resumed by this module.
-  - What Patroni answers is not trusted, as it reports a failure when it is only slow; the cluster is read again until O(wait) is over.
+  - Promotes O(candidate), or by default the synchronous standby with the least lag, and waits until it accepts writes. Fails before making
+    changes if the switchover would lose commits or cannot succeed.
+  - Clients are disconnected when the old primary stops, unless their pools are paused. Set O(pools) to pause PgBouncer on all load
+    balancers immediately before the switchover.
+  - To resume the pools afterward, first run M(holdfast.persistence.pgbouncer_pool) with V(state=armed) on each load balancer. If Patroni
+    rejects the switchover, this module resumes them.
+  - Patroni can report a slow switchover as failed, so the module polls the cluster for up to O(wait) seconds to determine the outcome.
 options:
   candidate:
-    description: Name of the member that shall lead. Chosen where empty. When it leads already nothing is done.
+    description: Name of the member to promote. If empty, one is chosen automatically. If it is already the leader, nothing is changed.
     type: str
     default: ""
   maximum_lag:
-    description: How far behind the leader the member may be, in bytes.
+    description: Maximum replication lag of the candidate, in bytes.
     type: int
     default: 1048576
   other_zone:
-    description: Whether the new leader has to be in another zone than the old one, by O(zones).
+    description: Whether the new leader must be in a different zone from the old one, according to O(zones).
     type: bool
     default: false
   zones:
-    description: Zone of each member by its name.
+    description: Mapping of member names to zones.
     type: dict
     default: {}
   prepare:
     description:
-      - Only check, choose, and shorten the stop of the old primary by a CHECKPOINT, repeated up to three times until one takes less than a
-        second. Must run on the leader's host then, as root or postgres.
+      - If V(true), only validate the cluster, choose a candidate, and run CHECKPOINT to shorten the primary's shutdown. Up to three
+        checkpoints are run, until one takes less than a second. The task must run on the leader, as root or postgres.
     type: bool
     default: false
   socket_dir:
@@ -52,11 +53,11 @@ options:
     type: int
     default: 5432
   pools:
-    description: The PgBouncers to pause, if any.
+    description: PgBouncer instances to pause during the switchover.
     type: dict
     suboptions:
       hosts:
-        description: Addresses by name of the balancers.
+        description: Mapping of load balancer names to addresses.
         type: dict
         required: true
       port:
@@ -64,30 +65,30 @@ options:
         type: int
         default: 6432
       user:
-        description: User, one of PgBouncer's C(admin_users).
+        description: Console user. Must be listed in PgBouncer's C(admin_users).
         type: str
         default: pgbouncer_console
       password:
-        description: Its password.
+        description: Password of the console user.
         type: str
         required: true
       pause_timeout:
-        description: How long transactions may last until the pause is given up and nothing is switched, in seconds.
+        description: Maximum number of seconds to wait for open transactions before canceling the pause and the switchover.
         type: float
         default: 5
   wait:
-    description: How long the whole switchover may take, in seconds.
+    description: Maximum number of seconds to wait for the switchover to complete.
     type: float
     default: 30
   patience:
-    description: For how many seconds a candidate is awaited that lags or is coming back. Clients are not touched meanwhile.
+    description: Maximum number of seconds to wait for a lagging or restarting candidate. Clients are unaffected during this time.
     type: float
     default: 30
 extends_documentation_fragment:
   - holdfast.persistence.patroni
 attributes:
   check_mode:
-    description: Checks and chooses, and says who would lead.
+    description: Validates the cluster and reports which member would be promoted.
     support: full
   diff_mode:
     description: Shows the leader before and after.
@@ -95,13 +96,13 @@ attributes:
 """
 
 EXAMPLES = r"""
-- name: Switch to the best standby
+- name: Switch over to the best standby
   holdfast.persistence.patroni_switchover:
     url: https://192.0.2.11:8008
     ca_cert: /etc/ssl/holdfast/ca.crt
     client_cert: /etc/ssl/holdfast/postgresql.pem
 
-- name: Let node2 lead, if it is in another room
+- name: Switch over to node2, requiring a different zone
   holdfast.persistence.patroni_switchover:
     url: https://192.0.2.11:8008
     ca_cert: /etc/ssl/holdfast/ca.crt
@@ -113,43 +114,43 @@ EXAMPLES = r"""
 
 RETURN = r"""
 previous_leader:
-  description: Who led when the module began.
+  description: Name of the leader before the switchover.
   type: str
   returned: success
   sample: node1
 leader:
-  description: Who leads now; in check mode and with O(prepare) who would.
+  description: Name of the new leader, or of the chosen candidate in check mode and with O(prepare).
   type: str
   returned: success
   sample: node2
 unfit:
-  description: Why each other member was not chosen, where it could not be.
+  description: Ineligible members, each mapped to the reason.
   type: dict
   returned: success
-  sample: {node3: "lags 73400320 bytes, allowed are 1048576"}
+  sample: {node3: "is 73400320 bytes behind (maximum 1048576)"}
 checkpoints:
-  description: How long each CHECKPOINT took, in seconds.
+  description: Duration of each CHECKPOINT in seconds.
   type: list
   elements: float
   returned: success
   sample: [0.21, 0.02]
 locks:
-  description: With O(prepare), the advisory locks that outlast transactions.
+  description: Advisory locks that are held across transactions. Returned with O(prepare).
   type: dict
   returned: success
   sample: {orderdb: [[822875848]]}
 seconds:
-  description: From the request until the new leader took writes, in seconds.
+  description: Time in seconds from the request until the new leader accepted writes.
   type: float
   returned: success
   sample: 1.3
 pause_took:
-  description: How long each balancer's last transaction took to end, in seconds.
+  description: Time in seconds that each load balancer took to drain its transactions.
   type: dict
   returned: success
   sample: {node1: 0.01, node2: 0.02}
 answer:
-  description: What Patroni answered in that time, often nothing yet.
+  description: Patroni's response. Often empty, because the switchover can complete before Patroni responds.
   type: str
   returned: success
   sample: 'Successfully switched over to "node2"'
@@ -184,7 +185,7 @@ RECONNECT_SECONDS = 1.0
 
 
 class Waker(threading.Thread):
-    """Wakes the members that neither lead nor led: one that sleeps until its next turn would keep commits waiting."""
+    """Wakes the remaining replicas, so that commits on the new primary do not block until their next HA cycle."""
 
     def __init__(self, module: AnsibleModule, cluster: Cluster, chosen: Plan, call: dict[str, Any]) -> None:
         super().__init__(daemon=True)
@@ -196,12 +197,12 @@ class Waker(threading.Thread):
         self._call = call
 
     def run(self) -> None:
-        """Wake them."""
+        """Wake the replicas."""
         waking.wake(self._clients, self._call)
 
 
 class Request(threading.Thread):
-    """POST /switchover on the side: its answer comes up to a second after the fact. error and answer tell what came of it."""
+    """Sends POST /switchover in the background, because the response can lag by a second. Sets `answer` or `error`."""
 
     def __init__(self, client: Client, chosen: Plan, timeout: float) -> None:
         super().__init__(daemon=True)
@@ -211,7 +212,7 @@ class Request(threading.Thread):
         self.error: PatroniError | None = None
 
     def run(self) -> None:
-        """Ask."""
+        """Send the request."""
         try:
             self.answer = self._client.post("/switchover", self._body, self._timeout)
         except PatroniError as error:
@@ -219,12 +220,12 @@ class Request(threading.Thread):
 
     @property
     def refused(self) -> PatroniError | None:
-        """The error where Patroni refused; where it gave up waiting, or did not answer, the switchover may still succeed."""
+        """The error if Patroni rejected the request. After a timeout or a missing response, the switchover may still succeed."""
         return self.error if self.error and self.error.status not in (None, 503) else None
 
 
 def desired_of(params: dict[str, Any], client: Client) -> DesiredState:
-    """Return what is asked for. Raises PatroniError."""
+    """Build the switchover requirements from the module options and cluster configuration. Raises PatroniError."""
     mode = client.get("/config").get("synchronous_mode", False)
     return DesiredState(
         candidate=params["candidate"],
@@ -236,7 +237,7 @@ def desired_of(params: dict[str, Any], client: Client) -> DesiredState:
 
 
 def choose(client: Client, desired: DesiredState, patience: float) -> tuple[Cluster, Plan]:
-    """Return the cluster and who takes over; what passes by itself is awaited for so many seconds. Raises Refusals, PatroniError."""
+    """Return the cluster and the plan, waiting up to `patience` seconds for transient problems. Raises Refusals and PatroniError."""
     deadline = time.monotonic() + patience
     while True:
         cluster = parse_cluster(client.get("/cluster"))
@@ -246,13 +247,13 @@ def choose(client: Client, desired: DesiredState, patience: float) -> tuple[Clus
             if not patience or not may_pass(cluster, desired):
                 raise
             if time.monotonic() > deadline:
-                raise Refusals((*error.problems, f"that did not pass in {patience:g} s")) from error
+                raise Refusals((*error.problems, f"timed out after waiting {patience:g} s")) from error
         # Patroni has no call that waits until a member has caught up.
         time.sleep(AWAIT_SECONDS)
 
 
 def prepare(socket_dir: str, port: int, leader: str) -> dict[str, Any]:
-    """Let the primary of this host write its dirty pages; return the results checkpoints and locks. Raises Refusal."""
+    """Checkpoint the local primary, and return the `checkpoints` and `locks` results. Raises Refusal."""
     driver = find_driver()
     taken: list[float] = []
     try:
@@ -261,7 +262,7 @@ def prepare(socket_dir: str, port: int, leader: str) -> dict[str, Any]:
             with connection.cursor() as cursor:
                 cursor.execute("SELECT pg_is_in_recovery()")
                 if cursor.fetchone()[0]:
-                    raise Refusal(f"PostgreSQL of this host is a replica: run this on {leader}. Nothing was changed")
+                    raise Refusal(f"This host is a replica. Run the task on {leader}. Nothing was changed.")
                 locks = lock_delay.held(cursor)
                 while len(taken) < CHECKPOINTS and (not taken or taken[-1] > SHORT_SECONDS):
                     begun = time.monotonic()
@@ -282,7 +283,9 @@ def require_slots(params: dict[str, Any], names: list[str], candidate: str) -> N
             primary = Session(connection, False, [])
             while {"application_name": candidate} in primary.inspect(slots.REPLICAS_WITHOUT, names):
                 if time.monotonic() > deadline:
-                    raise Refusals((f"{candidate} lacks the logical slots {', '.join(names)}; see check.yml",))
+                    raise Refusals(
+                        (f"{candidate} is missing the logical slots {', '.join(names)} (run check.yml for details)",)
+                    )
                 # The replica reports its slots with its next status update.
                 time.sleep(AWAIT_SECONDS)
     except find_driver().Error as error:
@@ -303,7 +306,7 @@ def disconnect_consumers(params: dict[str, Any], names: list[str]) -> None:
 
 
 def takes_writes(client: Client) -> bool:
-    """Return whether that member leads and its PostgreSQL is out of recovery."""
+    """Return whether the member is the leader and has finished recovery."""
     try:
         return leads(client.get("/primary"))
     except PatroniError:
@@ -311,7 +314,7 @@ def takes_writes(client: Client) -> bool:
 
 
 def holds_lock(client: Client) -> bool:
-    """Return whether that member has the leader lock, as it does before its PostgreSQL is out of recovery."""
+    """Return whether the member holds the leader lock, which it acquires before recovery ends."""
     try:
         client.get("/leader")
     except PatroniError:
@@ -330,15 +333,15 @@ def pools_of(params: dict[str, Any]) -> Pools | None:
 
 @contextlib.contextmanager
 def unpaused() -> Iterator[None]:
-    """Say of a refusal in the block that clients were not held."""
+    """Add to any Refusal from the block that the switchover was canceled and the pools are active."""
     try:
         yield
     except Refusal as error:
-        raise Refusal(f"No switchover; the pools serve again: {error}.") from error
+        raise Refusal(f"The switchover was canceled, and the pools are serving clients. {error}.") from error
 
 
 def switch_paused(module: AnsibleModule, client: Client, cluster: Cluster, chosen: Plan) -> dict[str, Any]:
-    """Pause the pools, if any, and switch; where that fails, resume them. Raises what switch() raises."""
+    """Pause any pools and switch over, resuming the pools on failure. Raises Refusal and PatroniError."""
     # These load certificates and query Patroni, which clients should not have to wait for.
     candidate = cluster.member(chosen.candidate)
     new = client_of(module.params, candidate.api_url.removesuffix("/patroni") if candidate else "")
@@ -354,7 +357,7 @@ def switch_paused(module: AnsibleModule, client: Client, cluster: Cluster, chose
     try:
         result = switch(client, new, chosen, waker, module.params["wait"])
     except (Refusal, PatroniError):
-        # Each host resumes its pools anyway; what went wrong with the switchover is the news.
+        # Each host eventually resumes its own pools, so a failure here must not mask the switchover error.
         with contextlib.suppress(Refusal):
             pools.resume()
         raise
@@ -371,10 +374,12 @@ def switch(client: Client, new: Client, chosen: Plan, waker: Waker, wait: float)
     def wait_until(reached: Callable[[Client], bool]) -> None:
         while not reached(new):
             if request.refused is not None:
-                raise Refusal(f"Patroni refused: {request.refused}. {chosen.leader} still leads")
+                raise Refusal(
+                    f"Patroni rejected the switchover: {request.refused}. {chosen.leader} is still the leader."
+                )
             if time.monotonic() - begun > wait:
                 raise Refusal(missed(client, chosen, wait, request))
-            # Patroni answers the request up to a second late, so the candidate is polled instead.
+            # Patroni's response can lag by up to a second, so poll the candidate instead.
             time.sleep(POLL_SECONDS)
 
     request.start()
@@ -386,18 +391,18 @@ def switch(client: Client, new: Client, chosen: Plan, waker: Waker, wait: float)
 
 
 def missed(client: Client, chosen: Plan, wait: float, request: Request) -> str:
-    """Return what to say if the candidate takes no writes in time. Raises PatroniError and Refusal."""
+    """Build the error message for a switchover that timed out. Raises PatroniError and Refusal."""
     now = parse_cluster(client.get("/cluster")).leader
-    said = request.answer or (str(request.error) if request.error else "nothing")
-    who = f"{now.name if now else 'nobody'} holds the leader's lock now"
+    said = request.answer or (str(request.error) if request.error else "none")
+    who = f"{now.name if now else 'no member'} holds the leader lock"
     return (
-        f"{chosen.candidate} takes no writes after {wait:g} s, {who}; Patroni answered: {said}. "
-        "Look at the journals (journalctl -u patroni) of both, then run again"
+        f"{chosen.candidate} is not accepting writes after {wait:g} s, and {who}. Response from Patroni: {said}. "
+        "Check journalctl -u patroni on the old leader and the candidate, then retry the switchover."
     )
 
 
 def run(module: AnsibleModule) -> dict[str, Any]:
-    """Read, plan, act, verify; return the result of the module."""
+    """Plan and perform the switchover, and return the module result."""
     client = client_of(module.params)
     cluster, chosen = choose(client, desired_of(module.params, client), module.params["patience"])
     result: dict[str, Any] = {
@@ -446,7 +451,7 @@ def main() -> None:
     try:
         module.exit_json(**run(module))
     except Refusals as error:
-        module.fail_json(msg=f"No switchover, nothing was changed: {error}.", problems=list(error.problems))
+        module.fail_json(msg=f"Cannot switch over: {error}. Nothing was changed.", problems=list(error.problems))
     except (Refusal, PatroniError) as error:
         module.fail_json(msg=str(error))
 

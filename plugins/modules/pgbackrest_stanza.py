@@ -3,55 +3,54 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Module that keeps a pgBackRest stanza in its repositories."""
+"""Module that manages a pgBackRest stanza."""
 
 from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: pgbackrest_stanza
-short_description: Create a cluster's stanza in pgBackRest's repositories
+short_description: Create or upgrade a pgBackRest stanza
 version_added: 0.2.0
 author:
   - The holdfast.persistence authors (@holdfast)
 description:
-  - Creates the stanza where a repository does not know it, and upgrades it where the repository knows an older major version of
-    the cluster. Where all is as it should be nothing is changed.
-  - A repository that holds another cluster of the same name is rejected, unless O(new_cluster) is set.
-  - Runs pgBackRest as the user C(postgres), on a host that C(/etc/pgbackrest.conf) makes one on which backups are made.
+  - Creates the stanza if it is missing from a repository, and upgrades it if it refers to an older PostgreSQL major version.
+  - Fails if a repository contains another cluster with the same name, unless O(new_cluster) is set.
+  - Runs pgBackRest as the C(postgres) user. The host must be configured to take backups in C(/etc/pgbackrest.conf).
 options:
   stanza:
     description: Name of the stanza.
     type: str
     required: true
   repositories:
-    description: Numbers of the repositories.
+    description: Repository numbers, as in the pgBackRest configuration.
     type: list
     elements: int
     required: true
   postgresql_version:
-    description: Major version of PostgreSQL that the cluster has.
+    description: PostgreSQL major version of the cluster.
     type: str
     required: true
   new_cluster:
-    description: Whether this cluster replaces another one of the same name in the stanza. The backups of the other one are kept.
+    description: Whether this cluster replaces an earlier cluster with the same name in the stanza. The earlier cluster's backups are kept.
     type: bool
     default: false
   primary_only:
-    description: Whether to do nothing on a host whose PostgreSQL is a replica.
+    description: Whether to skip the host if it is a PostgreSQL replica.
     type: bool
     default: false
   port:
-    description: Port of this host's PostgreSQL, which O(primary_only) asks.
+    description: Port of the local PostgreSQL server. Used with O(primary_only).
     type: int
     default: 5432
 attributes:
   check_mode:
-    description: Says what would be created.
+    description: Reports whether the stanza would be created.
     support: partial
     details:
-      - Whether a stanza that exists fits the cluster is found out only without it.
+      - Check mode does not verify that an existing stanza matches the cluster.
   diff_mode:
-    description: Lists the repositories that know the stanza.
+    description: Lists the repositories that contain the stanza.
     support: full
 """
 
@@ -62,7 +61,7 @@ EXAMPLES = r"""
     repositories: [1]
     postgresql_version: "17"
 
-- name: Say which of two repositories do not know the stanza yet
+- name: Check which repositories are missing the stanza
   holdfast.persistence.pgbackrest_stanza:
     stanza: lab
     repositories: [1, 2]
@@ -72,13 +71,13 @@ EXAMPLES = r"""
 
 RETURN = r"""
 actions:
-  description: What was done, in its order; in check mode what would be.
+  description: Actions performed, in order. In check mode, the actions that would be performed.
   type: list
   elements: str
   returned: success
   sample: [create]
 missing:
-  description: Numbers of the repositories that did not know the stanza.
+  description: Numbers of the repositories in which the stanza did not exist.
   type: list
   elements: int
   returned: success
@@ -100,7 +99,7 @@ LOCK_SECONDS = 30
 
 
 def pgbackrest(module: AnsibleModule, *arguments: str) -> tuple[int, str, str]:
-    """Run pgBackRest as its user; return status, output and errors."""
+    """Run pgBackRest as postgres and return its exit status, stdout and stderr."""
     command = ["runuser", "--user", "postgres", "--", "pgbackrest", f"--stanza={module.params['stanza']}", *arguments]
     return module.run_command(command, cwd="/")
 
@@ -116,37 +115,37 @@ def change(module: AnsibleModule, command: str, *, wait: bool = True) -> tuple[i
 
 
 def read(module: AnsibleModule) -> Stanza:
-    """Return what the repositories hold; failure ends the module. Raises Refusal."""
+    """Return the stanza information, or fail the module if pgBackRest fails. Raises Refusal."""
     code, out, err = pgbackrest(module, "--log-level-console=off", "--output=json", "info")
     if code:
-        module.fail_json(msg=f"pgBackRest can't look into its repositories: {err.strip() or out.strip()}")
+        module.fail_json(msg=f"pgBackRest cannot read its repositories: {err.strip() or out.strip()}")
     return parse(out, module.params["stanza"])
 
 
 def is_replica(module: AnsibleModule) -> bool:
-    """Whether PostgreSQL of this host is in recovery; failure ends the module."""
+    """Return whether the local PostgreSQL server is in recovery. Fails the module on error."""
     port = str(module.params["port"])
     query = ["psql", *PSQL_OPTIONS, "-p", port, "-U", "postgres", "-d", "postgres", "-c", "SELECT pg_is_in_recovery()"]
     code, out, err = module.run_command(["runuser", "--user", "postgres", "--", *query], cwd="/")
     if code:
-        module.fail_json(msg=f"PostgreSQL of this host does not say whether it is the primary: {err.strip()}")
+        module.fail_json(msg=f"Cannot determine whether the local PostgreSQL server is the primary: {err.strip()}")
     return out.strip() == "t"
 
 
 def create(module: AnsibleModule, stanza: Stanza) -> list[str]:
-    """Create or upgrade the stanza; return what was done. Failure ends the module."""
+    """Create or upgrade the stanza and return the actions performed. Fails the module on error."""
     code, out, err = change(module, "stanza-create", wait=bool(stanza.missing))
     text = f"{out}\n{err}".strip()
     if not code:
         return ["create"] if stanza.missing else []
     if BUSY in text and not stanza.missing:
-        # A backup runs: it has found the stanza to fit its cluster.
+        # A running backup has already verified that the stanza matches the cluster.
         return []
     if MISMATCH not in text:
         module.fail_json(msg=f"The stanza could not be created: {text}")
     if not (stanza.is_older(module.params["postgresql_version"]) or module.params["new_cluster"]):
         module.fail_json(
-            msg=f"The repository holds backups of another cluster named {module.params['stanza']}, and was not changed. Restore them "
+            msg=f"The repository contains backups of another cluster named {module.params['stanza']}, and was not changed. Restore them "
             "with restore_postgresql.yml, choose another cluster_name or repository path, or keep this cluster with "
             f"site.yml -e confirm_new_cluster={module.params['stanza']}. pgBackRest reported: {text}"
         )
@@ -181,7 +180,7 @@ def main() -> None:
     if before.broken:
         faults = "; ".join(f"repository {number}: {text}" for number, text in sorted(before.broken.items()))
         module.fail_json(
-            msg=f"{faults}. Check that the passphrase is the one the repository was made with, and that the store is reachable"
+            msg=f"Cannot read {faults}. Check that the repository is reachable and that the passphrase is the one it was created with."
         )
     missing = sorted(wanted & set(before.missing))
     actions = (["create"] if missing else []) if module.check_mode else create(module, before)

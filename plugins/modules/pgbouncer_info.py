@@ -3,59 +3,60 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Module that reads PgBouncer's pools."""
+"""Gather information about PgBouncer pools and databases."""
 
 from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: pgbouncer_info
-short_description: Read PgBouncer's pools and databases
+short_description: Gather information about PgBouncer pools and databases
 version_added: 0.2.0
 author:
   - The holdfast.persistence authors (@holdfast)
 description:
   - Reads C(SHOW POOLS), C(SHOW DATABASES) and C(SHOW SERVERS) from the administration console on PgBouncer's Unix socket.
-  - The system user that PgBouncer runs as needs no password there. The module must run as that user, or as root, who becomes
-    that user for the connection. No PostgreSQL client is needed.
+  - The module must run as PgBouncer's system user, or as root, in which case it switches to that user to connect. No password or
+    PostgreSQL client library is required.
 options:
   socket:
-    description: Path of PgBouncer's Unix socket.
+    description: Path to PgBouncer's Unix socket.
     type: path
     default: /run/postgresql/.s.PGSQL.6432
   user:
-    description: System user that PgBouncer runs as. The owner of O(socket) if empty.
+    description: System user that PgBouncer runs as. Defaults to the owner of O(socket).
     type: str
     default: ""
   must_answer:
-    description: Whether it is an error when PgBouncer does not answer. When V(false), RV(error) tells.
+    description: Whether to fail if PgBouncer does not respond. If V(false), the reason is returned in RV(error) instead.
     type: bool
     default: true
   timeout:
-    description: Time for each answer, in seconds.
+    description: Timeout for each console command, in seconds.
     type: float
     default: 5
 attributes:
   check_mode:
-    description: It only reads.
+    description: This module does not modify state.
     support: full
   diff_mode:
-    description: There is nothing to show.
+    description: Does not return a diff.
     support: none
 """
 
 EXAMPLES = r"""
-- name: Read the pools
+- name: Gather pool status
   holdfast.persistence.pgbouncer_info:
   become: true
+  register: pools
 
-- name: Fail where clients have waited for a connection for long
+- name: Verify that client wait times are under five seconds
   ansible.builtin.assert:
     that: pools.pools | map(attribute='longest_wait') | max < 5
 """
 
 RETURN = r"""
 error:
-  description: Why PgBouncer did not answer, empty when it did.
+  description: Connection error, or an empty string if PgBouncer responded.
   type: str
   returned: success
   sample: "/run/postgresql/.s.PGSQL.6432: No such file or directory"
@@ -65,7 +66,7 @@ version:
   returned: success
   sample: PgBouncer 1.24.1
 pools:
-  description: A row for each database and user that has connections. Waiting is in seconds.
+  description: One entry for each database and user pair with connections. C(longest_wait) is in seconds.
   type: list
   elements: dict
   returned: success
@@ -79,14 +80,14 @@ pools:
       servers_idle: 1
       longest_wait: 0.0
 databases:
-  description: Configured databases, with where they lead and whether they are paused.
+  description: Configured databases, including their target address and pause state.
   type: list
   elements: dict
   returned: success
   sample:
     - {name: orderdb, address: "127.0.0.1:5000", paused: false, disabled: false, connections: 5, pool_size: 20}
 servers:
-  description: Connections to PostgreSQL, each with the number of its process there.
+  description: Server connections, each with its PostgreSQL backend PID.
   type: list
   elements: dict
   returned: success
@@ -115,9 +116,7 @@ def main() -> None:
         result = read(module.params["socket"], module.params["user"], module.params["timeout"])
     except Refusal as error:
         if module.params["must_answer"]:
-            module.fail_json(
-                msg=f"PgBouncer does not answer: {error}. Check whether the service runs: systemctl status pgbouncer"
-            )
+            module.fail_json(msg=f"Cannot query PgBouncer: {error}. Check the service with systemctl status pgbouncer.")
         result = {"error": str(error), "version": "", "pools": [], "databases": [], "servers": []}
     module.exit_json(changed=False, **result)
 

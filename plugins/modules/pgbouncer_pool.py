@@ -3,7 +3,7 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Module that pauses and resumes PgBouncer's pools, so that they always continue again."""
+"""Pause, resume and reconnect PgBouncer pools. Every pause has a time limit."""
 
 from __future__ import annotations
 
@@ -14,108 +14,106 @@ version_added: 0.2.0
 author:
   - The holdfast.persistence authors (@holdfast)
 description:
-  - A pause lets transactions end, closes the connections to PostgreSQL and keeps the clients waiting. It is held by a transient systemd
-    unit on the host (C(holdfast-pgbouncer-hold.service)), which resumes by itself after O(hold) seconds, also when it is killed and
-    when the controller is gone.
-  - With O(follow) the unit resumes as soon as another member of Patroni leads and this host's HAProxy sends connections only there; it
-    tells HAProxy at once. So a switchover needs no controller between pause and resume.
-  - V(armed) starts the unit without a pause. It waits up to O(arm) seconds for somebody to pause, such as
-    M(holdfast.persistence.patroni_switchover), which does so on all balancers at once, and from then on holds the pause like its own.
-  - A pause ends the clients of pools in session mode, once all transactions of the others have ended. Who connects again waits with
-    the others.
-  - A pause that is not reached within O(pause_timeout) is given up and is an error that names the pools at work. A pause belongs to who
-    made it, so pausing what is paused already is an error too.
-  - Needs the program that the role C(pgbouncer) installs, and to run as root. What PgBouncer has to tell is read by
+  - Pausing waits for open transactions, closes the server connections, and queues clients. A transient systemd unit,
+    C(holdfast-pgbouncer-hold.service), resumes the pools after at most O(hold) seconds, even if it is killed or the controller is lost.
+  - With O(follow), the unit updates the local HAProxy as soon as another Patroni member becomes primary, and resumes once HAProxy routes
+    only to that member. A switchover therefore does not depend on the controller while the pools are paused.
+  - V(armed) starts the unit without pausing. The unit waits up to O(arm) seconds for an external pause and then manages it. Use this with
+    M(holdfast.persistence.patroni_switchover), which pauses all load balancers simultaneously.
+  - Clients of session pools are disconnected once all other transactions have finished. If they reconnect, they are queued.
+  - If the pools do not drain within O(pause_timeout), the module cancels the pause and fails, listing the busy pools. It also fails if
+    the pools are already paused.
+  - Requires root privileges and the helper script installed by the C(pgbouncer) role. To query pool status, use
     M(holdfast.persistence.pgbouncer_info).
 options:
   state:
     description:
-      - V(paused) and V(resumed) are for all pools of the host.
-      - V(reconnected) closes each connection to PostgreSQL when it is released, so that the next ones go where HAProxy sends
-        them now, and have the settings and plans of now. No client sees an error. It always reports a change where there are connections.
-        Pools in session mode are left alone.
+      - V(paused) and V(resumed) apply to all pools on the host.
+      - V(reconnected) closes each server connection as it is released, without causing client errors. New connections use the current
+        HAProxy route, settings and query plans. Session pools are skipped. A change is always reported if any connections exist.
     type: str
     choices: [paused, armed, resumed, reconnected]
     required: true
   database:
-    description: With V(state=reconnected), the database in PostgreSQL whose connections are renewed, under all its names. All where empty.
+    description: With V(state=reconnected), the PostgreSQL database to reconnect, including all its aliases. Defaults to all databases.
     type: str
     default: ""
   wait:
-    description: With V(state=reconnected), how long to wait until the last of them is renewed, in seconds.
+    description: With V(state=reconnected), the maximum number of seconds to wait for the old connections to close.
     type: float
     default: 30
   pause_timeout:
-    description: How long transactions may last until the pause is given up, in seconds.
+    description: Maximum number of seconds to wait for open transactions before canceling the pause.
     type: float
     default: 5
   hold:
-    description: After how many seconds from the begin of the pause the pools are resumed whatever happens.
+    description: Maximum duration of the pause in seconds, after which the pools resume unconditionally.
     type: float
     default: 15
   patience:
-    description: With V(state=resumed), how long a hold may continue by itself before it is ended, in seconds.
+    description: >-
+      With V(state=resumed), the number of seconds to wait for the pools to resume automatically before they are forcibly resumed.
     type: float
     default: 0
   renew:
     description:
-      - With V(state=resumed), paused pools ask PostgreSQL again what it tells at a login, such as its version.
-      - With V(state=reconnected), all pools of all databases do so. This disconnects the clients of session pools.
-      - Otherwise new clients are told what a pool has learned at its first login, for as long as the pool lives.
+      - With V(state=resumed), refresh the server parameters cached by paused pools, such as the server version.
+      - With V(state=reconnected), refresh them for all pools in all databases. This disconnects session pool clients.
+      - Otherwise, a pool keeps reporting the parameters from its first server login to new clients.
     type: bool
     default: false
     version_added: 0.2.0
   arm:
-    description: With V(state=armed), how long to wait for a pause, in seconds.
+    description: With V(state=armed), the maximum number of seconds to wait for a pause.
     type: float
     default: 30
   follow:
-    description: What makes the pools continue earlier, a new primary.
+    description: Settings for resuming the pools as soon as a new primary is available.
     type: dict
     suboptions:
       leader:
-        description: Name of the member that leads now.
+        description: Name of the current leader.
         type: str
         required: true
       candidate:
-        description: Name of the member that will lead. Any other one than O(follow.leader) where empty.
+        description: Name of the expected new leader. If empty, any member other than O(follow.leader) is accepted.
         type: str
         default: ""
       members:
-        description: Addresses of all members' REST API by name, such as V(https://192.0.2.11:8008).
+        description: Mapping of all member names to REST API URLs, such as V(https://192.0.2.11:8008).
         type: dict
         required: true
       ca_cert:
-        description: File with the CA certificate that the members' certificates are verified by.
+        description: Path to the CA certificate used to verify the members' certificates.
         type: path
         required: true
       client_cert:
-        description: PEM file with private key and certificate to show to the members.
+        description: Path to a PEM file containing the client certificate and private key.
         type: path
         required: true
       backend:
-        description: HAProxy's back end for read-write connections, whose servers have the members' names.
+        description: HAProxy backend for read-write connections. Its server names must match the member names.
         type: str
         default: read_write_members
       haproxy_socket:
-        description: Path of the Unix socket of HAProxy's runtime API.
+        description: Path to HAProxy's runtime API socket.
         type: path
         default: /run/haproxy/admin.sock
   socket:
-    description: Path of PgBouncer's Unix socket.
+    description: Path to PgBouncer's Unix socket.
     type: path
     default: /run/postgresql/.s.PGSQL.6432
   user:
-    description: System user that PgBouncer runs as. The owner of O(socket) if empty.
+    description: System user that PgBouncer runs as. Defaults to the owner of O(socket).
     type: str
     default: ""
   timeout:
-    description: Time for each answer, in seconds.
+    description: Timeout for each console command, in seconds.
     type: float
     default: 5
 attributes:
   check_mode:
-    description: Says whether it would change something.
+    description: Reports whether a change would be made.
     support: full
   diff_mode:
     description: Shows the state before and after.
@@ -123,7 +121,7 @@ attributes:
 """
 
 EXAMPLES = r"""
-- name: Pause the pools for at most 15 s, until another member than node1 leads
+- name: Pause the pools for up to 15 seconds, until a new primary replaces node1
   holdfast.persistence.pgbouncer_pool:
     state: paused
     follow:
@@ -133,13 +131,13 @@ EXAMPLES = r"""
       client_cert: /etc/ssl/holdfast/haproxy.pem
   become: true
 
-- name: Give the pools of a database new connections, after a migration
+- name: Replace a database's server connections after a migration
   holdfast.persistence.pgbouncer_pool:
     state: reconnected
     database: orderdb
   become: true
 
-- name: Resume them, whatever became of the pause
+- name: Ensure that the pools are resumed
   holdfast.persistence.pgbouncer_pool:
     state: resumed
   become: true
@@ -148,52 +146,52 @@ EXAMPLES = r"""
 
 RETURN = r"""
 renewed:
-  description: With V(state=reconnected), the names whose connections were renewed; in check mode, would be.
+  description: With V(state=reconnected), the PgBouncer databases that were reconnected, or would be in check mode.
   type: list
   elements: str
   returned: success
   sample: [orderdb, orderdb_ro]
 pending:
-  description: Those of them whose last connection was not renewed in time, as a transaction still continues; it is when that ends.
+  description: Databases that still had old connections after O(wait) seconds. These connections close when their transactions finish.
   type: list
   elements: str
   returned: success
   sample: [orderdb_session]
 known:
-  description: Whether this PgBouncer knows O(database), or none was given.
+  description: Whether O(database) exists in this PgBouncer instance. Always V(true) if O(database) is empty.
   type: bool
   returned: success
   sample: true
 before:
-  description: Whether the pools were V(paused) or V(active).
+  description: Initial state of the pools, either V(paused) or V(active).
   type: str
   returned: success
   sample: active
 after:
-  description: Whether they are V(paused) or V(active) now; in check mode, would be.
+  description: Resulting state of the pools, either V(paused) or V(active). In check mode, this is the predicted state.
   type: str
   returned: success
   sample: paused
 pause:
-  description: The pause that was made, or with V(state=resumed) the one that ended last. Empty where there was none since the host started.
+  description: Details of this pause or, with V(state=resumed), the most recent one. Empty if there has been no pause since boot.
   type: dict
   returned: success
   sample: {state: resumed, pause_took: 0.02, seconds: 1.9, reason: new primary, run: 3f8a1f5d6b0c4e7a9d2e8c1b7a6f5e4d}
   contains:
     state:
-      description: V(armed), V(paused), V(resumed), or V(refused) where the pause was not reached.
+      description: V(armed), V(paused), V(resumed), or V(refused) if the pause failed.
       type: str
     pause_took:
-      description: How long it took until the last transaction had ended, in seconds.
+      description: Time taken to drain open transactions, in seconds.
       type: float
     seconds:
-      description: From the begin of the pause until the pools were resumed, in seconds.
+      description: Total duration of the pause in seconds.
       type: float
     reason:
-      description: Why they were resumed, V(new primary), V(asked to), V(the time was over) or V(nobody paused).
+      description: Reason for resuming. One of V(new primary), V(asked to), V(the time was over) or V(nobody paused).
       type: str
     run:
-      description: An identifier of the pause.
+      description: Unique ID of the pause.
       type: str
 """
 
@@ -215,7 +213,7 @@ from ..module_utils.refusal import Refusal
 
 UNIT = "holdfast-pgbouncer-hold.service"
 PROGRAM = "pgbouncer-hold"
-# Beyond the hold's own limits systemd ends it.
+# Grace period after the hold's own timeouts before systemd stops the unit.
 SPARE_SECONDS = 5
 POLL_SECONDS = 0.1
 
@@ -233,7 +231,7 @@ def command(params: dict[str, Any], statement: str) -> None:
 
 
 def report() -> dict[str, Any]:
-    """Return what the last hold wrote, nothing where there was none."""
+    """Return the latest hold report, or an empty dict if there is none."""
     try:
         with open(REPORT, encoding="utf-8") as stream:
             found: dict[str, Any] = json.load(stream)
@@ -243,13 +241,13 @@ def report() -> dict[str, Any]:
 
 
 def held(module: AnsibleModule) -> bool:
-    """Return whether a hold is at work."""
+    """Return whether the hold unit is running."""
     _code, out, _errors = module.run_command([module.get_bin_path("systemctl", required=True), "is-active", UNIT])
     return out.strip() in ("active", "activating", "deactivating")
 
 
 def hold_config(params: dict[str, Any], run: str) -> dict[str, Any]:
-    """Return what the hold reads."""
+    """Build the configuration for the hold unit."""
     follow = params["follow"] or {
         "leader": "",
         "candidate": "",
@@ -269,11 +267,11 @@ def hold_config(params: dict[str, Any], run: str) -> dict[str, Any]:
 
 
 def pause(module: AnsibleModule) -> dict[str, Any]:
-    """Begin to hold the pools; return the report of the pause."""
+    """Start the hold unit and return its report."""
     params = module.params
     if not os.path.exists(path_of(PROGRAM)):
         module.fail_json(
-            msg=f"{path_of(PROGRAM)} is missing: run playbooks/site.yml (--tags pgbouncer) first. Nothing was changed."
+            msg=f"{path_of(PROGRAM)} is missing. Run playbooks/site.yml --tags pgbouncer first. Nothing was changed."
         )
     make_folders(DIRECTORY)
     run = uuid.uuid4().hex
@@ -289,7 +287,7 @@ def pause(module: AnsibleModule) -> dict[str, Any]:
             "--service-type=notify",
             "--description=Hold PgBouncer's pools for a switchover",
             f"--property=RuntimeMaxSec={limit:g}",
-            # Starting Python for nothing would take CPU time from the pools while they reconnect.
+            # Avoid starting Python unnecessarily, because it would compete for CPU with the reconnecting pools.
             f"--property=ExecStopPost=/bin/sh -c '[ ! -e {MARK} ] || exec {' '.join(start_of(PROGRAM))} --release'",
             *start_of(PROGRAM),
         ]
@@ -298,16 +296,16 @@ def pause(module: AnsibleModule) -> dict[str, Any]:
     if code != 0 or found.get("run") != run:
         reason = found["reason"] if found.get("run") == run else f"{out}{errors}".strip()
         module.fail_json(
-            msg=f"The pools were not paused and still serve: {reason}. End those transactions, or raise pause_timeout, then run again "
-            f"(journalctl -u {UNIT})."
+            msg=f"The pools were not paused and are still serving clients: {reason}. End the open transactions or increase pause_timeout, "
+            f"then retry. See journalctl -u {UNIT} for details."
         )
     return found
 
 
 def resume(module: AnsibleModule, before: bool, is_held: bool) -> None:
-    """End a hold, and a pause that nobody holds. Raises Refusal."""
+    """Stop the hold unit and resume the pools, even if they were paused manually. Raises Refusal."""
     if module.params["renew"] and paused(module.params):
-        # No connection is there that this could end (findings/pgbouncer_tells_what_the_server_was.sh).
+        # Paused pools have no server connections for this to interrupt (findings/pgbouncer_tells_what_the_server_was.sh).
         command(module.params, "RECONNECT")
     deadline = time.monotonic() + module.params["patience"]
     while is_held and time.monotonic() < deadline:
@@ -315,15 +313,15 @@ def resume(module: AnsibleModule, before: bool, is_held: bool) -> None:
         is_held = held(module)
     if is_held:
         code, out, errors = module.run_command([module.get_bin_path("systemctl", required=True), "stop", UNIT])
-        # A hold may have ended by itself meanwhile: what counts is that the pools continue.
+        # The unit may have exited in the meantime, so fail only if the pools are still paused.
         if code != 0 and paused(module.params):
-            module.fail_json(msg=f"{UNIT} does not end: {out}{errors}".strip())
+            module.fail_json(msg=f"Cannot stop {UNIT}: {out}{errors}".strip())
     if (before or is_held) and paused(module.params):
         command(module.params, "RESUME")
 
 
 def renew_pools(params: dict[str, Any], act: bool) -> dict[str, Any]:
-    """Renew connections; return what the module tells of it. Raises Refusal."""
+    """Replace server connections and return the related result fields. Raises Refusal."""
     with connect(params["socket"], params["user"], params["timeout"]) as console:
         databases = console.rows("SHOW DATABASES")
         names = to_renew(databases, console.rows("SHOW POOLS"), params["database"])
@@ -337,7 +335,7 @@ def renew_pools(params: dict[str, Any], act: bool) -> dict[str, Any]:
 
 
 def wait_closed(params: dict[str, Any], names: list[str]) -> list[str]:
-    """Wait until the old connections are closed; return the names that still have some when the time is over. Raises Refusal."""
+    """Wait for the old connections to close, and return the databases still pending at the timeout. Raises Refusal."""
     deadline = time.monotonic() + params["wait"]
     for place, name in enumerate(names):
         with connect(params["socket"], params["user"], params["timeout"]) as console:
@@ -352,7 +350,7 @@ def wait_closed(params: dict[str, Any], names: list[str]) -> list[str]:
 
 
 def run(module: AnsibleModule) -> dict[str, Any]:
-    """Read, act, verify; return the result of the module. Raises Refusal."""
+    """Apply the desired state and return the module result. Raises Refusal."""
     desired, act = module.params["state"], not module.check_mode
     before, is_held = paused(module.params), held(module)
     found: dict[str, Any] = {}
@@ -369,13 +367,13 @@ def run(module: AnsibleModule) -> dict[str, Any]:
     else:
         if before or is_held:
             module.fail_json(
-                msg="The pools are paused already, by another operation or by hand. Wait until that ends, or end it with state=resumed. "
+                msg="The pools are already paused, either manually or by another operation. Wait for them to resume, or use state=resumed. "
                 "Nothing was changed."
             )
         if older := predecessors(module.params["socket"]):
             module.fail_json(
-                msg=f"PgBouncer's older process {older[0]} still serves clients from before an update, and cannot be paused. "
-                f"Wait until they have reconnected, or disconnect each after its transaction: kill -INT {older[0]}. "
+                msg=f"The old PgBouncer process {older[0]} is still draining clients after an update and cannot be paused. "
+                f"Wait for them to reconnect, or run kill -INT {older[0]} to disconnect them as their transactions finish. "
                 "Nothing was changed."
             )
         changed, after = True, desired == "paused"
@@ -425,9 +423,7 @@ def main() -> None:
     try:
         module.exit_json(**run(module))
     except Refusal as error:
-        module.fail_json(
-            msg=f"PgBouncer does not answer: {error}. Check whether the service runs: systemctl status pgbouncer"
-        )
+        module.fail_json(msg=f"Cannot query PgBouncer: {error}. Check the service with systemctl status pgbouncer.")
 
 
 if __name__ == "__main__":

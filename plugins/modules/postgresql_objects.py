@@ -3,60 +3,63 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Module that reconciles PostgreSQL's roles, databases, extensions, schemas and privileges in one execution."""
+"""Reconcile PostgreSQL roles, databases, extensions, schemas and privileges in one execution."""
 
 from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: postgresql_objects
-short_description: Manage PostgreSQL's roles, databases, extensions, schemas and privileges
+short_description: Manage PostgreSQL roles, databases, extensions, schemas and privileges
 version_added: 0.3.0
 author:
   - The holdfast.persistence authors (@holdfast)
 description:
-  - Creates and updates any number of roles and databases in one module execution. It never drops one.
-  - Roles and databases with C(exclusive) also lose what they do not declare; see O(confirm_revoke). Others keep it.
+  - Creates and updates any number of roles and databases in one module execution. Roles and databases are never dropped.
+  - Removes undeclared privileges, attributes and settings only from roles and databases marked C(exclusive); see O(confirm_revoke).
   - Revokes C(CONNECT) and C(TEMPORARY) from C(PUBLIC) on the declared databases. Users that had these privileges keep them.
-  - Creates the listed extensions and those that they require, and updates the listed ones to the version of their package.
-  - Passwords are sent as SCRAM verifiers, so that none appears in the server's log.
-  - On a replica it changes nothing, and only returns RV(server).
-  - It runs on the server's host, as a system user that PostgreSQL accepts as its superuser.
+  - Creates the listed extensions and their dependencies, and updates the listed extensions to the packaged version.
+  - Passwords are sent as SCRAM verifiers, so they never appear in the server log.
+  - On a replica, the module makes no changes and returns only RV(server).
+  - Run this module on the database host as a system user that can log in as a superuser.
 options:
   roles:
-    description: The roles.
+    description: Roles to manage.
     type: list
     elements: dict
     default: []
     suboptions:
       name: {description: Name of the role., type: str, required: true}
-      password: {description: A password or a SCRAM verifier. Unchanged if not given., type: str}
-      flags: {description: "Attributes such as V(NOCREATEDB). Those that are not listed stay as they are.", type: list, elements: str}
-      member_of: {description: Roles that it is a member of., type: list, elements: str}
-      expires: {description: When the password expires., type: str}
+      password: {description: "Password or SCRAM verifier. If omitted, the password is left unchanged.", type: str}
+      flags: {description: "Role attributes such as V(NOCREATEDB). Unlisted attributes are left unchanged.", type: list, elements: str}
+      member_of: {description: Roles to grant to this role., type: list, elements: str}
+      expires: {description: Password expiration time., type: str}
       connection_limit: {description: Maximum number of connections., type: int}
-      exclusive: {description: "Whether to remove other attributes, memberships, settings and privileges.", type: bool, default: false}
+      exclusive: {description: "Whether to remove undeclared attributes, memberships, settings and privileges.", type: bool, default: false}
   databases:
     description:
       - The databases, each with a C(name), and optionally C(owner), C(users), C(connection_limit), C(extensions), C(schemas) and C(access)
-        as in C(patroni_databases). With C(exclusive), a database loses the settings and privileges that it does not declare.
+        as in C(patroni_databases). With C(exclusive), undeclared settings and privileges are removed.
     type: list
     elements: dict
     default: []
   keep_settings:
     description:
-      - The settings that exclusive roles and databases keep, each as a list of database, role and name. One of the first two can be empty.
+      - Settings to keep on exclusive roles and databases, each given as a list containing the database, the role and the parameter name.
+        The database or role can be empty.
       - M(holdfast.persistence.postgresql_session_defaults) sets their values.
     type: list
     elements: list
     default: []
   confirm_revoke:
     description:
-      - Whether to revoke from a role, database or schema that has never matched its declaration. Otherwise see RV(unconfirmed).
-      - The server has one record of those that have matched, so declare all exclusive roles and databases in one task.
+      - Whether to apply revocations to a role, database or schema that has never matched its declared state. If V(false), these revocations
+        are only reported in RV(unconfirmed).
+      - Objects that have matched their declared state are tracked in a single record on the server, so declare all exclusive roles and
+        databases in one task.
     type: bool
     default: false
   spared_roles:
-    description: Undeclared roles that keep their privileges and databases for now.
+    description: Undeclared roles that are exempt from revocation. They keep their privileges and databases.
     type: list
     elements: str
     default: []
@@ -65,7 +68,7 @@ options:
     type: bool
     default: false
   sql_files:
-    description: Content of the files that the entries of C(access) name as C(sql), by path.
+    description: Contents of the C(sql) files referenced by C(access) entries, keyed by path.
     type: dict
     default: {}
   scripts:
@@ -74,25 +77,25 @@ options:
     elements: dict
     default: []
     suboptions:
-      name: {description: What the script manages., type: str, required: true}
-      databases: {description: Where it runs., type: list, elements: str, required: true}
-      sql: {description: The statements., type: str, required: true}
-      state: {description: A query whose result differs afterwards if the script has changed anything., type: str, required: true}
+      name: {description: Name used to report the script's changes., type: str, required: true}
+      databases: {description: Databases to run the script in., type: list, elements: str, required: true}
+      sql: {description: SQL statements to run., type: str, required: true}
+      state: {description: Query run before and after the script to detect changes., type: str, required: true}
   preload_libraries:
-    description: The declared C(shared_preload_libraries). An extension of one that is not loaded yet is skipped with a warning.
+    description: The declared C(shared_preload_libraries). Extensions whose library is not loaded yet are skipped with a warning.
     type: str
     default: ""
   reserved_names:
-    description: Names that PgBouncer maps to another database. The module fails if a database has one of them.
+    description: Names that PgBouncer maps to another database. The module fails if a database uses one of these names.
     type: list
     elements: str
     default: []
   login_unix_socket:
-    description: Directory of PostgreSQL's socket.
+    description: Directory containing the PostgreSQL Unix socket.
     type: path
     default: /var/run/postgresql
   login_port:
-    description: Port of PostgreSQL.
+    description: PostgreSQL port.
     type: int
     default: 5432
   login_user:
@@ -103,7 +106,8 @@ requirements:
   - psycopg (3) or psycopg2 on the host that runs the module
 attributes:
   check_mode:
-    description: Privileges and scripts are tried in transactions that are rolled back, unless roles or databases are still missing.
+    description: >-
+      Tests privilege changes and scripts in transactions that are rolled back. This is skipped if any roles or databases do not exist yet.
     support: full
   diff_mode:
     description: Lists the changes.
@@ -132,13 +136,13 @@ EXAMPLES = r"""
 
 RETURN = r"""
 changes:
-  description: What was changed, or would be in check mode.
+  description: Changes made, or pending changes in check mode.
   type: list
   elements: str
   returned: success
   sample: [create database orderdb]
 unconfirmed:
-  description: The revocations that wait for O(confirm_revoke).
+  description: Revocations that require O(confirm_revoke).
   type: list
   elements: str
   returned: success
@@ -199,7 +203,7 @@ class Reconciler:
         if shadowed := sorted(existing.keys() & params["reserved_names"]):
             raise Refusal(
                 f"PostgreSQL has the databases {', '.join(shadowed)}, but PgBouncer maps these names to other databases",
-                "Rename them, or give the pools other names (pgbouncer_read_only_databases, pgbouncer_databases)",
+                "Rename the databases or the pools (pgbouncer_read_only_databases, pgbouncer_databases).",
             )
         query = ROLES.format(attributes=", ".join(objects.ATTRIBUTES.values()))
         rows = session.query(query, [role["name"] for role in roles], [role["expires"] for role in roles])
@@ -241,7 +245,7 @@ class Reconciler:
             self._revoke(session, session.inspect(revocation.SCHEMA_PRIVILEGES, managed))
 
     def _converge(self, session: Session, description: str, state: str, statements: list[str]) -> None:
-        # A replica cannot try statements. There, a new grant shows as a change to the record.
+        # A replica cannot run these statements, so a new grant is detected as a change to the record instead.
         if not self._replica:
             session.converge(description, state, statements)
 
@@ -252,7 +256,7 @@ class Reconciler:
 def reconcile_extensions(
     module: AnsibleModule, database: dict[str, Any], not_loaded: set[str], changes: list[str], only_plan: bool
 ) -> None:
-    """Create and update the extensions of a database. Raises Refusal and the driver's errors."""
+    """Create and update the extensions of a database. Raises Refusal and driver errors."""
     with connect(module.params, database["name"], changes) as session:
         installed = session.inspect(extensions.INSTALLED)
     for change in extensions.changes(database, installed, not_loaded):
@@ -264,7 +268,7 @@ def reconcile_extensions(
 
 
 def run(module: AnsibleModule, changes: list[str]) -> dict[str, Any]:
-    """Reconcile everything if the server is a primary; return `server` and `unconfirmed`. Raises Refusal and the driver's errors."""
+    """Reconcile everything if the server is a primary; return `server` and `unconfirmed`. Raises Refusal and driver errors."""
     params = module.params
     with connect(params, "postgres", changes) as session:
         (server,) = session.query(SERVER)
@@ -294,18 +298,18 @@ def run(module: AnsibleModule, changes: list[str]) -> dict[str, Any]:
     if server["replica"] and changes:
         raise Refusal(
             f"These changes need the primary, which is not part of this run: {'; '.join(changes)}",
-            "Add the primary to --limit",
+            "Add the primary to --limit.",
         )
     if unconfirmed := [one.change.description for one in reconciler.consent.pending]:
         module.warn(
-            f"These changes wait for confirmation: {'; '.join(unconfirmed)}. Declare what must stay, then run site.yml with"
+            f"These changes require confirmation: {'; '.join(unconfirmed)}. Declare anything you want to keep, then run site.yml with"
             f" -e confirm_revoke={server['cluster_name']}."
         )
     return {"server": server, "unconfirmed": unconfirmed}
 
 
 class ObjectsModule(AnsibleModule):
-    """A module whose journal entry has only the number of objects."""
+    """An AnsibleModule that logs object counts instead of its parameters."""
 
     def _log_invocation(self) -> None:
         self.log(f"Invoked for {len(self.params['roles'])} roles and {len(self.params['databases'])} databases")
@@ -350,7 +354,7 @@ def main() -> None:
     except Refusal as error:
         module.fail_json(msg=str(error))
     except find_driver().Error as error:
-        module.fail_json(msg=f"PostgreSQL on this host: {' '.join(str(error).split())}")
+        module.fail_json(msg=f"Cannot query the local PostgreSQL server: {' '.join(str(error).split())}")
     diff = {"prepared": "".join(f"{change}\n" for change in changes)}
     module.exit_json(changed=bool(changes), changes=changes, diff=diff, **result)
 

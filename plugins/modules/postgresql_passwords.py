@@ -3,26 +3,26 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Module that changes passwords of PostgreSQL's roles and has the pools learn them in the same moment."""
+"""Change PostgreSQL role passwords and immediately refresh PgBouncer's credentials."""
 
 from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: postgresql_passwords
-short_description: Change passwords of PostgreSQL's roles without dropping pooled clients
+short_description: Change PostgreSQL role passwords without dropping pooled clients
 version_added: 0.2.0
 author:
   - The holdfast.persistence authors (@holdfast)
 description:
-  - Compares the passwords of roles with those declared, and changes the ones that differ. The server gets SCRAM verifiers, never a
-    password, so none is in its log.
-  - PgBouncer logs in to PostgreSQL by what it learnt from its clients' logins, so a pool whose user has another password now could
-    open no connection until a client comes with the new one. Right after the change the module logs in to each such pool itself.
-  - PgBouncers read their file of passwords again at the same moment. The file must contain the new passwords already.
-  - Runs on the primary's host, as a system user that PostgreSQL accepts as its superuser.
+  - Updates role passwords that differ from the specified values. Only SCRAM verifiers are sent, so passwords never appear in the
+    server log.
+  - PgBouncer authenticates to PostgreSQL with credentials cached from client logins. After a password change, a pool cannot open server
+    connections until a client logs in with the new password, so the module immediately logs in to each affected pool.
+  - PgBouncer reloads its authentication file at the same time. The file must already contain the new passwords.
+  - Run this module on the primary host as a system user that can log in as a superuser.
 options:
   users:
-    description: Roles that exist, and their passwords.
+    description: Existing roles and their passwords.
     type: list
     elements: dict
     required: true
@@ -32,15 +32,15 @@ options:
         type: str
         required: true
       password:
-        description: Password, or a SCRAM verifier in its place, which leaves the password with its owner.
+        description: Password or SCRAM verifier. A verifier avoids disclosing the plaintext password.
         type: str
         required: true
   login_unix_socket:
-    description: Folder of PostgreSQL's socket.
+    description: Directory containing the PostgreSQL Unix socket.
     type: path
     default: /var/run/postgresql
   login_port:
-    description: Port of PostgreSQL, which is a part of its socket's name.
+    description: PostgreSQL port, which determines the socket file name.
     type: int
     default: 5432
   login_user:
@@ -48,46 +48,46 @@ options:
     type: str
     default: postgres
   pools:
-    description: The PgBouncers in front. Those that cannot be reached are a failure before anything is changed.
+    description: PgBouncer instances in front of the cluster. If any is unreachable, the module fails before making changes.
     type: dict
     suboptions:
       hosts:
-        description: Their addresses, by name.
+        description: PgBouncer addresses, keyed by host name.
         type: dict
         required: true
       port:
-        description: Their port.
+        description: PgBouncer port.
         type: int
         default: 6432
       user:
-        description: User of their consoles.
+        description: PgBouncer admin console user.
         type: str
         default: pgbouncer_console
       auth_user:
-        description: User by whom PgBouncer looks passwords up. PgBouncer reads its file again when this one's password changes.
+        description: User for PgBouncer's password lookups. PgBouncer reloads its authentication file when this user's password changes.
         type: str
         default: pgbouncer
       passwords:
-        description: Passwords of that user, tried in this order; the one before and the new one.
+        description: Previous and new passwords for the admin console user, tried in the order given.
         type: list
         elements: str
         required: true
       ca_cert:
-        description: Path of the trusted certificates.
+        description: Path to the CA certificates.
         type: path
         required: true
       client_cert:
-        description: Path of the PEM with private key and certificate to connect with.
+        description: Path to a PEM file containing the client certificate and private key.
         type: path
         required: true
 requirements:
   - psycopg (3) or psycopg2 on the host that runs the module
 attributes:
   check_mode:
-    description: Says whose password would change.
+    description: Reports the roles whose passwords would change.
     support: full
   diff_mode:
-    description: Passwords are never shown; RV(changed_users) says whose.
+    description: Passwords are never shown. RV(changed_users) lists the affected roles.
     support: none
 """
 
@@ -103,7 +103,7 @@ EXAMPLES = r"""
       ca_cert: /etc/ssl/holdfast/ca.crt
       client_cert: /etc/ssl/holdfast/postgresql.pem
 
-- name: Say whose password would change
+- name: Preview password changes
   holdfast.persistence.postgresql_passwords:
     users:
       - name: app
@@ -113,13 +113,13 @@ EXAMPLES = r"""
 
 RETURN = r"""
 changed_users:
-  description: Roles whose password was changed; in check mode would be.
+  description: Roles whose passwords were changed, or would be changed in check mode.
   type: list
   elements: str
   returned: success
   sample: [app]
 learnt:
-  description: Pools that were logged in to, as host, database and user.
+  description: Pools whose credentials were refreshed, each identified by host, database and user.
   type: list
   elements: str
   returned: success
@@ -136,7 +136,7 @@ from ..module_utils.refusal import Refusal
 
 
 class Pools:
-    """Consoles of PgBouncers, open before anything changes. Raises Refusal where one cannot be reached."""
+    """PgBouncer admin console connections, opened before any change. Raises Refusal if an instance is unreachable."""
 
     def __init__(self, driver: Any, desired: dict[str, Any]) -> None:
         self._driver, self._desired = driver, desired
@@ -153,15 +153,15 @@ class Pools:
                 return self._connect(name, "pgbouncer", self._desired["user"], password)
             except self._driver.Error as error:
                 said = one_line(error)
-        raise Refusal(f"nothing was changed: PgBouncer of {name} cannot be reached: {said}")
+        raise Refusal(f"PgBouncer on {name} cannot be reached, so nothing was changed: {said}")
 
     def reload(self) -> None:
-        """Have them read their files again. Raises Refusal."""
+        """Reload every PgBouncer instance. Raises Refusal."""
         for name in self._consoles:
             self._ask(name, "RELOAD")
 
     def pairs(self, users: set[str]) -> list[tuple[str, str, str]]:
-        """Return (PgBouncer, database, user) of the pools of these users."""
+        """Return (PgBouncer host, database, user) for each pool belonging to these users."""
         return [
             (name, row["database"], row["user"])
             for name in self._consoles
@@ -176,7 +176,7 @@ class Pools:
                 columns = [column[0] for column in cursor.description or ()]
                 return [dict(zip(columns, row, strict=True)) for row in cursor.fetchall()] if columns else []
         except self._driver.Error as error:
-            raise Refusal(f"PgBouncer of {name} failed at {command}: {one_line(error)}. Run it again") from error
+            raise Refusal(f"{command} failed in PgBouncer on {name}: {one_line(error)}. Rerun the playbook.") from error
 
     def learn(self, pair: tuple[str, str, str], password: str) -> None:
         """Log in to a pool. Raises Refusal."""
@@ -184,21 +184,21 @@ class Pools:
             self._connect(*pair, password).close()
         except self._driver.Error as error:
             raise Refusal(
-                f"the password of {pair[2]} is changed, but the login to {pair[1]} through PgBouncer of {pair[0]} fails: "
-                f"{one_line(error)}. Run it again"
+                f"The password for {pair[2]} was changed, but logging in to {pair[1]} through PgBouncer on {pair[0]} failed: "
+                f"{one_line(error)}. Rerun the playbook."
             ) from error
 
 
 def differing(cursor: Any, requested: dict[str, str], check_mode: bool) -> list[str]:
-    """Return the roles whose password is another one. Raises Refusal where a role is missing.
+    """Return the roles whose passwords differ. Raises Refusal if a role is missing.
 
-    In check mode a role that is missing may be one that is only to be made.
+    Missing roles are allowed in check mode, because they may not have been created yet.
     """
     cursor.execute("SELECT rolname, rolpassword FROM pg_catalog.pg_authid WHERE rolname = ANY(%s)", (list(requested),))
     found = dict(cursor.fetchall())
     missing = sorted(set(requested) - set(found))
     if missing and not check_mode:
-        raise Refusal(f"nothing was changed: roles {', '.join(missing)} do not exist; run site.yml first")
+        raise Refusal(f"The roles {', '.join(missing)} do not exist, so nothing was changed. Run site.yml first.")
     return [name for name, password in requested.items() if not matches(found.get(name), password)]
 
 
@@ -207,12 +207,12 @@ def change(cursor: Any, name: str, password: str) -> None:
     cursor.execute("SELECT pg_catalog.quote_ident(%s)", (name,))
     quoted = cursor.fetchone()[0]
     requested = new_verifier(password)
-    # A verifier has no character that means something in a literal.
+    # A verifier contains no characters that need escaping.
     cursor.execute(f"ALTER ROLE {quoted} PASSWORD '{requested}'")
 
 
 def run(module: AnsibleModule, driver: Any) -> dict[str, object]:
-    """Read, act, let the pools learn; return the result. Raises Refusal and the driver's errors."""
+    """Change the passwords, refresh the pools and return the module result. Raises Refusal and driver errors."""
     params = module.params
     requested = {user["name"]: user["password"] for user in params["users"]}
     connection = login(params)
@@ -223,7 +223,7 @@ def run(module: AnsibleModule, driver: Any) -> dict[str, object]:
         pools = Pools(driver, params["pools"]) if params["pools"] and params["pools"]["hosts"] else None
         own = params["pools"]["auth_user"] if params["pools"] else ""
         learnt = pools.pairs(set(requested) - {own}) if pools is not None else []
-        # The pools' own user first, so that they can look the others up.
+        # Update auth_user first, because PgBouncer needs it to look up the other users.
         for name in sorted(requested, key=lambda name: name != own):
             if name in changes:
                 change(cursor, name, requested[name])
@@ -231,7 +231,7 @@ def run(module: AnsibleModule, driver: Any) -> dict[str, object]:
                 continue
             if name == own:
                 pools.reload()
-            # Also where the password is no new one: a run that was killed may have changed it and told no pool.
+            # Do this for unchanged passwords too, in case an earlier run was interrupted before refreshing the pools.
             for pair in learnt:
                 if pair[2] == name and not is_verifier(requested[name]):
                     pools.learn(pair, requested[name])
@@ -268,9 +268,11 @@ def main() -> None:
         driver = find_driver()
         module.exit_json(**run(module, driver))
     except Refusal as error:
-        module.fail_json(msg=f"passwords: {error}")
+        module.fail_json(msg=str(error))
     except driver.Error as error:
-        module.fail_json(msg=f"passwords: PostgreSQL of this host: {one_line(error)}. Run it again")
+        module.fail_json(
+            msg=f"Cannot update passwords on the local PostgreSQL server: {one_line(error)}. Rerun the playbook."
+        )
 
 
 if __name__ == "__main__":

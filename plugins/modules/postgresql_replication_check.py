@@ -3,31 +3,30 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Module that judges the replication of a PostgreSQL cluster."""
+"""Check the replication health of a PostgreSQL cluster."""
 
 from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: postgresql_replication_check
-short_description: Judge the replication of a PostgreSQL cluster
+short_description: Check the replication health of a PostgreSQL cluster
 version_added: 0.1.0
 author: The holdfast.persistence authors (@holdfast)
 description:
-  - Reads what every PostgreSQL server of a cluster says of itself (replication, slots, archiver, transaction ages) and
-    what Patroni says of all, and returns each rule that does not hold as a finding with a remedy.
-  - Run it once, on any host that reaches the servers. It finds the members through O(patroni_urls) and O(members),
-    connects to all of them at the same time and judges replicas by what the primary, the replica and Patroni say.
-    A server that does not answer is a finding, not a failure of the module.
-  - It changes nothing.
-  - When a replica has WAL that it has not replayed, all servers are read a second time after O(settle) seconds,
-    to tell slow from stuck.
+  - Gathers replication, slot, archiver and transaction age data from every PostgreSQL server, along with Patroni's cluster state.
+    Each failed check is returned as a finding with a remedy.
+  - Run this module once, on any host that can reach the servers. It discovers members through O(patroni_urls) and O(members),
+    queries them in parallel, and evaluates each replica using data from the primary, the replica and Patroni.
+    An unreachable server is reported as a finding rather than a module error.
+  - This module makes no changes.
+  - If a replica has unreplayed WAL, all servers are queried again after O(settle) seconds to distinguish slow from stalled replay.
 requirements:
   - psycopg (3) or psycopg2 on the host that runs the module
 options:
   members:
     description:
-      - The servers that the cluster should have. One that Patroni does not know is a finding.
-      - Without it only what Patroni knows is checked.
+      - Expected cluster members. Any member missing from Patroni is reported as a finding.
+      - If omitted, only the members reported by Patroni are checked.
     type: list
     elements: dict
     default: []
@@ -37,33 +36,33 @@ options:
         type: str
         required: true
       host:
-        description: Address of the server, or the folder of its Unix socket.
+        description: Server address or Unix socket directory.
         type: str
         required: true
       port:
-        description: Port of the server.
+        description: Server port.
         type: int
         default: 5432
   patroni_urls:
     description:
-      - Base URLs of Patroni's REST API, such as V(https://198.18.7.11:8008). The first that answers is believed.
-      - Without it Patroni's rules are not checked, and O(members) must be given.
+      - Base URLs of the Patroni REST API, such as V(https://198.18.7.11:8008). The first URL that responds is used.
+      - If omitted, the Patroni checks are skipped and O(members) is required.
     type: list
     elements: str
     default: []
   synchronous_mode:
-    description: The C(synchronous_mode) that Patroni should have. Without it the one that Patroni has is right.
+    description: Expected Patroni C(synchronous_mode). If omitted, any mode is accepted.
     type: str
     choices: ["off", "on", quorum]
   login_user:
-    description: User of PostgreSQL, a superuser or a member of C(pg_monitor).
+    description: PostgreSQL user to log in as. Must be a superuser or a member of C(pg_monitor).
     type: str
     default: postgres
   login_password:
-    description: Password of O(login_user).
+    description: Password for O(login_user).
     type: str
   rewinds:
-    description: Whether O(login_user) is Patroni's user for pg_rewind, so that the rights which that needs are judged.
+    description: Whether O(login_user) is Patroni's pg_rewind user. If true, the privileges required by pg_rewind are checked.
     type: bool
     default: false
     version_added: 0.2.0
@@ -77,90 +76,90 @@ options:
     type: str
     default: postgres
   ssl_mode:
-    description: How PostgreSQL's certificate is verified, as libpq's C(sslmode).
+    description: The libpq C(sslmode) for PostgreSQL connections.
     type: str
     choices: [disable, prefer, require, verify-ca, verify-full]
     default: verify-full
   ca_cert:
-    description: File of the CA certificate that signed PostgreSQL's and Patroni's certificates.
+    description: Path to the CA certificate used to verify PostgreSQL and Patroni.
     type: path
   client_cert:
-    description: File with the client certificate and its key, for PostgreSQL and Patroni.
+    description: Path to a file containing the client certificate and key for PostgreSQL and Patroni.
     type: path
   timeout:
-    description: Time for each connection, statement and request, in seconds.
+    description: Timeout for each connection, statement and request, in seconds.
     type: int
     default: 5
   settle:
-    description: Time between two readings when a replica has WAL that it has not replayed, in seconds. V(0) reads once.
+    description: Number of seconds between the two samples taken if a replica has unreplayed WAL. Set to V(0) to sample only once.
     type: float
     default: 1
   lag_bytes_warning:
-    description: A replica's replay is this many bytes behind, a warning.
+    description: Warning threshold for replay lag, in bytes.
     type: int
     default: 16777216
   lag_bytes_critical:
-    description: A replica's replay is this many bytes behind, critical.
+    description: Critical threshold for replay lag, in bytes.
     type: int
     default: 268435456
   lag_seconds_warning:
-    description: A replica's replay is this many seconds behind, a warning.
+    description: Warning threshold for replay lag, in seconds.
     type: float
     default: 10
   lag_seconds_critical:
-    description: A replica's replay is this many seconds behind, critical.
+    description: Critical threshold for replay lag, in seconds.
     type: float
     default: 60
   retained_wal_bytes_warning:
-    description: A slot keeps this many bytes of WAL, a warning.
+    description: Warning threshold for WAL retained by a slot, in bytes.
     type: int
     default: 1073741824
   retained_wal_bytes_critical:
-    description: A slot keeps this many bytes of WAL, critical.
+    description: Critical threshold for WAL retained by a slot, in bytes.
     type: int
     default: 8589934592
   archive_backlog_warning:
-    description: This many WAL files wait to be archived, a warning.
+    description: Warning threshold for the number of WAL files waiting to be archived.
     type: int
     default: 16
   archive_backlog_critical:
-    description: This many WAL files wait to be archived, critical.
+    description: Critical threshold for the number of WAL files waiting to be archived.
     type: int
     default: 128
   xid_age_warning:
     description:
-      - A database is this many transactions (or multixacts) old, a warning.
-      - PostgreSQL refuses writes a little before 2,147,483,648.
+      - Warning threshold for a database's transaction ID or multixact age.
+      - PostgreSQL stops accepting writes shortly before the age reaches 2,147,483,648.
     type: int
     default: 500000000
   xid_age_critical:
-    description: A database is this many transactions (or multixacts) old, critical.
+    description: Critical threshold for a database's transaction ID or multixact age.
     type: int
     default: 1500000000
   prepared_seconds_warning:
-    description: A prepared transaction is open for this many seconds, a warning.
+    description: Warning threshold for the age of a prepared transaction, in seconds.
     type: float
     default: 300
   prepared_seconds_critical:
-    description: A prepared transaction is open for this many seconds, critical.
+    description: Critical threshold for the age of a prepared transaction, in seconds.
     type: float
     default: 3600
   fail_on:
-    description: The mildest severity at which the task fails. V(none) never fails because of findings.
+    description: Minimum severity that fails the task. With V(none), findings never cause a failure.
     type: str
     choices: [none, warning, critical]
     default: critical
 attributes:
   check_mode:
-    description: Can run in check mode and returns the same, as it changes nothing.
+    description: This module makes no changes and returns the same result in check mode.
     support: full
   diff_mode:
-    description: There is no difference to show.
+    description: This module does not return a diff.
     support: none
 """
 
 EXAMPLES = r"""
-- name: Check the replication of PostgreSQL
+- name: Check PostgreSQL replication
   holdfast.persistence.postgresql_replication_check:
     patroni_urls: [https://198.18.7.11:8008, https://198.18.7.12:8008, https://198.18.7.13:8008]
     members:
@@ -175,7 +174,7 @@ EXAMPLES = r"""
   become_user: postgres
   run_once: true
 
-- name: List what is wrong with a pair of servers without Patroni, and continue
+- name: Report findings for two servers not managed by Patroni, without failing
   holdfast.persistence.postgresql_replication_check:
     members:
       - {name: first, host: 198.18.7.11}
@@ -187,7 +186,7 @@ EXAMPLES = r"""
 
 RETURN = r"""
 findings:
-  description: Every rule that does not hold, the gravest first.
+  description: Failed checks, most severe first.
   returned: always
   type: list
   elements: dict
@@ -199,36 +198,36 @@ findings:
       description: V(info), V(warning) or V(critical).
       type: str
     where:
-      description: Member, slot or database that it concerns.
+      description: The affected member, slot or database.
       type: str
     found:
-      description: What was found, with its unit.
+      description: The observed value, including its unit.
       type: str
     allowed:
-      description: What is allowed, with its unit.
+      description: The expected value, including its unit.
       type: str
     remedy:
-      description: What to do.
+      description: The recommended action.
       type: str
   sample:
     - rule: slot_active
       severity: warning
       where: node1, slot node3
-      found: a physical slot that nobody uses
+      found: inactive physical slot
       allowed: active
-      remedy: "Bring its consumer back, or drop the slot: it keeps WAL until the disk is full."
+      remedy: Reconnect the consumer or drop the slot. An inactive slot retains WAL until the disk is full.
 worst:
   description: The highest severity among RV(findings), empty when there are none.
   returned: always
   type: str
   sample: warning
 primary:
-  description: Name of the server that takes writes, empty when none or several do.
+  description: Name of the writable server. Empty unless there is exactly one.
   returned: always
   type: str
   sample: node1
 members:
-  description: What was read of each member. C(role) is V(primary), V(replica) or, for one that is silent, V(unknown).
+  description: Status of each member. C(role) is V(primary), V(replica), or V(unknown) if the member is unreachable.
   returned: always
   type: list
   elements: dict
@@ -241,7 +240,7 @@ members:
       lag_seconds: 0.0
       sync_state: quorum
 sessions:
-  description: Connections to the primary that hold an advisory lock or a transaction; times in seconds.
+  description: Sessions on the primary with an advisory lock or an open transaction. Times are in seconds.
   returned: always
   type: list
   elements: dict
@@ -257,7 +256,7 @@ from ..module_utils.refusal import Refusal
 
 
 def main():
-    """Read, judge, exit."""
+    """Run the module."""
     module = AnsibleModule(
         argument_spec={**argument_spec(), "fail_on": {"type": "str", "choices": list(FAIL_ON), "default": "critical"}},
         supports_check_mode=True,
@@ -273,9 +272,9 @@ def main():
 
 
 def headline(grave):
-    """Return one line about the findings that make the task fail."""
+    """Return a one-line summary of the findings that fail the task."""
     listed = "; ".join(f"{finding.where}: {finding.rule}: {finding.found}" for finding in grave)
-    return f"PostgreSQL replication: {len(grave)} rules do not hold: {listed}"
+    return f"{len(grave)} PostgreSQL replication check(s) failed: {listed}"
 
 
 if __name__ == "__main__":

@@ -3,42 +3,42 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Module that declares settings of PostgreSQL's databases and roles, and has the pools take them up."""
+"""Manage session defaults for PostgreSQL databases and roles, and recycle pooled connections."""
 
 from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: postgresql_session_defaults
-short_description: Declare settings of databases and roles, and renew the pools' connections
+short_description: Manage session defaults for databases and roles, and recycle pooled connections
 version_added: 0.2.0
 author:
   - The holdfast.persistence authors (@holdfast)
 description:
-  - Sets what C(ALTER DATABASE ... SET) and C(ALTER ROLE ... [IN DATABASE ...] SET) set. Behind a pool that clients share this is the one
-    place where a C(search_path) or C(statement_timeout) holds.
-  - Parameters that are not named are left alone; one with the value V(null) is reset. All are changed in one transaction, or none is.
-  - A connection keeps the settings that it began with. Those of O(pools) are renewed after a change, each when it is released, without an
-    error for any client; sessions keep theirs until their client connects again.
-  - Runs on the primary's host, as a system user that PostgreSQL accepts as its superuser.
+  - Manages settings with C(ALTER DATABASE ... SET) and C(ALTER ROLE ... [IN DATABASE ...] SET). When clients share pooled connections,
+    this is the only reliable way to set parameters such as C(search_path) or C(statement_timeout).
+  - Unlisted parameters are left unchanged, and a value of V(null) resets a parameter. All changes are applied in one transaction.
+  - New defaults apply only to new connections. After a change, the server connections in O(pools) are recycled as they are released,
+    without client errors. Session-mode clients keep the old settings until they reconnect.
+  - Run this module on the primary host as a system user that can log in as a superuser.
 options:
   databases:
-    description: Databases that exist, each with C(name) and C(settings), a dict. Other keys are ignored.
+    description: Existing databases, each with a C(name) and a C(settings) dictionary. Other keys are ignored.
     type: list
     elements: dict
     default: []
   roles:
     description:
-      - Roles that exist, each with C(name), C(settings), a dict, and C(database_settings), a dict of such dicts by database. Other keys
-        are ignored.
+      - Existing roles, each with a C(name), a C(settings) dictionary, and C(database_settings), which maps database names to settings.
+        Other keys are ignored.
     type: list
     elements: dict
     default: []
   login_unix_socket:
-    description: Folder of PostgreSQL's socket.
+    description: Directory containing the PostgreSQL Unix socket.
     type: path
     default: /var/run/postgresql
   login_port:
-    description: Port of PostgreSQL, which is a part of its socket's name.
+    description: PostgreSQL port, which determines the socket file name.
     type: int
     default: 5432
   login_user:
@@ -46,31 +46,31 @@ options:
     type: str
     default: postgres
   pools:
-    description: The PgBouncers in front. Those that cannot be reached are a failure before anything is changed.
+    description: PgBouncer instances in front of the cluster. If any is unreachable, the module fails before making changes.
     type: dict
     suboptions:
       hosts:
-        description: Their addresses, by name.
+        description: PgBouncer addresses, keyed by host name.
         type: dict
         required: true
       port:
-        description: Their port.
+        description: PgBouncer port.
         type: int
         default: 6432
       user:
-        description: User of their consoles.
+        description: PgBouncer admin console user.
         type: str
         default: pgbouncer_console
       password:
-        description: Password of that user.
+        description: Password for the admin console user.
         type: str
         required: true
       ca_cert:
-        description: Path of the trusted certificates.
+        description: Path to the CA certificates.
         type: path
         required: true
       client_cert:
-        description: Path of the PEM with private key and certificate to connect with.
+        description: Path to a PEM file containing the client certificate and private key.
         type: path
         required: true
 requirements:
@@ -85,7 +85,7 @@ attributes:
 """
 
 EXAMPLES = r"""
-- name: Have the settings
+- name: Configure session defaults
   holdfast.persistence.postgresql_session_defaults:
     databases:
       - name: orderdb
@@ -98,7 +98,7 @@ EXAMPLES = r"""
   become: true
   become_user: postgres
 
-- name: Take a setting of a role back
+- name: Reset a role setting
   holdfast.persistence.postgresql_session_defaults:
     databases: []
     roles:
@@ -110,13 +110,13 @@ EXAMPLES = r"""
 
 RETURN = r"""
 changes:
-  description: What was changed, or would be.
+  description: Changes made, or pending changes in check mode.
   type: list
   elements: str
   returned: success
   sample: ["database orderdb: statement_timeout = 30s"]
 renewed:
-  description: Pools that got new connections, as host and name.
+  description: Pools whose connections were recycled, each identified by host and pool name.
   type: list
   elements: str
   returned: success
@@ -137,7 +137,7 @@ from ..module_utils.refusal import Refusal
 
 
 def read(cursor: Any) -> dict[tuple[str, str], dict[str, str]]:
-    """Return what is stored."""
+    """Return the stored defaults."""
     cursor.execute(QUERY)
     return parse(cursor.fetchall())
 
@@ -162,22 +162,24 @@ def statement(cursor: Any, default: Default) -> str:
 
 
 def apply(connection: Any, driver: Any, default: Default) -> None:
-    """Set one. Raises Refusal."""
+    """Set or reset a default. Raises Refusal."""
     with connection.cursor() as cursor:
         text = statement(cursor, default)
         cursor.execute("SELECT name FROM pg_catalog.pg_settings")
         names = [row[0] for row in cursor.fetchall()]
         try:
-            # A statement made by format(): no place for parameters.
+            # format() already built the full statement, so escape anything resembling a placeholder.
             cursor.execute(text.replace("%", "%%"), ())
         except driver.Error as error:
             like = nearest(default.name, names) if default.name.lower() not in names else ""
             hint = f" Did you mean {like}?" if like else ""
-            raise Refusal(f"{default.owner}: {default.name}: {one_line(error)}.{hint} Nothing was changed") from error
+            raise Refusal(
+                f"Cannot set {default.name} for {default.owner}: {one_line(error)}.{hint} Nothing was changed"
+            ) from error
 
 
 def parts_of(default: Default) -> set[str]:
-    """Return what has to exist for a default."""
+    """Return the database and role that a default depends on."""
     found = {"database": default.database, "role": default.role}
     return {f"{kind} {name}" for kind, name in found.items() if name}
 
@@ -191,7 +193,7 @@ def absent(cursor: Any, desired: list[Default]) -> set[str]:
 
 
 def described(have: Mapping[tuple[str, str], Mapping[str, str]]) -> dict[str, str]:
-    """Return what is stored by a name that an operator reads."""
+    """Return the stored defaults, keyed by a human-readable label."""
     return {
         f"{Default(database, role, name, None).owner}: {name}": value
         for (database, role), settings in have.items()
@@ -200,7 +202,7 @@ def described(have: Mapping[tuple[str, str], Mapping[str, str]]) -> dict[str, st
 
 
 class Consoles:
-    """The PgBouncers' consoles, open before anything changes. Raises Refusal where one cannot be reached."""
+    """PgBouncer admin console connections, opened before any change. Raises Refusal if an instance is unreachable."""
 
     def __init__(self, driver: Any, desired: dict[str, Any] | None) -> None:
         self._driver = driver
@@ -218,17 +220,19 @@ class Consoles:
                 **verified_tls(desired),
             )
         except self._driver.Error as error:
-            raise Refusal(f"nothing was changed: PgBouncer of {name} cannot be reached: {one_line(error)}") from error
+            raise Refusal(
+                f"PgBouncer on {name} cannot be reached, so nothing was changed: {one_line(error)}"
+            ) from error
 
     def renew(self, databases: list[str]) -> list[str]:
-        """Renew the connections to databases; return which pools were. Raises Refusal."""
+        """Recycle connections to the databases and return the affected pools. Raises Refusal."""
         renewed = []
         for host, console in self._consoles.items():
             try:
                 names = renew(partial(rows, console), databases)
             except self._driver.Error as error:
                 raise Refusal(
-                    f"the settings are changed, but PgBouncer of {host} did not renew its connections: {one_line(error)}. "
+                    f"The settings were changed, but PgBouncer on {host} failed to recycle its connections: {one_line(error)}. "
                     "Run renew_pools.yml"
                 ) from error
             renewed += [f"{host} {name}" for name in names]
@@ -236,7 +240,7 @@ class Consoles:
 
 
 def run(module: AnsibleModule, driver: Any) -> dict[str, Any]:
-    """Read, try, compare, commit or take back; return the result. Raises Refusal and the driver's errors."""
+    """Apply the defaults, commit or roll back, and return the module result. Raises Refusal and driver errors."""
     params = module.params
     desired = requested(params["databases"], params["roles"])
     connection = login(params)
@@ -249,10 +253,12 @@ def run(module: AnsibleModule, driver: Any) -> dict[str, Any]:
     candidates = differing(desired, before)
     if replica and candidates:
         names = "; ".join(f"{default.owner}: {default.name}" for default in candidates)
-        raise Refusal(f"these need the primary, which is not part of this run: {names}", "Add the primary to --limit")
+        raise Refusal(
+            f"These settings need the primary, which is not part of this run: {names}", "Add the primary to --limit"
+        )
     if missing and not module.check_mode:
         raise Refusal(
-            f"nothing was changed: {', '.join(sorted(missing))} does not exist; declare it in patroni_databases or patroni_users"
+            f"Nothing was changed because {', '.join(sorted(missing))} does not exist. Declare it in patroni_databases or patroni_users"
         )
     consoles = Consoles(driver, params["pools"] if candidates else None)
     for default in candidates:
@@ -267,7 +273,7 @@ def run(module: AnsibleModule, driver: Any) -> dict[str, Any]:
     else:
         connection.rollback()
     connection.close()
-    # In check mode a database or a role may be one that is only to be made.
+    # In check mode, the database or role may not have been created yet.
     to_come = [f"{default.owner}: {default.name}" for default in candidates if missing.intersection(parts_of(default))]
     return {
         "changed": bool(keys or to_come),
@@ -305,9 +311,11 @@ def main() -> None:
         driver = find_driver()
         module.exit_json(**run(module, driver))
     except Refusal as error:
-        module.fail_json(msg=f"settings: {error}.")
+        module.fail_json(msg=f"{error}.")
     except driver.Error as error:
-        module.fail_json(msg=f"settings: PostgreSQL of this host: {one_line(error)}. Run it again")
+        module.fail_json(
+            msg=f"Cannot update session defaults on the local PostgreSQL server: {one_line(error)}. Rerun the playbook."
+        )
 
 
 if __name__ == "__main__":

@@ -3,71 +3,71 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Module that makes a backup of a whole Valkey cluster."""
+"""Back up a Valkey cluster."""
 
 from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: valkey_backup
-short_description: Make a backup of a whole Valkey cluster, all shards at one moment
+short_description: Create a consistent backup of all shards in a Valkey cluster
 version_added: 0.2.0
 author:
   - The holdfast.persistence authors (@holdfast)
 description:
-  - Brings one file of each shard to this host over the servers' own replication protocol; it needs no access to their disks.
-  - All files are the cluster at one moment. Writes are held on all primaries while the snapshots begin, for milliseconds,
-    and for O(max_pause) at most whatever becomes of this run; reads continue. Whatever was acknowledged before is in the backup.
-    That no shard went on meanwhile is read from the replication offsets.
-  - The backup is the folder C(valkey/LABEL) in O(backup_dir), with a manifest of slot map, node ids, offsets, versions, sizes
-    and SHA-256. Until it is complete the folder is called C(LABEL.partial); the next run removes what a killed one left.
-  - A backup waits while slots are on their way, a primary is down, or a server saves or rewrites already.
+  - Streams one file per shard to this host using the replication protocol. No access to the servers' disks is required.
+  - The backup is consistent across shards. Writes are paused on all primaries while the snapshots start, typically for milliseconds
+    and never longer than O(max_pause), even if the module is interrupted. Reads are not affected. The backup includes every write
+    acknowledged before the pause, and replication offsets are checked to verify that no shard advanced during it.
+  - The backup is stored in C(valkey/LABEL) under O(backup_dir). Its manifest records the slot map, node IDs, offsets, versions, sizes and
+    SHA-256 checksums. The directory is named C(LABEL.partial) until it is complete. The next run removes incomplete backups.
+  - The module waits if slots are migrating, a primary is down, or a server is already saving a snapshot or rewriting its AOF.
 options:
   nodes:
-    description: Where members of the cluster listen, each as C(address:port). The first that answers is asked for the others.
+    description: Seed nodes in C(address:port) format. The first reachable node is used to discover the rest of the cluster.
     type: list
     elements: str
     required: true
   backup_dir:
-    description: Folder of backups on this host.
+    description: Backup directory on this host.
     type: path
     required: true
   cluster:
-    description: Name of the cluster, kept in the manifest.
+    description: Cluster name to record in the manifest.
     type: str
     required: true
   set:
-    description: Id that backups of several engines made together share.
+    description: Backup set ID, shared by backups of different engines that are taken together.
     type: str
     default: ""
   kind:
     description:
-      - V(rdb) makes one RDB file a shard; the backup is the cluster when it began.
-      - V(aof) makes an append-only folder a shard, an RDB file and the writes that followed while it was brought here; the
-        backup is the cluster when it ended. Writes are held for one round trip only, no snapshot begins meanwhile.
+      - V(rdb) creates one RDB file per shard and captures the cluster as of the start of the backup.
+      - V(aof) creates one append-only directory per shard, containing an RDB file and the writes received during its transfer. It captures
+        the cluster as of the end of the backup. Writes are paused for only one round trip, because no snapshot starts during the pause.
     type: str
     choices: [rdb, aof]
     default: rdb
   source:
     description:
-      - V(auto) takes files from replicas that have caught up, and from the primary of a shard that has none.
-      - V(primary) and V(replica) take them from nowhere else.
+      - V(auto) backs up each shard from an up-to-date replica, and falls back to the primary if there is none.
+      - V(primary) and V(replica) only use servers with that role.
     type: str
     choices: [auto, primary, replica]
     default: auto
   max_pause:
-    description: Milliseconds after which servers let writes continue by themselves. An attempt that takes longer is made again.
+    description: Maximum write pause in milliseconds. If an attempt takes longer, writes resume automatically and the module retries.
     type: int
     default: 500
   wait_timeout:
-    description: Seconds for the cluster to be ready.
+    description: Maximum number of seconds to wait for the cluster to be ready.
     type: float
     default: 60
   samples:
-    description: Keys of each shard whose digests are kept in the manifest, for drills to compare.
+    description: Number of keys per shard whose digests are stored in the manifest for verification during restore drills.
     type: int
     default: 8
   rate_limit:
-    description: MiB a second that all shards together may take on the network and this host's disk; V(0) is no limit.
+    description: Maximum network and disk throughput across all shards, in MiB per second. V(0) disables the limit.
     type: float
     default: 0
 extends_documentation_fragment:
@@ -75,17 +75,17 @@ extends_documentation_fragment:
   - holdfast.persistence.valkey.sentinel
 attributes:
   check_mode:
-    description: Says whether the cluster can be backed up and who would give the files.
+    description: Reports whether the cluster can be backed up and which servers would be used.
     support: full
   diff_mode:
-    description: There is nothing to compare, each run makes a new backup.
+    description: Not supported, because every run creates a new backup.
     support: none
 seealso:
   - module: holdfast.persistence.valkey_restore
 """
 
 EXAMPLES = r"""
-- name: Back the cluster up
+- name: Back up the cluster
   holdfast.persistence.valkey_backup:
     nodes: [198.18.0.11:7001, 198.18.0.12:7001, 198.18.0.13:7001]
     cluster: orders
@@ -96,7 +96,7 @@ EXAMPLES = r"""
     ca_cert: /etc/ssl/holdfast/ca.crt
     client_cert: /etc/ssl/holdfast/valkey-client.pem
 
-- name: Say which servers would give the files
+- name: Show which servers would be used for the backup
   holdfast.persistence.valkey_backup:
     nodes: [198.18.0.11:7001, 198.18.0.12:7001, 198.18.0.13:7001]
     cluster: orders
@@ -106,17 +106,17 @@ EXAMPLES = r"""
 
 RETURN = r"""
 label:
-  description: Name of the backup, its start in UTC; empty in check mode.
+  description: Backup label, which is the start time in UTC. Empty in check mode.
   type: str
   returned: success
   sample: 20261126T041243Z
 folder:
-  description: Where it is.
+  description: Path to the backup.
   type: str
   returned: success
   sample: /var/backups/holdfast/valkey/20261126T041243Z
 bytes:
-  description: Size of its files.
+  description: Total size of the backup files in bytes.
   type: int
   returned: success
   sample: 51392
@@ -126,27 +126,27 @@ key_count:
   returned: success
   sample: 600
 held_ms:
-  description: Milliseconds for which writes were held.
+  description: Duration of the write pause in milliseconds.
   type: float
   returned: success
   sample: 12.4
 skew_ms:
-  description: Milliseconds between the first and the last snapshot, within the pause.
+  description: Time between the first and last shard snapshots during the write pause, in milliseconds.
   type: float
   returned: success
   sample: 0.1
 attempts:
-  description: How often the moment was tried.
+  description: Number of attempts needed to obtain a consistent snapshot.
   type: int
   returned: success
   sample: 1
 seconds:
-  description: How long the whole backup took.
+  description: Total duration of the backup in seconds.
   type: float
   returned: success
   sample: 1.8
 shards:
-  description: Who gives the file of each shard.
+  description: The backup source for each shard.
   type: list
   elements: dict
   returned: success
@@ -156,13 +156,13 @@ shards:
     - {slots: 12288-16383, primary: "198.18.0.13:7001", source: "198.18.0.11:7002"}
   contains:
     slots:
-      description: Its slots.
+      description: The shard's slot ranges.
       type: str
     primary:
-      description: Its primary.
+      description: The shard's primary.
       type: str
     source:
-      description: The server that gives the file.
+      description: The server that the shard is backed up from.
       type: str
 """
 
@@ -184,7 +184,7 @@ from ..module_utils.valkey.nodes import endpoints
 
 MEBIBYTE = 1 << 20
 
-# For another backup or restore of Valkey on this host.
+# Time to wait for another Valkey backup or restore on this host to finish.
 LOCK_SECONDS = 10.0
 
 ARGUMENTS: dict[str, Any] = {
@@ -204,11 +204,11 @@ ARGUMENTS: dict[str, Any] = {
 
 
 def desired_from(params: dict[str, Any]) -> DesiredState:
-    """Return what the parameters ask for. Raises Refusal for addresses that are none, Refusal for limits."""
+    """Build the desired state from the module parameters. Raises Refusal if an address or limit is invalid."""
     if params["max_pause"] < 1 or params["samples"] < 0 or params["rate_limit"] < 0:
         raise Refusal(
-            f"max_pause {params['max_pause']}, samples {params['samples']}, rate_limit {params['rate_limit']}",
-            "max_pause takes 1 or more, the others 0 or more",
+            f"A limit is out of range: max_pause {params['max_pause']}, samples {params['samples']}, rate_limit {params['rate_limit']}",
+            "Set max_pause to at least 1, and samples and rate_limit to at least 0.",
         )
     return DesiredState(
         nodes=endpoints(params["nodes"]),
@@ -225,7 +225,7 @@ def desired_from(params: dict[str, Any]) -> DesiredState:
 
 
 def planned(givers: tuple[Giver, ...]) -> list[dict[str, str]]:
-    """Return who gives the file of each shard."""
+    """Return the backup source for each shard."""
     return [
         {"slots": ranges.text(giver.slots), "primary": giver.primary.endpoint, "source": giver.source.endpoint}
         for giver in givers
@@ -233,7 +233,7 @@ def planned(givers: tuple[Giver, ...]) -> list[dict[str, str]]:
 
 
 def run(module: AnsibleModule) -> dict[str, Any]:
-    """Do what the parameters ask for. Returns the result. Raises Refusal, ValkeyError, OSError."""
+    """Create the backup and return the module result. Raises Refusal, ValkeyError, OSError."""
     begin = time.monotonic()
     desired, options = desired_from(module.params), connection.options_from(module.params)
     if module.check_mode:
@@ -269,7 +269,7 @@ def main() -> None:
     except (Refusal, ValkeyError) as error:
         module.fail_json(msg=str(error))
     except OSError as error:
-        module.fail_json(msg=f"{module.params['backup_dir']}: {error}. Nothing was kept of this backup")
+        module.fail_json(msg=f"{module.params['backup_dir']}: {error}. The incomplete backup was discarded.")
     module.exit_json(**result)
 
 

@@ -3,80 +3,80 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Module that brings Valkey servers to a declared cluster shape."""
+"""Reconcile a Valkey cluster with its declared topology."""
 
 from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: valkey_cluster
-short_description: Form a Valkey cluster and keep it in its declared shape
+short_description: Create a Valkey cluster and manage its topology
 version_added: 0.1.0
 author:
   - The holdfast.persistence authors (@holdfast)
 description:
-  - Forms a cluster of empty servers, adds nodes, attaches replicas by host and zone, moves slots by weight, and takes
-    nodes out. What stands and fits is left as it is, so a cluster that other tools made is adopted unchanged.
-  - Nodes are known by their node ids; their addresses may change.
-  - A run that was interrupted at any point is finished by the next one.
-  - No replica is placed on its primary's host, and in another zone where that is possible.
-  - When one host, or where possible one zone, holds so many primaries that its loss would leave no majority, primaries
-    are moved by planned failover.
-  - The fewest slots are moved that the declared weights ask for.
+  - Creates a cluster from empty servers, adds and removes nodes, places replicas by host and zone, and distributes slots by weight.
+    Existing assignments that meet the requirements are preserved, so a cluster created with other tools can be adopted unchanged.
+  - Nodes are identified by node ID, so their addresses can change.
+  - If the module is interrupted, the next run completes the remaining work.
+  - A replica is never placed on the same host as its primary, and is placed in a different zone if possible.
+  - If the loss of a single host would leave the cluster without a majority of its primaries, the module redistributes the primaries using
+    planned failovers. The same applies to zones where possible.
+  - Migrates the minimum number of slots needed to satisfy the declared weights.
 options:
   nodes:
-    description: All nodes of the cluster.
+    description: All nodes in the cluster.
     type: list
     elements: dict
     required: true
     suboptions:
       address:
-        description: Address or name at which this module and the other nodes reach the node.
+        description: IP address or host name that this module and the other nodes use to connect to the node.
         type: str
         required: true
       port:
-        description: Client port, the TLS port with O(tls).
+        description: Client port. If O(tls) is enabled, specify the TLS port.
         type: int
         required: true
       host:
         description:
-          - Machine that the node runs on; names the node in messages together with its port.
-          - Default is O(nodes[].address).
+          - Host that the node runs on. Messages identify the node by this name and its port.
+          - Defaults to O(nodes[].address).
         type: str
       zone:
-        description: Failure domain of the host, such as a rack or a room.
+        description: Failure domain of the host, such as a rack or a data hall.
         type: str
         default: ""
       weight:
-        description: Share of slots of the node while it is a primary; V(0) keeps it without slots.
+        description: Relative share of slots that the node owns as a primary. With V(0), it is assigned no slots.
         type: float
         default: 1.0
       role:
-        description: Role that the node should have. Without it the module chooses.
+        description: Preferred role of the node. If omitted, the role is assigned automatically.
         type: str
         choices: [primary, replica]
       slots:
-        description: Slots that this primary has to own, as V(0-99 1000); they count towards its share.
+        description: Slots to pin to this primary, for example V(0-99 1000). They count toward its share.
         type: str
         default: ""
       state:
-        description: V(absent) gives the node's slots to the others, takes it out of the cluster and resets it.
+        description: V(absent) migrates the node's slots to other nodes, removes it from the cluster and resets it.
         type: str
         choices: [present, absent]
         default: present
   replicas:
     description:
-      - Least number of replicas for each primary. The number of primaries follows from it and the number of nodes.
+      - Minimum number of replicas per primary. The number of primaries is derived from this value and the number of nodes.
     type: int
     default: 1
   balance:
     description:
-      - Whether slots are moved for the sake of balance alone.
-      - V(false) moves only what has no owner or must leave its owner.
+      - Whether to rebalance slots according to the weights.
+      - If V(false), the module only assigns unowned slots and migrates slots that cannot remain on their current node.
     type: bool
     default: true
   forget_failed:
     description:
-      - Whether dead members that own no slots and are not in O(nodes) are forgotten. Otherwise they are an error.
+      - Whether to remove failed members that own no slots and are not listed in O(nodes). If V(false), such members cause an error.
     type: bool
     default: false
 extends_documentation_fragment:
@@ -87,7 +87,7 @@ attributes:
     description: Returns the plan and changes nothing.
     support: full
   diff_mode:
-    description: Shows role and slots of each node before and after.
+    description: Shows each node's role and slots before and after the change.
     support: full
 seealso:
   - module: holdfast.persistence.valkey_slots
@@ -96,7 +96,7 @@ seealso:
 """
 
 EXAMPLES = r"""
-- name: Form a cluster of three hosts, two instances each
+- name: Create a cluster on three hosts with two instances each
   holdfast.persistence.valkey_cluster:
     nodes:
       - {address: 198.18.0.11, port: 7001, host: node1, zone: a}
@@ -113,9 +113,15 @@ EXAMPLES = r"""
     client_cert: /etc/holdfast/tls/valkey.pem
   run_once: true
 
-- name: Move slots half a minute at a time
+- name: Migrate slots in 30-second increments
   holdfast.persistence.valkey_cluster:
-    nodes: "{{ valkey_nodes }}"
+    nodes:
+      - {address: 198.18.0.11, port: 7001, host: node1, zone: a}
+      - {address: 198.18.0.11, port: 7002, host: node1, zone: a}
+      - {address: 198.18.0.12, port: 7001, host: node2, zone: b}
+      - {address: 198.18.0.12, port: 7002, host: node2, zone: b}
+      - {address: 198.18.0.13, port: 7001, host: node3, zone: c}
+      - {address: 198.18.0.13, port: 7002, host: node3, zone: c}
     time_budget: 30
   register: moved
   until: moved.remaining == 0
@@ -126,44 +132,44 @@ EXAMPLES = r"""
 
 RETURN = r"""
 plan:
-  description: What the declared shape asked for when the run began, a line for each step.
+  description: The steps planned at the start of the run.
   returned: always
   type: list
   elements: str
   sample: ["0-1365 node1:7001 -> node3:7002"]
 done:
-  description: Steps that were carried out. In check mode none.
+  description: The completed steps. Empty in check mode.
   returned: always
   type: list
   elements: str
   sample: ["6070-6826 node2:7001 -> node1:7001", "11499-12287 node3:7001 -> node1:7001"]
 remaining:
-  description: Number of slots that still have to change their owner. In check mode those of the plan.
+  description: Number of slots left to migrate. In check mode, the number that would be migrated.
   returned: always
   type: int
   sample: 0
 slots_moved:
-  description: Number of slots that changed their owner.
+  description: Number of slots migrated.
   returned: always
   type: int
   sample: 1546
 keys_moved:
-  description: Number of keys that were moved with them.
+  description: Number of keys migrated.
   returned: always
   type: int
   sample: 62
 bytes_moved:
-  description: Their size by MEMORY USAGE, of those that were moved key by key.
+  description: Total size of the migrated keys according to C(MEMORY USAGE). Excludes atomic migrations.
   returned: always
   type: int
   sample: 7936
 migration:
-  description: How slots were moved, C(atomic), C(keys), C(atomic+keys), or empty when none were.
+  description: The migration method used. One of C(atomic), C(keys) or C(atomic+keys), or empty if no slots were migrated.
   returned: always
   type: str
   sample: keys
 notes:
-  description: What happened on the way that an operator may want to know, such as jobs that the servers gave up.
+  description: Notable events during the run, such as aborted migration jobs.
   returned: always
   type: list
   elements: str
@@ -174,17 +180,17 @@ keys_per_second:
   type: float
   sample: 512.4
 seconds_left:
-  description: Estimated seconds for the remaining slots, null when nothing was moved.
+  description: Estimated time in seconds to migrate the remaining slots. Null if no slots were migrated.
   returned: always
   type: float
   sample: 0.0
 formed:
-  description: Whether this run made the cluster out of nodes without any slot.
+  description: Whether this run created a new cluster from nodes without slots.
   returned: always
   type: bool
   sample: false
 nodes:
-  description: Every declared node after the run.
+  description: The state of each declared node after the run.
   returned: always
   type: list
   elements: dict
@@ -202,22 +208,22 @@ nodes:
       description: Host and port.
       type: str
     id:
-      description: Node id.
+      description: Node ID.
       type: str
     role:
       description: C(primary) or C(replica).
       type: str
     primary:
-      description: Name of its primary, empty for a primary.
+      description: Name of the node's primary. Empty if the node is a primary.
       type: str
     slots:
-      description: Ranges of slots that it owns.
+      description: Slot ranges owned by the node.
       type: str
     host:
-      description: Machine that it runs on.
+      description: Host that the node runs on.
       type: str
     zone:
-      description: Failure domain of the machine.
+      description: Failure domain of the host.
       type: str
     version:
       description: Version of the server.
@@ -249,7 +255,7 @@ ARGUMENTS: dict[str, Any] = {
 
 
 def connect(fleet: Fleet, declared: Sequence[Declared]) -> None:
-    """Connect to all nodes. Raises the first one's ValkeyError, which names the others that failed."""
+    """Connect to all nodes. Raises the ValkeyError of the first failed node, listing any other failures in the message."""
     errors = fleet.connect(node.endpoint for node in declared)
     if not errors:
         return
@@ -264,7 +270,7 @@ def _listed(errors: Mapping[Endpoint, ValkeyError], names: Mapping[Endpoint, str
 
 
 def described(declared: Sequence[Declared], states: States) -> list[dict[str, Any]]:
-    """Return the nodes for the result."""
+    """Build the `nodes` return value."""
     names = shape.names_of(declared, states)
     found = []
     for node in declared:
@@ -286,7 +292,7 @@ def described(declared: Sequence[Declared], states: States) -> list[dict[str, An
 
 
 def run(module: AnsibleModule) -> dict[str, Any]:
-    """Do what the parameters ask for. Returns the result. Raises one of converge.FAILURES."""
+    """Reconcile the cluster and return the module result. Raises one of converge.FAILURES."""
     params = module.params
     declared = [declared_node(item) for item in params["nodes"]]
     shape.check_declaration(declared)
@@ -324,7 +330,7 @@ def run(module: AnsibleModule) -> dict[str, Any]:
 
 
 def leaving(declared: Sequence[Declared], states: States) -> set[str]:
-    """Return the ids of the nodes that are declared absent."""
+    """Return the IDs of the nodes that are declared absent."""
     return {states[node.endpoint].id for node in declared if not node.present}
 
 

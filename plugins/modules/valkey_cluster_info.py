@@ -3,35 +3,35 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Module that reads the state of a Valkey cluster."""
+"""Gather information about a Valkey cluster."""
 
 from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: valkey_cluster_info
-short_description: Read members, roles, slots and replication of a Valkey cluster
+short_description: Gather membership, role, slot and replication information from a Valkey cluster
 version_added: 0.1.0
 author:
   - The holdfast.persistence authors (@holdfast)
 description:
-  - Asks one server for the members of its cluster and then every member for its own state.
-  - Members that don't answer are part of the result, with the reason; only the first server has to answer.
+  - Discovers the cluster members through one server, then queries the state of each member.
+  - Only the initial server must be reachable. Unreachable members are included in the result with an error message.
 extends_documentation_fragment:
   - holdfast.persistence.valkey
   - holdfast.persistence.valkey.server
 attributes:
   check_mode:
-    description: Does the same, it only reads.
+    description: The module is read-only and behaves the same in check mode.
     support: full
   diff_mode:
-    description: There is nothing to show, it only reads.
+    description: Not supported, because the module is read-only.
     support: none
 seealso:
   - module: holdfast.persistence.valkey_cluster
 """
 
 EXAMPLES = r"""
-- name: Read the cluster
+- name: Gather cluster information
   holdfast.persistence.valkey_cluster_info:
     host: 198.18.0.11
     port: 7001
@@ -43,7 +43,7 @@ EXAMPLES = r"""
   register: valkey
   run_once: true
 
-- name: Read a cluster without TLS
+- name: Gather cluster information without TLS
   holdfast.persistence.valkey_cluster_info:
     host: 127.0.0.1
     port: 7001
@@ -52,7 +52,7 @@ EXAMPLES = r"""
 
 RETURN = r"""
 state:
-  description: What the server says of the cluster, C(ok) or C(fail).
+  description: Cluster state reported by the server, either C(ok) or C(fail).
   returned: always
   type: str
   sample: ok
@@ -67,7 +67,7 @@ slots_assigned:
   type: int
   sample: 16384
 slots_ok:
-  description: Number of slots whose owner is not seen as down.
+  description: Number of slots whose owner is not flagged as down.
   returned: always
   type: int
   sample: 16384
@@ -82,18 +82,18 @@ replicas:
   type: int
   sample: 3
 agree:
-  description: Whether all members that answered see the same owners, roles and epochs.
+  description: Whether all reachable members report the same slot owners, roles and epochs.
   returned: always
   type: bool
   sample: true
 key_count:
-  description: Number of keys on all primaries that answered. Its former name C(keys) is deprecated.
+  description: Total number of keys on all reachable primaries. The former name C(keys) is deprecated.
   version_added: 0.2.0
   returned: always
   type: int
   sample: 600
 nodes:
-  description: Members, primaries by their first slot, each followed by its replicas.
+  description: The cluster members. Primaries are ordered by their first slot, and each is followed by its replicas.
   returned: always
   type: list
   elements: dict
@@ -119,53 +119,53 @@ nodes:
       max_memory: 67108864
   contains:
     id:
-      description: Node id.
+      description: Node ID.
       type: str
     address:
-      description: Address that the cluster knows it by.
+      description: The node's address within the cluster.
       type: str
     port:
       description: Client port.
       type: int
     hostname:
-      description: Announced name, empty without.
+      description: Announced host name, or an empty string if none is set.
       type: str
     role:
       description: C(primary) or C(replica).
       type: str
     primary:
-      description: Node id of its primary, empty for a primary.
+      description: ID of the node's primary. Empty if the node is a primary.
       type: str
     slots:
-      description: Ranges of slots that it owns.
+      description: Slot ranges owned by the node.
       type: str
     slot_count:
-      description: Number of slots that it owns.
+      description: Number of slots owned by the node.
       type: int
     open_slots:
-      description: Slots that are on their way to or from it.
+      description: Slots being migrated to or from the node.
       type: str
     epoch:
       description: Configuration epoch.
       type: int
     flags:
-      description: Flags as the first server sees them.
+      description: Node flags reported by the initial server.
       type: list
       elements: str
     error:
-      description: Why it did not answer, empty when it did.
+      description: Error message if the node is unreachable, otherwise empty.
       type: str
     version:
-      description: Version of the server. Empty, like all that follows, when it did not answer.
+      description: Server version. This field and the replication, key and memory statistics are empty if the node is unreachable.
       type: str
     link_up:
-      description: Whether the link to its primary is up, true for a primary.
+      description: Whether the replication link is up. Always true for a primary.
       type: bool
     offset:
       description: Replication offset in bytes.
       type: int
     lag_bytes:
-      description: Bytes that a replica is behind its primary, null when one of them did not answer.
+      description: Replication lag in bytes. Null if the replica or its primary is unreachable.
       type: int
     key_count:
       description: Number of keys. Its former name C(keys) is deprecated.
@@ -175,7 +175,7 @@ nodes:
       description: Bytes of memory in use.
       type: int
     max_memory:
-      description: Limit of memory for data in bytes, 0 without.
+      description: Memory limit for data in bytes, or 0 if unlimited.
       type: int
 """
 
@@ -198,7 +198,7 @@ def main() -> None:
         result = inspect(module.params)
     except (ValkeyError, Refusal) as error:
         module.fail_json(msg=str(error))
-    # In a template `.keys` is the dictionary's method.
+    # In a template, `.keys` resolves to the dict method.
     for reported in (result, *result["nodes"]):
         reported["key_count"] = reported["keys"]
     module.exit_json(changed=False, **result)

@@ -3,50 +3,50 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Module that lets a replica of a Valkey cluster take over from its primary."""
+"""Promote a replica in a Valkey cluster."""
 
 from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: valkey_failover
-short_description: Fail over a shard of a Valkey cluster to a replica
+short_description: Fail over a Valkey cluster shard to a replica
 version_added: 0.2.0
 author:
   - The holdfast.persistence authors (@holdfast)
 description:
-  - Makes a replica the primary of its shard, as a planned failover that loses nothing unless another O(mode) is chosen.
-  - A planned failover waits until the replica has almost caught up, then lets the servers hand over; the old primary holds
-    clients back for that moment and follows the new one afterwards.
-  - At the end all members that answer are asked again and have to see the new primary with all slots of the old one.
+  - Promotes a replica to primary. The default O(mode) performs a planned failover with no data loss.
+  - A planned failover waits until the replica has nearly caught up. The old primary then briefly pauses its clients and becomes
+    a replica of the new primary.
+  - The module verifies that all reachable members report the new primary as the owner of the shard's slots.
 options:
   target:
-    description: The replica that shall lead, as C(address:port) or node id. Nothing happens where it leads already.
+    description: The replica to promote, as C(address:port) or a node ID. No change is made if it is already a primary.
     type: str
   away_from:
     description:
-      - The node that shall not lead, as C(address:port) or node id; its replica that has received most takes over.
-      - Nothing happens where it leads no slots.
+      - The primary to demote, as C(address:port) or a node ID. Its most up-to-date replica is promoted.
+      - No change is made if the node owns no slots.
     type: str
   mode:
     description:
-      - V(planned) needs both servers and loses no acknowledged write.
-      - V(force) does without the primary; writes that the replica has not received are lost.
-      - V(takeover) does without the votes of the other primaries too, for a cluster that has lost its majority.
+      - V(planned) requires both servers to be available and preserves all acknowledged writes.
+      - V(force) does not require the primary. Writes that the replica has not received are lost.
+      - V(takeover) also skips the election. Use it if the cluster has lost a majority of its primaries.
     type: str
     choices: [planned, force, takeover]
     default: planned
   confirm_loss:
     description:
-      - Has to be V(true) for the modes V(force) and V(takeover). Without it the module fails and says what may be lost.
-      - Check mode says it without a confirmation.
+      - Must be V(true) in V(force) and V(takeover) mode. Otherwise, the module fails and reports the potential data loss.
+      - Check mode reports the potential data loss without requiring confirmation.
     type: bool
     default: false
   max_lag:
-    description: Bytes that the replica may be behind when a planned failover begins.
+    description: Maximum replication lag in bytes at which a planned failover can start.
     type: int
     default: 1048576
   wait_timeout:
-    description: Seconds for the replica to come within O(max_lag), and again for the takeover.
+    description: Timeout in seconds, applied separately to waiting for the lag to drop to O(max_lag) and to the promotion.
     type: float
     default: 60
 extends_documentation_fragment:
@@ -54,29 +54,29 @@ extends_documentation_fragment:
   - holdfast.persistence.valkey.server
 attributes:
   check_mode:
-    description: Names the replica that would take over, its primary, and what may be lost; refuses what could not be done.
+    description: Reports the replica that would be promoted, its primary and the potential data loss. Fails if a failover is not possible.
     support: full
   diff_mode:
-    description: Shows roles and slots of the two nodes before and after.
+    description: Shows the roles and slots of both nodes before and after the failover.
     support: full
 seealso:
   - module: holdfast.persistence.valkey_cluster
 """
 
 EXAMPLES = r"""
-- name: Let a replica lead its shard
+- name: Promote a replica
   holdfast.persistence.valkey_failover:
     host: 198.18.0.11
     port: 7001
     target: 198.18.0.12:7002
 
-- name: Free a node from leading, before maintenance
+- name: Demote a primary before maintenance
   holdfast.persistence.valkey_failover:
     host: 198.18.0.11
     port: 7001
     away_from: 198.18.0.11:7001
 
-- name: The majority is gone for good, serve again
+- name: Restore service after permanently losing a majority of the primaries
   holdfast.persistence.valkey_failover:
     host: 198.18.0.12
     port: 7002
@@ -87,32 +87,32 @@ EXAMPLES = r"""
 
 RETURN = r"""
 promoted:
-  description: The node that took over, C(address:port); in check mode the one that would. Empty when nothing had to happen.
+  description: The C(address:port) of the node that was promoted, or would be in check mode. Empty if no failover was needed.
   type: str
   returned: success
   sample: 198.18.0.12:7002
 primary:
-  description: The node that it took over from.
+  description: The previous primary.
   type: str
   returned: success
   sample: 198.18.0.11:7001
 reason:
-  description: Why nothing had to happen.
+  description: The reason why no failover was needed.
   type: str
   returned: success
-  sample: 198.18.0.12:7002 is a primary already
+  sample: 198.18.0.12:7002 is already a primary
 lag:
-  description: Bytes that the replica was behind at the first look, null where the primary did not answer.
+  description: Initial replication lag in bytes. Null if the primary was unreachable.
   type: int
   returned: success
   sample: 0
 risk:
-  description: What may be lost, empty for a planned failover.
+  description: Description of the potential data loss. Empty for a planned failover.
   type: str
   returned: success
   sample: ""
 seconds:
-  description: Time from the command until all members saw the new primary.
+  description: Time in seconds from the failover command until all members reported the new primary.
   type: float
   returned: success
   sample: 0.665
@@ -132,7 +132,7 @@ from ..module_utils.valkey.nodes import resolved
 from ..module_utils.valkey.topology import Server, View, parse_nodes, parse_server
 
 POLL = 0.05
-# Servers give a manual failover up after 5 s; then it has to be asked for again.
+# Valkey aborts a manual failover after 5 s, so the command must then be reissued.
 ASK_AGAIN = 6.0
 COMMANDS = {failover.PLANNED: (), failover.FORCE: ("FORCE",), failover.TAKEOVER: ("TAKEOVER",)}
 
@@ -149,7 +149,7 @@ ARGUMENTS: dict[str, Any] = {
 
 
 class Run:
-    """One run: reads the cluster through one member, decides, acts, reads all members again."""
+    """Inspect the cluster through one member, perform the failover and verify it on all members."""
 
     def __init__(self, params: Mapping[str, Any], fleet: Fleet) -> None:
         self.params = params
@@ -157,7 +157,7 @@ class Run:
         self.entry = Endpoint(resolved(params["host"]), params["port"])
 
     def inspect(self) -> tuple[View, dict[str, Server]]:
-        """Return the cluster as the entry sees it, and what each member that answers says. Raises ValkeyError."""
+        """Return the seed node's view and the state of each reachable member. Raises ValkeyError."""
         view = parse_nodes(self.fleet.client(self.entry).call("CLUSTER", "NODES"))
         found = {}
         for node in view.members:
@@ -168,7 +168,7 @@ class Run:
         return view, found
 
     def endpoint(self, view: View, node: str) -> Endpoint:
-        """Where a member listens for us."""
+        """Return the endpoint used to connect to a member."""
         if node == view.myself.id:
             return self.entry
         return Endpoint(view.by_id[node].address, view.by_id[node].port)
@@ -184,21 +184,21 @@ class Run:
         )
 
     def await_offset(self, decision: Decision) -> Decision:
-        """Wait until the replica is close enough. Returns the last decision. Raises Refusal, ValkeyError."""
+        """Wait until the lag is within max_lag, and return the latest decision. Raises Refusal, ValkeyError."""
         deadline = time.monotonic() + self.params["wait_timeout"]
         while decision.promote and (decision.lag or 0) > self.params["max_lag"]:
             if time.monotonic() > deadline:
                 raise Refusal(
-                    f"the replica is {decision.lag} bytes behind after {self.params['wait_timeout']:.0f} s"
+                    f"The replica is still {decision.lag} bytes behind after {self.params['wait_timeout']:.0f} s"
                     f" (max_lag {self.params['max_lag']})",
-                    "Nothing was changed. Wait for the write burst to end, or raise max_lag or wait_timeout",
+                    "Nothing was changed. Wait for the write burst to end, or increase max_lag or wait_timeout.",
                 )
             time.sleep(POLL)
             decision = self.decide(*self.inspect())
         return decision
 
     def act(self, view: View, decision: Decision, members: Mapping[str, Server]) -> float:
-        """Fail over and wait until all members see it. Returns the seconds. Raises Refusal, ValkeyError."""
+        """Fail over, wait for all members to converge, and return the elapsed seconds. Raises Refusal, ValkeyError."""
         endpoint = self.endpoint(view, decision.promote)
         slots = view.by_id[decision.primary].slots
         start = time.monotonic()
@@ -210,8 +210,8 @@ class Run:
                 return now - start
             if now - start > self.params["wait_timeout"]:
                 raise Refusal(
-                    f"{endpoint} did not take over for all within {self.params['wait_timeout']:.0f} s: {'; '.join(late[:5])}",
-                    "Run again; if it stays, see its log and check the bus ports between the hosts",
+                    f"The failover to {endpoint} did not complete within {self.params['wait_timeout']:.0f} s: {'; '.join(late[:5])}",
+                    "Retry the failover. If the problem persists, check the replica's log and cluster bus connectivity between the hosts.",
                 )
             if (not asked or now - asked > ASK_AGAIN) and not self.leads(endpoint):
                 self.fleet.client(endpoint).call("CLUSTER", "FAILOVER", *COMMANDS[self.params["mode"]])
@@ -219,17 +219,17 @@ class Run:
             time.sleep(POLL)
 
     def leads(self, endpoint: Endpoint) -> bool:
-        """Whether a server is a primary by its own word."""
+        """Return whether a server reports itself as a primary."""
         return parse_nodes(self.fleet.client(endpoint).call("CLUSTER", "NODES")).myself.is_primary
 
     def views(self, view: View, members: Mapping[str, Server]) -> dict[str, View]:
-        """Return the cluster as each member that answered at first sees it now."""
+        """Return the current view of each member that was initially reachable."""
         asked = {self.endpoint(view, node): [("CLUSTER", "NODES")] for node in members}
         return {str(e): parse_nodes(checked(reply)) for e, [reply] in self.fleet.each(asked).items()}
 
 
 def described(view: View, nodes: tuple[str, ...]) -> str:
-    """Return roles and slots of nodes as people read them."""
+    """Format the nodes' roles and slots for diff output."""
     lines = []
     for node in sorted((view.by_id[identity] for identity in nodes), key=lambda found: found.endpoint):
         leader = view.by_id.get(node.primary_id or "")
@@ -239,14 +239,14 @@ def described(view: View, nodes: tuple[str, ...]) -> str:
 
 
 def swapped(view: View, decision: Decision) -> str:
-    """Return what described() will say after the failover."""
+    """Return the expected output of described() after the failover."""
     old, new = view.by_id[decision.primary], view.by_id[decision.promote]
     lines = [f"{new.endpoint} primary {ranges.text(old.slots)}\n", f"{old.endpoint} replica of {new.endpoint}\n"]
     return "".join(sorted(lines))
 
 
 def run(module: AnsibleModule) -> dict[str, Any]:
-    """Do what the parameters ask for. Returns the result. Raises Refusal, ValkeyError."""
+    """Perform the failover and return the module result. Raises Refusal, ValkeyError."""
     with Fleet(connection.options_from(module.params)) as fleet:
         this = Run(module.params, fleet)
         view, servers = this.inspect()
@@ -268,14 +268,14 @@ def run(module: AnsibleModule) -> dict[str, Any]:
             return result
         if decision.risk and not module.params["confirm_loss"]:
             raise Refusal(
-                f"mode {module.params['mode']} needs a confirmation, nothing was changed. What may be lost: {decision.risk}",
-                "To do it anyway, set confirm_loss to true",
+                f"A failover in {module.params['mode']} mode requires confirmation. {decision.risk}",
+                "Nothing was changed. To proceed, set confirm_loss to true.",
             )
         if not decision.risk:
             requested = decision
             decision = this.await_offset(decision)
             if (decision.promote, decision.primary) != (requested.promote, requested.primary):
-                raise Refusal("roles changed while the replica caught up", "Run again")
+                raise Refusal("The node roles changed while the replica was catching up", "Retry the failover.")
         result["seconds"] = round(this.act(view, decision, servers), 3)
         return result
 

@@ -3,75 +3,74 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Module that makes a Valkey cluster forget the instances of a machine that is gone."""
+"""Remove the instances of a lost host from a Valkey cluster."""
 
 from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: valkey_forget
-short_description: Make a Valkey cluster forget the instances of a machine that is gone
+short_description: Remove the instances of a lost host from a Valkey cluster
 version_added: 0.2.0
 author:
   - The holdfast.persistence authors (@holdfast)
 description:
-  - Every member that stays forgets the lost ones at once, so that gossip cannot bring them back within the minute for which
-    a forgotten id is banned.
-  - It refuses while a lost instance still answers as a member, while the cluster does not see it as down, and while it owns
-    slots.
+  - Runs C(CLUSTER FORGET) on all remaining members at the same time. A forgotten node ID is banned for only one minute, after which
+    gossip could otherwise reintroduce it.
+  - Fails if a lost instance still responds as a member, has not been marked as failed, or owns slots.
 options:
   nodes:
-    description: The nodes that stay; all of them have to answer.
+    description: The remaining nodes. All of them must be reachable.
     type: list
     elements: dict
     required: true
     suboptions: &node
       address:
-        description: Address or name at which this module reaches the node.
+        description: IP address or host name of the node.
         type: str
         required: true
       port:
-        description: Client port, the TLS port with O(tls).
+        description: Client port. If O(tls) is enabled, specify the TLS port.
         type: int
         required: true
       host:
-        description: Not used here.
+        description: Ignored by this module.
         type: str
       zone:
-        description: Not used here.
+        description: Ignored by this module.
         type: str
         default: ""
       weight:
-        description: Not used here.
+        description: Ignored by this module.
         type: float
         default: 1.0
       role:
-        description: Not used here.
+        description: Ignored by this module.
         type: str
         choices: [primary, replica]
       slots:
-        description: Not used here.
+        description: Ignored by this module.
         type: str
         default: ""
       state:
-        description: Not used here.
+        description: Ignored by this module.
         type: str
         choices: [present, absent]
         default: present
   gone:
-    description: The instances that are gone, by where they listened.
+    description: The lost instances, identified by their former address and port.
     type: list
     elements: dict
     required: true
     suboptions: *node
   wait_timeout:
-    description: Seconds in which the cluster has to see the lost instances as down, and to have forgotten them.
+    description: Maximum number of seconds to wait for the lost instances to be marked as failed, and then to be removed.
     type: float
     default: 60
 extends_documentation_fragment:
   - holdfast.persistence.valkey
 attributes:
   check_mode:
-    description: Says what would be forgotten.
+    description: Reports which nodes would be removed.
     support: full
   diff_mode:
     description: Shows the members before and after.
@@ -81,16 +80,24 @@ seealso:
 """
 
 EXAMPLES = r"""
-- name: Forget a machine that burnt
+- name: Remove the instances of a destroyed host
   holdfast.persistence.valkey_forget:
-    nodes: "{{ nodes_that_stay }}"
+    nodes:
+      - {address: 198.18.0.11, port: 7001}
+      - {address: 198.18.0.11, port: 7002}
+      - {address: 198.18.0.12, port: 7001}
+      - {address: 198.18.0.12, port: 7002}
     gone:
       - {address: 198.18.0.13, port: 7001}
       - {address: 198.18.0.13, port: 7002}
 
-- name: Say what would be forgotten
+- name: Show which nodes would be removed
   holdfast.persistence.valkey_forget:
-    nodes: "{{ nodes_that_stay }}"
+    nodes:
+      - {address: 198.18.0.11, port: 7001}
+      - {address: 198.18.0.11, port: 7002}
+      - {address: 198.18.0.12, port: 7001}
+      - {address: 198.18.0.12, port: 7002}
     gone:
       - {address: 198.18.0.13, port: 7001}
   check_mode: true
@@ -98,7 +105,7 @@ EXAMPLES = r"""
 
 RETURN = r"""
 forgotten:
-  description: C(address:port) of what was forgotten by node id; in check mode of what would be.
+  description: The C(address:port) of each node that was removed, or would be in check mode, keyed by node ID.
   type: dict
   returned: success
   sample: {272a696ae894ad6f4d1976c45df76bcf5c8ffb72: "198.18.0.13:7001"}
@@ -127,17 +134,17 @@ ARGUMENTS: dict[str, Any] = {
 
 
 def endpoints(items: Sequence[Mapping[str, Any]]) -> list[Endpoint]:
-    """Return where nodes listen. Raises Refusal."""
+    """Return the nodes' endpoints. Raises Refusal."""
     return [Endpoint(resolved(item["address"]), item["port"]) for item in items]
 
 
 def views(fleet: Fleet, staying: Sequence[Endpoint]) -> list[View]:
-    """Return the cluster as each node sees it. Raises ValkeyError."""
+    """Return each node's view of the cluster. Raises ValkeyError."""
     return [parse_nodes(reply) for reply in fleet.all(staying, "CLUSTER", "NODES").values()]
 
 
 def answering(fleet: Fleet, gone: Sequence[Endpoint]) -> dict[Endpoint, str]:
-    """Return the ids of those that answer after all; a machine made anew may run instances with ids of their own."""
+    """Return the node IDs at the lost endpoints that still respond. A rebuilt host may run instances with new IDs."""
     silent = fleet.connect(gone)
     return {e: fleet.client(e).call("CLUSTER", "MYID") for e in gone if e not in silent}
 
@@ -145,7 +152,7 @@ def answering(fleet: Fleet, gone: Sequence[Endpoint]) -> dict[Endpoint, str]:
 def await_plan(
     fleet: Fleet, staying: Sequence[Endpoint], gone: Sequence[Endpoint], seconds: float
 ) -> tuple[list[View], dict[str, str]]:
-    """Return what members see and what is to be forgotten, once the cluster sees it as down. Raises Refusal."""
+    """Wait until the lost nodes are marked as failed, then return the views and the nodes to forget. Raises Refusal."""
     alive = answering(fleet, gone)
     deadline = time.monotonic() + seconds
     while True:
@@ -153,14 +160,14 @@ def await_plan(
         try:
             return seen, forget.plan(seen, gone, alive)
         except Refusal:
-            # Whom the cluster still sees up, or without a successor, may be seen down a node timeout later.
+            # Failure detection and replica promotion can take another node timeout.
             if alive or time.monotonic() > deadline:
                 raise
         time.sleep(POLL)
 
 
 def carry_out(fleet: Fleet, staying: Sequence[Endpoint], ids: Sequence[str], seconds: float) -> None:
-    """Let every member forget, until none knows the ids any more. Raises Refusal, ValkeyError."""
+    """Run CLUSTER FORGET on every member until none lists the IDs. Raises Refusal, ValkeyError."""
     deadline = time.monotonic() + seconds
     while True:
         replies = fleet.each({e: [("CLUSTER", "FORGET", identity) for identity in ids] for e in staying})
@@ -172,12 +179,14 @@ def carry_out(fleet: Fleet, staying: Sequence[Endpoint], ids: Sequence[str], sec
         if not left:
             return
         if time.monotonic() > deadline:
-            raise Refusal(f"{', '.join(sorted(left))} came back by gossip", "Run again while all members are up")
+            raise Refusal(
+                f"{', '.join(sorted(left))} reappeared through gossip", "Rerun the playbook when all members are up."
+            )
         time.sleep(POLL)
 
 
 def run(module: AnsibleModule) -> dict[str, Any]:
-    """Do what the parameters ask for. Returns the result."""
+    """Remove the lost nodes and return the module result."""
     staying, gone = endpoints(module.params["nodes"]), endpoints(module.params["gone"])
     with Fleet(connection.options_from(module.params)) as fleet:
         for error in fleet.connect(staying).values():

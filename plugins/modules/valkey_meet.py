@@ -3,88 +3,88 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Module that joins the servers of a Valkey cluster again after their addresses changed."""
+"""Reconnect Valkey cluster nodes after an address change."""
 
 from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: valkey_meet
-short_description: Reconnect the servers of a Valkey cluster after their addresses changed
+short_description: Reconnect Valkey cluster nodes after an address change
 version_added: 0.2.0
 author:
   - The holdfast.persistence authors (@holdfast)
 description:
-  - A cluster whose servers all come back with other addresses at once stays down for ever, as its bus knows nothing but the old
-    ones. One server meets every other where that is now; ids, slots and data are as they were.
-  - Only members are met. A server that the cluster does not know, such as one that lost its disk, is left to
-    M(holdfast.persistence.valkey_cluster), and two clusters are never merged.
-  - Each server has to be started with its own new address as C(cluster-announce-ip); the one that meets the others would otherwise continue
-    telling clients its old one.
+  - If all servers restart with new IP addresses at the same time, the cluster cannot recover, because the cluster bus keeps using the old
+    addresses. This module runs C(CLUSTER MEET) on one server for each new address. Node IDs, slots and data are preserved.
+  - Only existing members are reconnected, and separate clusters are never merged. To add a non-member, such as a server that has lost
+    its disk, use M(holdfast.persistence.valkey_cluster).
+  - Each server must be started with C(cluster-announce-ip) set to its new address. Otherwise, the server that runs C(CLUSTER MEET)
+    keeps advertising its old address to clients.
 options:
   nodes:
-    description: The servers of the cluster. Those that do not answer, or whose names do not resolve, are left out and returned.
+    description: The servers in the cluster. Servers that cannot be resolved or reached are skipped and returned in RV(unreachable).
     type: list
     elements: dict
     required: true
     suboptions:
       address:
-        description: Address or name at which this module reaches the node now.
+        description: Current IP address or host name of the node.
         type: str
         required: true
       port:
-        description: Client port, the TLS port with O(tls).
+        description: Client port. If O(tls) is enabled, specify the TLS port.
         type: int
         required: true
       host:
-        description: Not used here.
+        description: Ignored by this module.
         type: str
       zone:
-        description: Not used here.
+        description: Ignored by this module.
         type: str
         default: ""
       weight:
-        description: Not used here.
+        description: Ignored by this module.
         type: float
         default: 1.0
       role:
-        description: Not used here.
+        description: Ignored by this module.
         type: str
         choices: [primary, replica]
       slots:
-        description: Not used here.
+        description: Ignored by this module.
         type: str
         default: ""
       state:
-        description: Not used here.
+        description: Ignored by this module.
         type: str
         choices: [present, absent]
         default: present
   wait_timeout:
-    description: Seconds in which the servers have to agree again.
+    description: Maximum number of seconds to wait for the cluster to converge.
     type: float
     default: 60
 extends_documentation_fragment:
   - holdfast.persistence.valkey
 attributes:
   check_mode:
-    description: Says who would be met.
+    description: Reports which servers would be reconnected.
     support: full
   diff_mode:
-    description: Shows which server does not reach which before, and nothing after.
+    description: Shows the broken links between servers as removed lines.
     support: full
 seealso:
   - module: holdfast.persistence.valkey_cluster
 """
 
 EXAMPLES = r"""
-- name: Join the pods of a StatefulSet again
+- name: Reconnect the pods of a StatefulSet
   holdfast.persistence.valkey_meet:
     nodes:
       - {address: orders-valkey-0.orders-valkey, port: 6379}
       - {address: orders-valkey-1.orders-valkey, port: 6379}
       - {address: orders-valkey-2.orders-valkey, port: 6379}
 
-- name: Say which pods do not know each other
+- name: Show which pods are disconnected
   holdfast.persistence.valkey_meet:
     nodes:
       - {address: orders-valkey-0.orders-valkey, port: 6379}
@@ -94,19 +94,19 @@ EXAMPLES = r"""
 
 RETURN = r"""
 met:
-  description: C(address:port) of every server that was met; in check mode that would be.
+  description: The C(address:port) of each server that was reconnected, or would be in check mode.
   type: list
   elements: str
   returned: success
   sample: ["10.244.1.7:6379", "10.244.2.9:6379"]
 strangers:
-  description: C(address:port) of servers that answer and are no members of the cluster.
+  description: The C(address:port) of each reachable server that is not a cluster member.
   type: list
   elements: str
   returned: success
   sample: ["10.244.3.4:6379"]
 unreachable:
-  description: Why servers were left out, a line each.
+  description: An error message for each skipped server.
   type: list
   elements: str
   returned: success
@@ -127,7 +127,7 @@ from ..module_utils.valkey.nodes import NODE_OPTIONS, resolved
 from ..module_utils.valkey.topology import View, parse_nodes
 
 POLL = 0.2
-# A meeting that found nobody is given up by the server after its node timeout, so it is asked for again.
+# The server abandons an unsuccessful handshake after the node timeout, so CLUSTER MEET is repeated.
 AGAIN = 2.0
 
 ARGUMENTS: dict[str, Any] = {
@@ -138,7 +138,7 @@ ARGUMENTS: dict[str, Any] = {
 
 
 def reach(fleet: Fleet, items: Sequence[Mapping[str, Any]]) -> tuple[list[Endpoint], list[str]]:
-    """Connect. Returns where servers are, and why others were left out. Raises Refusal when none answers."""
+    """Connect, and return the reachable endpoints and the errors for the rest. Raises Refusal if none is reachable."""
     found, silent = [], []
     for item in items:
         try:
@@ -152,17 +152,20 @@ def reach(fleet: Fleet, items: Sequence[Mapping[str, Any]]) -> tuple[list[Endpoi
     there = [endpoint for endpoint in found if endpoint not in errors]
     silent += [f"{trouble.endpoint}: {trouble.problem}" for trouble in errors.values()]
     if not there:
-        raise Refusal(f"no server of nodes answers: {'; '.join(silent)}", "Check that the servers run, then run again")
+        raise Refusal(
+            f"None of the nodes is reachable: {'; '.join(silent)}",
+            "Check that the servers are running, then try again.",
+        )
     return there, silent
 
 
 def views(fleet: Fleet, there: Sequence[Endpoint]) -> dict[Endpoint, View]:
-    """Return the cluster as each server sees it. Raises ValkeyError."""
+    """Return each server's view of the cluster. Raises ValkeyError."""
     return {endpoint: parse_nodes(reply) for endpoint, reply in fleet.all(there, "CLUSTER", "NODES").items()}
 
 
 def meet(fleet: Fleet, members: Sequence[Endpoint], seconds: float) -> None:
-    """Let one server meet the others, again where need be, until all agree. Raises Refusal, ValkeyError."""
+    """Repeat CLUSTER MEET from one server until the cluster converges. Raises Refusal, ValkeyError."""
     agreement = Agreement(fleet)
     start, asked = time.monotonic(), float("-inf")
     while True:
@@ -181,7 +184,7 @@ def meet(fleet: Fleet, members: Sequence[Endpoint], seconds: float) -> None:
 
 
 def run(module: AnsibleModule) -> dict[str, Any]:
-    """Do what the parameters ask for. Returns the result."""
+    """Reconnect the servers and return the module result."""
     with Fleet(connection.options_from(module.params)) as fleet:
         there, silent = reach(fleet, module.params["nodes"])
         seen = views(fleet, there)

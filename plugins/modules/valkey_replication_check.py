@@ -3,7 +3,7 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Module that checks replication and placement in a Valkey cluster."""
+"""Check replication and placement in a Valkey cluster."""
 
 from __future__ import annotations
 
@@ -14,46 +14,46 @@ version_added: 0.1.0
 author:
   - The holdfast.persistence authors (@holdfast)
 description:
-  - Asks every declared node and returns what is not as it should be, each with its remedy.
-  - Every slot has to be covered once and none left open, every primary has to have its replicas with their links up and
-    their lag bounded, and no replica may stand on its primary's host (or zone, where there are several).
-  - No host or zone may hold so many primaries that its loss leaves no majority.
-  - All nodes have to agree on topology and epochs, and to have as many databases. All primaries have to have the same libraries
-    of functions.
-  - With O(sentinel_port), it checks the primary, its replicas and their Sentinels instead of slots and placement.
-  - It changes nothing.
+  - Queries every declared node and returns any problems found, each with a suggested remedy.
+  - Every slot must have exactly one owner and must not be in a migrating or importing state. Every primary must have enough replicas, all
+    connected and within the lag limits. A replica must not share a host with its primary, or a zone if there are multiple zones.
+  - A majority of the primaries must survive the loss of any one host or zone.
+  - All nodes must agree on the topology and epochs and have the same number of databases. All primaries must have the same
+    function libraries.
+  - If O(sentinel_port) is set, the module checks the primary, its replicas and their Sentinels instead of slots and placement.
+  - This module is read-only.
 options:
   nodes:
-    description: All nodes of the cluster, as for M(holdfast.persistence.valkey_cluster).
+    description: All cluster nodes, in the same format as for M(holdfast.persistence.valkey_cluster).
     type: list
     elements: dict
     required: true
     suboptions:
       address:
-        description: Address or name at which this module reaches the node.
+        description: IP address or host name of the node.
         type: str
         required: true
       port:
-        description: Client port, the TLS port with O(tls).
+        description: Client port. If O(tls) is enabled, specify the TLS port.
         type: int
         required: true
       host:
-        description: Machine that the node runs on. Default is O(nodes[].address).
+        description: Host that the node runs on. Defaults to O(nodes[].address).
         type: str
       zone:
         description: Failure domain of the host.
         type: str
         default: ""
       weight:
-        description: Not used here.
+        description: Ignored by this module.
         type: float
         default: 1.0
       role:
-        description: Not used here.
+        description: Ignored by this module.
         type: str
         choices: [primary, replica]
       slots:
-        description: Not used here.
+        description: Ignored by this module.
         type: str
         default: ""
       state:
@@ -62,25 +62,25 @@ options:
         choices: [present, absent]
         default: present
   balancers:
-    description: In replication mode, the balancers that must route to the primary, each as C(address:port).
+    description: In replication mode, the load balancers that must route to the primary, in C(address:port) format.
     type: list
     elements: str
     default: []
     version_added: 0.3.0
   replicas:
-    description: Least number of replicas for each primary.
+    description: Minimum number of replicas per primary.
     type: int
     default: 1
   lag_warning:
-    description: Bytes that a replica may be behind its primary without a warning.
+    description: Warning threshold for replication lag, in bytes.
     type: int
     default: 1048576
   lag_critical:
-    description: Bytes behind its primary from which a replica's lag is critical.
+    description: Critical threshold for replication lag, in bytes.
     type: int
     default: 67108864
   silence:
-    description: Seconds that a replica's link may carry nothing.
+    description: Maximum number of seconds that a replication link can be idle.
     type: int
     default: 30
   fail_on:
@@ -93,19 +93,25 @@ extends_documentation_fragment:
   - holdfast.persistence.valkey.sentinel
 attributes:
   check_mode:
-    description: Does the same, it only reads.
+    description: The module is read-only and behaves the same in check mode.
     support: full
   diff_mode:
-    description: There is nothing to show, it only reads.
+    description: Not supported, because the module is read-only.
     support: none
 seealso:
   - module: holdfast.persistence.valkey_cluster
 """
 
 EXAMPLES = r"""
-- name: Fail when the cluster is in danger
+- name: Fail on critical findings
   holdfast.persistence.valkey_replication_check:
-    nodes: "{{ valkey_nodes }}"
+    nodes:
+      - {address: 198.18.0.11, port: 7001, host: node1, zone: a}
+      - {address: 198.18.0.11, port: 7002, host: node1, zone: a}
+      - {address: 198.18.0.12, port: 7001, host: node2, zone: b}
+      - {address: 198.18.0.12, port: 7002, host: node2, zone: b}
+      - {address: 198.18.0.13, port: 7001, host: node3, zone: c}
+      - {address: 198.18.0.13, port: 7002, host: node3, zone: c}
     replicas: 1
     username: admin
     password: "{{ cluster_valkey_admin_password }}"
@@ -114,9 +120,15 @@ EXAMPLES = r"""
     client_cert: /etc/holdfast/tls/valkey.pem
   run_once: true
 
-- name: Read the findings without failing
+- name: Gather findings without failing
   holdfast.persistence.valkey_replication_check:
-    nodes: "{{ valkey_nodes }}"
+    nodes:
+      - {address: 198.18.0.11, port: 7001, host: node1, zone: a}
+      - {address: 198.18.0.11, port: 7002, host: node1, zone: a}
+      - {address: 198.18.0.12, port: 7001, host: node2, zone: b}
+      - {address: 198.18.0.12, port: 7002, host: node2, zone: b}
+      - {address: 198.18.0.13, port: 7001, host: node3, zone: c}
+      - {address: 198.18.0.13, port: 7002, host: node3, zone: c}
     replicas: 1
     fail_on: none
   register: check
@@ -125,7 +137,7 @@ EXAMPLES = r"""
 
 RETURN = r"""
 findings:
-  description: What is not as it should be, worst first.
+  description: The problems found, most severe first.
   returned: always
   type: list
   elements: dict
@@ -135,29 +147,29 @@ findings:
       where: node1:7001
       found: 1 replicas
       allowed: at least 2
-      remedy: "Bring the missing nodes back; if all are there: run site.yml (or valkey_cluster), which repairs it"
+      remedy: "Recover the missing nodes. If all nodes are running, run site.yml (or valkey_cluster) to reconcile the cluster."
   contains:
     rule:
       description: Name of the rule.
       type: str
       sample: replica_on_primary_host
     severity:
-      description: How bad it is, C(info), C(warning) or C(critical).
+      description: Severity of the finding. One of C(info), C(warning) or C(critical).
       type: str
     where:
-      description: Node, host, zone or slots that it is about.
+      description: The affected node, host, zone or slots.
       type: str
     found:
-      description: What was read.
+      description: The observed state.
       type: str
     allowed:
-      description: What the rule allows.
+      description: The expected state.
       type: str
     remedy:
-      description: What to do about it.
+      description: The suggested fix.
       type: str
 worst:
-  description: Highest severity found, null without findings.
+  description: The highest severity, or null if there are no findings.
   returned: always
   type: str
   sample: warning

@@ -3,74 +3,73 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Module that restores a Valkey cluster from a backup."""
+"""Restore a Valkey cluster from a backup."""
 
 from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: valkey_restore
-short_description: Restore a Valkey cluster of any number of shards from a backup
+short_description: Restore a backup into a Valkey cluster with any number of shards
 version_added: 0.2.0
 author:
   - The holdfast.persistence authors (@holdfast)
 description:
-  - Restores a backup of M(holdfast.persistence.valkey_backup) into a running cluster. The number of shards need not be that
-    of the backup; each key goes to the owner of its slot.
-  - The files are loaded into servers of their own on this host, reachable through a Unix socket by root only, and these send
-    the keys, with the time they have left. Functions come along. Users and settings do not, they are the inventory's.
-  - At the end the number of keys is compared, and a random sample of keys is compared by content and expiry.
-  - It may be interrupted or killed at any point. Its progress is kept beside the backups; the next run continues from there, or goes back.
-  - Before anything changes the backup's files are read and compared with their SHA-256, versions, memory, and that all slots
-    are there.
+  - Restores a backup created by M(holdfast.persistence.valkey_backup) into a running cluster. The number of shards can differ from
+    the backup, because each key is sent to the current owner of its slot.
+  - The files are loaded into temporary servers on this host that listen only on a private Unix socket. These servers transfer the keys with
+    their remaining TTLs. Functions are also restored. Users and settings are not, because they come from the inventory.
+  - After the restore, the module verifies the key count, and the values and expiration times of a random sample of keys.
+  - The restore can safely be interrupted at any point. Progress is saved alongside the backups, so the next run can resume or roll back.
+  - Before changing anything, the module checks SHA-256 checksums, version compatibility, available memory and slot coverage.
 options:
   nodes:
-    description: Where members of the cluster listen, each as C(address:port). The first that answers is asked for the others.
+    description: Seed nodes in C(address:port) format. The first reachable node is used to discover the rest of the cluster.
     type: list
     elements: str
     required: true
   backup_dir:
     description:
-      - Folder of backups on this host.
-      - If it is not the folder of this host's backup jobs, the module and its temporary servers keep the task's rights, even root's.
+      - Backup directory on this host.
+      - If this is not the directory used by the host's backup jobs, the module and its temporary servers do not drop privileges,
+        even when the task runs as root.
     type: path
     required: true
   cluster:
-    description: Name of the cluster, for the backup of what is there.
+    description: Cluster name to record in the pre-restore backup of the existing data.
     type: str
     required: true
   label:
-    description: The backup. By default the one whose restore is unfinished, else the newest good one.
+    description: Label of the backup to restore. By default, the module resumes an incomplete restore or uses the latest valid backup.
     type: str
     default: ""
   action:
     description:
-      - V(restore) restores, or continues.
-      - V(back) undoes what the last restore did. The cluster is emptied; where it was not empty before, what was there is
-        restored from the backup that was made of it.
+      - V(restore) starts or resumes a restore.
+      - V(back) rolls back the last restore. It flushes the cluster and restores any previous data from the pre-restore backup.
     type: str
     choices: [restore, back]
     default: restore
   existing:
     description:
-      - What becomes of keys that the cluster holds. V(refuse) wants an empty one.
-      - V(replace) keeps keys that the backup does not have, V(flush) deletes all keys first. A backup of what is there is made
-        before either.
+      - How to handle existing keys. V(refuse) fails unless the cluster is empty.
+      - V(replace) overwrites existing keys but keeps those that are not in the backup. V(flush) deletes all keys first.
+        In both cases, the existing data is backed up beforehand.
     type: str
     choices: [refuse, replace, flush]
     default: refuse
   compare:
-    description: Keys of each shard that are compared with the file by content and expiry; V(0) compares all.
+    description: Number of keys per shard whose values and expiration times are verified against the backup. V(0) verifies all keys.
     type: int
     default: 1000
   parallel:
-    description: Shards that are restored side by side, fewer where the host's memory does not allow it.
+    description: Maximum number of shards to restore in parallel. Reduced automatically if the host does not have enough memory.
     type: int
     default: 2
   time_budget:
-    description: Seconds after which the module returns with RV(remaining), to be called again. By default it ends when all is there.
+    description: Time limit in seconds, after which the module reports RV(remaining) and must be called again. Unlimited by default.
     type: float
   server_program:
-    description: The program of the servers that load the files.
+    description: Executable for the temporary servers that load the backup files.
     type: str
     default: valkey-server
 extends_documentation_fragment:
@@ -78,10 +77,10 @@ extends_documentation_fragment:
   - holdfast.persistence.valkey.sentinel
 attributes:
   check_mode:
-    description: Says which backup would be restored, and refuses what could not be.
+    description: Reports which backup would be restored. Fails if the restore is not possible.
     support: full
   diff_mode:
-    description: There is nothing to compare.
+    description: Not supported.
     support: none
 seealso:
   - module: holdfast.persistence.valkey_backup
@@ -104,7 +103,7 @@ EXAMPLES = r"""
   retries: 1000
   delay: 0
 
-- name: Say what a restore of a certain backup would do
+- name: Preview the restore of a specific backup
   holdfast.persistence.valkey_restore:
     nodes: [198.18.0.11:7001, 198.18.0.12:7001, 198.18.0.13:7001]
     cluster: orders
@@ -115,42 +114,42 @@ EXAMPLES = r"""
 
 RETURN = r"""
 label:
-  description: The backup.
+  description: Label of the restored backup.
   type: str
   returned: success
   sample: 20261126T041243Z
 key_count:
-  description: Keys written so far, by this run and those before it.
+  description: Number of keys restored so far, including by previous runs.
   type: int
   returned: success
   sample: 600
 keys_total:
-  description: Keys that the backup had when it was made, those that have come to their end meanwhile included.
+  description: Number of keys in the backup, including those that have since expired.
   type: int
   returned: success
   sample: 600
 remaining:
-  description: Keys that are left, at least V(1) until all is restored and compared, then V(0).
+  description: Number of keys left to restore. Remains at least V(1) until the restore is complete and verified.
   type: int
   returned: success
   sample: 0
 compared:
-  description: Keys that were compared by content and expiry.
+  description: Number of keys whose values and expiration times were verified.
   type: int
   returned: success
   sample: 583
 before:
-  description: The backup of what the cluster held, if it held anything.
+  description: Label of the pre-restore backup, if the cluster contained data.
   type: str
   returned: success
   sample: 20261126T041301Z
 seconds:
-  description: Time taken so far.
+  description: Elapsed time in seconds.
   type: float
   returned: success
   sample: 2.3
 keys_per_second:
-  description: Rate so far.
+  description: Average number of keys restored per second.
   type: float
   returned: success
   sample: 4120.5
@@ -172,7 +171,7 @@ from ..module_utils.valkey import connection
 from ..module_utils.valkey.connection import ValkeyError
 from ..module_utils.valkey.nodes import endpoints
 
-# For another backup or restore of Valkey on this host.
+# Time to wait for another Valkey backup or restore on this host to finish.
 LOCK_SECONDS = 10.0
 
 ARGUMENTS: dict[str, Any] = {
@@ -192,10 +191,11 @@ ARGUMENTS: dict[str, Any] = {
 
 
 def desired_from(params: dict[str, Any], label: str) -> DesiredState:
-    """Return what the parameters ask for. Raises Refusal for addresses that are none, Refusal for limits."""
+    """Build the desired state from the module parameters. Raises Refusal if an address or limit is invalid."""
     if params["compare"] < 0 or params["parallel"] < 1:
         raise Refusal(
-            f"compare {params['compare']}, parallel {params['parallel']}", "compare takes 0 or more, parallel 1 or more"
+            f"A limit is out of range: compare {params['compare']}, parallel {params['parallel']}",
+            "Set compare to at least 0 and parallel to at least 1.",
         )
     return DesiredState(
         nodes=endpoints(params["nodes"]),
@@ -211,7 +211,7 @@ def desired_from(params: dict[str, Any], label: str) -> DesiredState:
 
 
 def reported(state: State, total: int) -> dict[str, Any]:
-    """Return the result."""
+    """Build the module result from the restore state."""
     done = state.reached == restore.DONE
     ended = sum(part.expired for part in state.parts.values())
     return {
@@ -227,7 +227,7 @@ def reported(state: State, total: int) -> dict[str, Any]:
 
 
 def run(module: AnsibleModule) -> dict[str, Any]:
-    """Do what the parameters ask for. Returns the result."""
+    """Restore or roll back, and return the module result."""
     options, label = connection.options_from(module.params), module.params["label"]
     with contextlib.closing(Restoring(desired_from(module.params, label), options)) as restoring:
         if module.check_mode:
@@ -259,7 +259,7 @@ def main() -> None:
     except (Refusal, ValkeyError) as error:
         module.fail_json(msg=str(error))
     except OSError as error:
-        module.fail_json(msg=f"{error}. Run again: the restore continues where it stopped")
+        module.fail_json(msg=f"{error}. Rerun the playbook to resume the restore.")
     module.exit_json(**result)
 
 

@@ -3,67 +3,67 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Module that gives slots of a Valkey cluster to the primaries that an operator names."""
+"""Assign Valkey cluster slots to specific primaries."""
 
 from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: valkey_slots
-short_description: Assign slots of a Valkey cluster by range, by weight, or away from a node
+short_description: Assign, rebalance or drain slots in a Valkey cluster
 version_added: 0.2.0
 author:
   - The holdfast.persistence authors (@holdfast)
 description:
-  - Moves slots with their keys between the primaries of a running cluster, the fewest that fulfil what is asked for.
-  - Membership, roles and replicas stay as they are; M(holdfast.persistence.valkey_cluster) changes those, by a
-    declaration of the whole cluster, and moves slots back to what is declared there.
-  - Slots that an interrupted run or another tool left open are finished first. Slots without an owner go to the node that holds their
-    keys, or are shared out if no node holds any.
-  - A run that was interrupted at any point is finished by the next one.
-  - Nodes are named by node id, by C(address:port), or as O(names) says.
+  - Migrates slots and their keys between the primaries of a running cluster, moving as few slots as possible.
+  - Does not change membership, roles or replicas. Use M(holdfast.persistence.valkey_cluster) for that, but note that it
+    reverts the slot distribution to match its declared topology.
+  - First completes any migrations left open by an interrupted run or another tool. Unowned slots are assigned to the node that has
+    their keys, or distributed across the primaries if they are empty.
+  - If the module is interrupted, the next run completes the remaining work.
+  - Nodes can be specified by node ID, by C(address:port), or by a name defined in O(names).
 options:
   layout:
-    description: Slots of every primary. All of 0-16383 have to be in it, each once.
+    description: The complete slot map. Every slot from 0 to 16383 must be assigned exactly once.
     type: list
     elements: dict
     suboptions:
       node:
-        description: The primary.
+        description: The primary to assign the slots to.
         type: str
         required: true
       slots:
-        description: Its slots, as V(0-99 1000).
+        description: Slots to assign, for example V(0-99 1000).
         type: str
         required: true
   weights:
     description:
-      - Share of slots by primary. Those that are not named have a weight of 1, V(0) drains.
-      - Slots are balanced by the weights, within one slot.
+      - Relative share of slots for each primary. Unlisted primaries have a weight of 1. A weight of V(0) drains the primary.
+      - The resulting distribution matches the weights to within one slot.
     type: dict
   drain:
     description:
-      - Primaries that give all their slots to the others. They stay in the cluster, empty; servers with
-        C(cluster-allow-replica-migration yes), their default, turn into a replica of another primary by themselves then.
-      - Without O(weights) the others give none of theirs. A replica has nothing to give.
+      - Primaries to migrate all slots away from. They remain in the cluster. With Valkey's default of
+        C(cluster-allow-replica-migration yes), a drained primary automatically becomes a replica of another primary.
+      - Unless O(weights) is set, the other primaries keep their slots. Replicas in this list are ignored.
     type: list
     elements: str
   pins:
     description:
-      - Slots that a primary has to own; they count towards its share.
-      - Without O(weights) no other slots move.
+      - Slots to pin to specific primaries. Pinned slots count toward the primary's share.
+      - Unless O(weights) is set, no other slots are migrated.
     type: list
     elements: dict
     suboptions:
       node:
-        description: The primary.
+        description: The primary to pin the slots to.
         type: str
         required: true
       slots:
-        description: Its slots, as V(0-99 1000).
+        description: Slots to pin, for example V(0-99 1000).
         type: str
         required: true
   names:
-    description: What people call nodes, by C(address:port). They are shown by these names and may be named so.
+    description: Display names for nodes, keyed by C(address:port). The names appear in the output and can be used in other options.
     type: dict
     default: {}
 extends_documentation_fragment:
@@ -78,14 +78,14 @@ attributes:
     description: Shows the slots of each node before and after.
     support: full
 notes:
-  - O(host) and O(port) name any member; the others are found through it, and all of them have to answer.
+  - O(host) and O(port) can refer to any member. The other members are discovered through it and must all be reachable.
 seealso:
   - module: holdfast.persistence.valkey_cluster
   - module: holdfast.persistence.valkey_cluster_info
 """
 
 EXAMPLES = r"""
-- name: See where slots would go if one node had twice the share
+- name: Preview the effect of doubling a node's weight
   holdfast.persistence.valkey_slots:
     host: 198.18.0.11
     port: 7001
@@ -93,7 +93,7 @@ EXAMPLES = r"""
       198.18.0.13:7001: 2
   check_mode: true
 
-- name: Free a node of slots, half a minute at a time
+- name: Drain a node in 30-second increments
   holdfast.persistence.valkey_slots:
     host: 198.18.0.11
     port: 7001
@@ -104,14 +104,14 @@ EXAMPLES = r"""
   retries: 100
   delay: 0
 
-- name: Keep the slots of two tenants on a node of their own
+- name: Pin the slots of two tenants to one node
   holdfast.persistence.valkey_slots:
     host: 198.18.0.11
     port: 7001
     pins:
       - {node: "198.18.0.12:7001", slots: "866 4012"}
 
-- name: Put every slot where it was when a backup was made
+- name: Restore the slot map recorded in a backup
   holdfast.persistence.valkey_slots:
     host: 198.18.0.11
     port: 7001
@@ -123,44 +123,44 @@ EXAMPLES = r"""
 
 RETURN = r"""
 plan:
-  description: What was asked for when the run began, a line for each step.
+  description: The steps planned at the start of the run.
   returned: always
   type: list
   elements: str
   sample: ["0-1365 node1:7001 -> node3:7002"]
 done:
-  description: Steps that were carried out. In check mode none.
+  description: The completed steps. Empty in check mode.
   returned: always
   type: list
   elements: str
   sample: ["6070-6826 198.18.0.12:7001 -> 198.18.0.11:7001", "11499-12287 198.18.0.13:7001 -> 198.18.0.11:7001"]
 remaining:
-  description: Number of slots that still have to change their owner. In check mode those of the plan.
+  description: Number of slots left to migrate. In check mode, the number that would be migrated.
   returned: always
   type: int
   sample: 0
 slots_moved:
-  description: Number of slots that changed their owner.
+  description: Number of slots migrated.
   returned: always
   type: int
   sample: 1546
 keys_moved:
-  description: Number of keys that were moved with them.
+  description: Number of keys migrated.
   returned: always
   type: int
   sample: 62
 bytes_moved:
-  description: Their size by MEMORY USAGE, of those that were moved key by key.
+  description: Total size of the migrated keys according to C(MEMORY USAGE). Excludes atomic migrations.
   returned: always
   type: int
   sample: 7936
 migration:
-  description: How slots were moved, C(atomic), C(keys), C(atomic+keys), or empty when none were.
+  description: The migration method used. One of C(atomic), C(keys) or C(atomic+keys), or empty if no slots were migrated.
   returned: always
   type: str
   sample: keys
 notes:
-  description: What happened on the way that an operator may want to know, such as jobs that the servers gave up.
+  description: Notable events during the run, such as aborted migration jobs.
   returned: always
   type: list
   elements: str
@@ -171,7 +171,7 @@ keys_per_second:
   type: float
   sample: 512.4
 seconds_left:
-  description: Estimated seconds for the remaining slots, null when nothing was moved.
+  description: Estimated time in seconds to migrate the remaining slots. Null if no slots were migrated.
   returned: always
   type: float
   sample: 0.0
@@ -191,16 +191,16 @@ nodes:
       slot_count: 4096
   contains:
     name:
-      description: As O(names) says, else C(address:port).
+      description: The name from O(names), or C(address:port) if none is defined.
       type: str
     id:
-      description: Node id.
+      description: Node ID.
       type: str
     slots:
-      description: Ranges of slots that it owns.
+      description: Slot ranges owned by the node.
       type: str
     slot_count:
-      description: Number of slots that it owns.
+      description: Number of slots owned by the node.
       type: int
 """
 
@@ -238,7 +238,7 @@ ARGUMENTS: dict[str, Any] = {
 
 
 def request_of(params: Mapping[str, Any]) -> Request:
-    """Return what is asked for. Raises Refusal for what is no slot and no weight."""
+    """Build the request from the module parameters. Raises Refusal if a slot range or weight is invalid."""
     return Request(
         layout=_slots_of_nodes("layout", params["layout"]),
         weights=_weights(params["weights"] or {}),
@@ -253,7 +253,7 @@ def _slots_of_nodes(option: str, items: Sequence[Mapping[str, str]] | None) -> t
         try:
             found.append((item["node"], ranges.parse_ranges(item["slots"])))
         except ValueError as error:
-            raise Refusal(f"{option}, {item['node']}: {error}", "Write slots as 0-99 1000") from error
+            raise Refusal(f"{option}, {item['node']}: {error}", "Specify slots in the format '0-99 1000'.") from error
     return tuple(found)
 
 
@@ -263,17 +263,21 @@ def _weights(items: Mapping[str, Any]) -> dict[str, Fraction]:
         try:
             found[node] = Fraction(str(value))
         except (ValueError, ZeroDivisionError) as error:
-            raise Refusal(f"weights, {node}: {value!r} is not a number", "Write a number, 0 drains the node") from error
+            raise Refusal(
+                f"weights, {node}: {value!r} is not a number", "Specify a positive number, or 0 to drain the node."
+            ) from error
         if found[node] < 0:
-            raise Refusal(f"weights, {node}: {value} is negative", "Write a number, 0 drains the node")
+            raise Refusal(f"weights, {node}: {value} is negative", "Specify a positive number, or 0 to drain the node.")
     return found
 
 
 def find_members(fleet: Fleet, entry: Endpoint) -> list[Endpoint]:
-    """Connect to all members and return where they are; dead ones without slots are left out. Raises ValkeyError, Refusal."""
+    """Connect to all members except failed ones without slots, and return their endpoints. Raises ValkeyError, Refusal."""
     view = parse_nodes(fleet.client(entry).call("CLUSTER", "NODES"))
     if view.alone and not view.myself.slots:
-        raise Refusal(f"{entry} is in no cluster", "Form one with valkey_cluster, or name a member")
+        raise Refusal(
+            f"{entry} is not part of a cluster", "Create one with valkey_cluster, or specify a cluster member."
+        )
     endpoints = {
         node.id: entry if node.myself else Endpoint(node.address, node.port)
         for node in view.members
@@ -286,7 +290,7 @@ def find_members(fleet: Fleet, entry: Endpoint) -> list[Endpoint]:
 
 
 def described(states: States, names: Mapping[str, str]) -> list[dict[str, Any]]:
-    """Return the primaries for the result, by their first slot."""
+    """Build the `nodes` return value, with primaries ordered by first slot."""
     primaries = [state.view.myself for state in states.values() if state.view.myself.is_primary]
     return [
         {
@@ -300,7 +304,7 @@ def described(states: States, names: Mapping[str, str]) -> list[dict[str, Any]]:
 
 
 def run(module: AnsibleModule) -> dict[str, Any]:
-    """Do what the parameters ask for. Returns the result. Raises one of converge.FAILURES."""
+    """Migrate the slots and return the module result. Raises one of converge.FAILURES."""
     params = module.params
     request = request_of(params)
     options = connection.options_from(params)

@@ -3,7 +3,7 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Module that promotes a replica of a Sentinel-managed Valkey primary without losing writes."""
+"""Promote a replica of a Sentinel-managed Valkey primary without losing writes."""
 
 from __future__ import annotations
 
@@ -14,8 +14,8 @@ version_added: 0.3.0
 author:
   - The holdfast.persistence authors (@holdfast)
 description:
-  - Pauses writes, waits until the replicas have caught up, and has Sentinel promote one of them. No acknowledged write is lost.
-  - When the Sentinels and balancers point to the new primary, the old one closes its client connections and becomes a replica.
+  - Pauses writes, waits until the replicas have caught up, and promotes one of them through Sentinel. No acknowledged write is lost.
+  - Once the Sentinels and load balancers point to the new primary, the old one closes its client connections and becomes a replica.
   - Sentinel chooses the replica with the lowest C(replica-priority) above 0.
 options:
   nodes:
@@ -28,7 +28,7 @@ options:
     type: int
     default: 26379
   balancers:
-    description: The balancers to wait for before clients are disconnected, each as C(address:port).
+    description: The load balancers to wait for before disconnecting clients, in C(address:port) format.
     type: list
     elements: str
     default: []
@@ -36,11 +36,11 @@ options:
     description: Switch over only if this server, given as C(address:port), is the primary.
     type: str
   max_lag:
-    description: The number of bytes that a replica may be behind when the pause begins.
+    description: Maximum replication lag in bytes at which the write pause can start.
     type: int
     default: 1048576
   wait_timeout:
-    description: The number of seconds to wait for the replicas and Sentinels to be ready.
+    description: Maximum number of seconds to wait for the replicas and Sentinels to be ready.
     type: float
     default: 30
 extends_documentation_fragment:
@@ -79,7 +79,7 @@ promoted:
   returned: success
   sample: 198.18.0.12:7001
 seconds:
-  description: How long writes were paused.
+  description: Duration of the write pause in seconds.
   type: float
   returned: success
   sample: 2.1
@@ -111,11 +111,13 @@ ARGUMENTS: dict[str, Any] = {
 
 
 def run(module: AnsibleModule) -> dict[str, Any]:
-    """Switch over if that is needed, and return the result. Raises Refusal, ValkeyError."""
+    """Switch over if necessary, and return the module result. Raises Refusal, ValkeyError."""
     params, nodes = module.params, endpoints(module.params["nodes"])
     leaving = endpoints([params["away_from"]]) if params["away_from"] else nodes
     if not set(leaving) <= set(nodes):
-        raise Refusal(f"Unknown server {params['away_from']} in away_from", f"Choose from {', '.join(params['nodes'])}")
+        raise Refusal(
+            f"Unknown server {params['away_from']} in away_from", f"Choose from {', '.join(params['nodes'])}."
+        )
 
     def ready() -> Group:
         found = observe(fleet, nodes)

@@ -15,7 +15,7 @@ PRELUDE = f"\nexec({inspect.getsource(bytecode) + 'install()'!r}, {{'__name__': 
 
 
 def with_bytecode_cache(payload: bytes) -> bytes:
-    """Return a module's payload that uses the host's bytecode cache. Other input is returned unchanged."""
+    """Patch a module payload to use the host's bytecode cache. Other input is returned unchanged."""
     return payload.replace(ENTRY_POINT, PRELUDE + ENTRY_POINT, 1)
 
 

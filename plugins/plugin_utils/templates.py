@@ -11,7 +11,7 @@ from typing import Any
 
 
 def plain(value: Any) -> Any:
-    """Return plain dictionaries, lists, numbers and text in place of the engine's. No two are the same object: YAML needs no anchors."""
+    """Deep-copy a templated value into built-in types. Containers are never shared, so YAML output needs no anchors."""
     if isinstance(value, Mapping):
         return {str(key): plain(inner) for key, inner in value.items()}
     if isinstance(value, (list, tuple)):

@@ -1,14 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""URLs of hosts. No I/O."""
+"""Build host URLs. No I/O."""
 
 from __future__ import annotations
 
 
 def uri_host(address: str) -> str:
-    """Return an address as a URL has it: IPv6 in brackets (RFC 3986, section 3.2.2)."""
+    """Format an address for use in a URL, with IPv6 addresses in brackets (RFC 3986, section 3.2.2)."""
     return f"[{address}]" if ":" in address and not address.startswith("[") else address
 
 
 def url(address: str, port: int | str, scheme: str = "https") -> str:
-    """Return the URL of a port of a host."""
+    """Return the URL for an address and port."""
     return f"{scheme}://{uri_host(address)}:{port}"

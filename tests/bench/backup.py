@@ -110,7 +110,7 @@ def by_cli(servers: ValkeyServers, folder: Path) -> dict[int, Path]:
 
 @contextlib.contextmanager
 def loaded(servers: ValkeyServers, file: Path) -> Iterator[int]:
-    """A server that has loaded a file, or the folder of an append-only file; gives its port."""
+    """Start a server from a data file or an append-only directory, and yield its port."""
     [port] = free_ports(1)
     with tempfile.TemporaryDirectory() as name:
         command = [str(servers.programs / "valkey-server"), "--port", str(port), "--save", "", "--dir", name]

@@ -1,11 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
-"""How fast event stores go out and come in: ours, pg_dump and pg_restore, and Marten's own copy.
+"""Benchmark event store export and import against pg_dump, pg_restore and Marten's copy command.
 
-    tests/bench/events.py [--events 2000000 | --streams 100000] [--runs 3] [--only append,export] [--before FOLDER]
+    tests/bench/events.py [--events 2000000 | --streams 100000] [--runs 3] [--only append,export] [--before DIRECTORY]
 
-Works on a PostgreSQL 17 of its own on loopback, whose pg_dump and pg_restore are the judges. Every way is timed in turn in one run, as a
-process from its start to its end; with HOLDFAST_WITNESS also Marten's streaming import (`marten copy`). Processor time, which other work
-on the machine hardly changes, is that of the way's processes and of the server. Prints a table as Markdown.
+Uses a dedicated PostgreSQL 17 server on loopback, with its pg_dump and pg_restore as the baseline. The methods alternate within one run
+and are timed from process start to exit. Set HOLDFAST_WITNESS to include Marten's streaming import (`marten copy`). CPU time covers both
+the client processes and the server, and is largely unaffected by other load on the machine. Prints a Markdown table.
 """
 
 from __future__ import annotations
@@ -41,22 +41,22 @@ import resource, sys
 sys.path.insert(0, sys.argv[1])
 from ansible_collections.holdfast.persistence.plugins.module_utils.events import export, load, ranges, target
 from ansible_collections.holdfast.persistence.plugins.module_utils.events.psql import Reach
-verb, folder, name, database, port, programs = sys.argv[2:8]
+verb, directory, name, database, port, programs = sys.argv[2:8]
 options = dict(word.split("=", 1) for word in sys.argv[8:])
 reach = Reach(programs, "127.0.0.1", int(port), "postgres", database)
 if verb == "export":
     pace = {word: int(options.pop(word, 0)) for word in ("rate", "parallel")}
-    export.export(reach, export.Place(folder), export.Order(name, "events", ranges.selection(**options), **pace))
+    export.export(reach, export.Place(directory), export.Order(name, "events", ranges.selection(**options), **pace))
 else:
-    archive, path = export.load(folder, export.require(folder, name))
+    archive, path = export.load(directory, export.require(directory, name))
     mode, rebuild = options.get("mode", "preserve"), options.get("rebuild") == "yes"
-    load.load(reach, archive, path, target.Wish("events", mode=mode, rebuild_keys=rebuild))
+    load.load(reach, archive, path, target.DesiredState("events", mode=mode, rebuild_keys=rebuild))
 # The largest process of all: this one, psql, zstd.
 print(max(resource.getrusage(who).ru_maxrss for who in (resource.RUSAGE_SELF, resource.RUSAGE_CHILDREN)) // 1024)
 """
 COPY = "Marten's own copy, out and in"
 SETTLED = 0.5
-# An application beside an export: a new stream with one event, so often a second.
+# Simulates application writes during an export. Each execution creates a stream with one event.
 APPEND = """
 WITH stream AS (INSERT INTO events.mt_streams (id, type, version) VALUES (gen_random_uuid(), 'order', 1) RETURNING id)
 INSERT INTO events.mt_events (seq_id, id, stream_id, version, data, type)
@@ -70,7 +70,7 @@ RATE = 5_000_000
 
 @contextmanager
 def serving() -> Iterator[Server]:
-    """Give a server with room in memory and the settings of a default installation otherwise."""
+    """Yield a server with increased memory limits and otherwise default settings."""
     folder = Path(tempfile.mkdtemp(prefix="holdfast-bench-", dir="/var/tmp"))
     if os.geteuid() == 0:
         shutil.chown(folder, USER)
@@ -149,7 +149,7 @@ class Bench:
         self.call(*self.postgresql("pg_dump", "-Fc", "--compress=zstd:3", "-d", "store", path))
 
     def empty(self, schema: bool = True) -> None:
-        """Make the target anew."""
+        """Recreate the target database."""
         self.server.make("target")
         if schema:
             self.server.run("target", without_rows((DATA / "marten-9.58.0/guid.sql").read_text()))
@@ -163,7 +163,7 @@ class Bench:
         self.ours("import", "import", "all", "target")
 
     def load_rebuilding(self) -> None:
-        """Import into an empty store and build its keys anew."""
+        """Import into an empty store and rebuild its keys."""
         self.ours("import, keys built again", "import", "all", "target", "rebuild=yes")
 
     def append(self) -> None:
@@ -238,7 +238,7 @@ def show_writers(bench: Bench, runs: int) -> None:
     turns = [[writers_wait(bench, work) for work in ways.values()] for _run in range(runs)]
     found = dict(zip(ways, zip(*turns, strict=True), strict=True))
     undisturbed = statistics.median(wait for wait, _seconds in found["nothing"])
-    print("\n| beside a writer | seconds | p99 of an append, ms | from, to | times that beside nothing |")
+    print("\n| concurrent operation | seconds | append p99, ms | min, max | ratio to baseline |")
     print("|---|---|---|---|---|")
     for name, seen in found.items():
         waits, seconds = zip(*seen, strict=True)

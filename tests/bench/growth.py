@@ -23,7 +23,7 @@ FIRST_OCTET = 20
 
 
 def grown(hosts: int) -> str:
-    """Return an inventory of what the lab needs beside its own to have so many hosts."""
+    """Return the additional inventory that extends the lab to the given number of hosts."""
     light = {f"light{number}": FIRST_OCTET + number for number in range(1, hosts - OWN_HOSTS + 1)}
     members = {name: {"lab_last_octet": {name: octet}} for name, octet in light.items()}
     return json.dumps({"all": {"children": {"valkey": {"hosts": members}}}})

@@ -52,7 +52,7 @@ class Tree:
             stderr=subprocess.STDOUT, text=True, timeout=LIMIT, check=False,
         )  # fmt: skip
         if done.returncode:
-            # The recap of many hosts would leave no room for the error.
+            # With many hosts, the recap would push the error out of the truncated output.
             before_recap = done.stdout.rsplit("PLAY RECAP", 1)[0]
             sys.exit(f"{' '.join(command)} in {self.folder} failed:\n{before_recap[-3000:]}")
         return done.stdout

@@ -93,7 +93,7 @@ def valkey(hosts: int) -> dict[str, Callable[[], object]]:
 
 
 def preflight(hosts: int) -> bool:
-    """Evaluate and judge an inventory of so many hosts, three of them with all tiers; return whether nothing is refused."""
+    """Return whether an inventory of the given size passes validation. Three of its hosts run all components."""
     everybody = {f"host{host}": {"ansible_host": address(host)} for host in range(hosts)}
     three = dict.fromkeys(list(everybody)[:3])
     groups = {"valkey": {"hosts": everybody}, **{name: {"hosts": three} for name in ("etcd", "postgresql", "balancer")}}

@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-"""How fast a journal is read from Azurite into an archive, beside a bare scan of its table by Microsoft's library.
+"""Benchmark archiving a journal from Azurite against a plain table scan with Microsoft's library.
 
     tests/bench/leaving_azure.py [--events 20000] [--runs 3]
 
-Both in turns in one run; the scan reads the rows of the tags' index as well, as nothing tells the library to leave them out. Figures say
-nothing about the Azure service. Prints a table as Markdown. Azurite comes from npm.
+The two methods alternate within one run. The scan is unfiltered, so it also reads the tag index rows. The results are not
+representative of the Azure service. Prints a Markdown table. Azurite is installed from npm.
 """
 
 from __future__ import annotations

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The downtime of `pg_upgrade --link` without the playbook, for the table in docs/upgrade_postgresql.md.
+"""The downtime of `pg_upgrade --link` without the playbook, for the table in docs/benchmarks/operations.md.
 
     make bench BENCH=manual_upgrade
 

@@ -1,12 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What isolation of the pools costs: pgbench through PgBouncer, for each mode and release.
+"""Measure the overhead of pool isolation by running pgbench through PgBouncer for each mode and release.
 
     tests/bench/pools.py [--suites trixie,forky,bookworm] [--rounds 4] [--seconds 4] [--others]
 
-Starts PostgreSQL, HAProxy and PgBouncers on loopback. All modes of a release take turns in short slices, in an order by chance, so that
-other load of the machine meets all alike. Beside transactions a second and the 99th percentile of their latency the CPU time of each
-transaction is told, that of PgBouncer and of all processes together: where the processors are the limit, throughput is its inverse,
-whatever else runs. Prints tables as Markdown.
+Starts PostgreSQL, HAProxy and PgBouncer instances on loopback. The modes of each release run in short slices in random order, so that
+background load affects them equally. Reports transactions per second, 99th percentile latency, and CPU time per transaction for
+PgBouncer and for all processes combined. On a CPU-bound system, throughput is the inverse of that CPU time, regardless of other load.
+Prints Markdown tables.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ from drivers.tier import Bouncer, Tier
 from machine import here
 
 MODES = ("fast", "checked", "clean")
-# What is measured beside the modes: other ways to the same end.
+# Alternative isolation methods to compare with the modes.
 OTHERS = {
     "SELECT 1 after each": {"server_reset_query_always": "1", "server_reset_query": "SELECT 1"},
     "RESET ALL after each": {"server_reset_query_always": "1", "server_reset_query": "RESET ALL"},

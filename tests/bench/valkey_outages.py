@@ -40,7 +40,7 @@ INSIDE = "HOLDFAST_OWN_NETWORK"
 # Servers send from addresses of their own, by which the firewall tells them from clients.
 SERVERS = "127.0.0.16/28"
 FIRST = 16
-# In which clients get used to the cluster before a fault, and to the healed one after it.
+# Seconds for clients to settle before a fault and after recovery.
 QUIET = 5.0
 
 

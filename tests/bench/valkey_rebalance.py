@@ -1,12 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
-"""How fast slots move, ours against valkey-cli, on the same machine in one run, with a client beside.
+"""Benchmark slot migration against valkey-cli under client load, on the same machine and in the same run.
 
     tests/bench/valkey_rebalance.py [--version 8.1] [--strings 500000] [--hashes 1000] [--from 3 --to 4] [--runs 1]
 
-All ways move the same slots of the same servers, in turn; in between, the slots go back to where they were. Data are strings of 100 bytes
-and hashes of 1,000 fields. Seconds and keys/s are of the whole command, from its start to its end; `moving` is the keys/s between the
-first and the last slot, as the module tells it. Prints a table of medians as Markdown with ratios of keys/s: to valkey-cli's default, and
-to the best that valkey-cli did in the same manner (key by key, or atomic).
+Each method moves the same slots between the same servers, and the slots are moved back before the next method. The data consists of
+100-byte strings and hashes with 1,000 fields. Seconds and keys/s cover the entire command; `moving` is the rate that the module reports
+between the first and last slot. Prints a Markdown table of medians, with keys/s relative to valkey-cli's defaults and to its best
+result with the same migration type (key by key or atomic).
 """
 
 from __future__ import annotations

@@ -39,7 +39,7 @@ def shaped(replicas: int) -> str:
 
 
 def trials(tree: Tree, folder: Path, runs: int) -> list[dict[str, Any]]:
-    """Run the faults; return their trials. folder: for the campaign's report, in place of what it holds."""
+    """Inject the faults and return the trials. The campaign report replaces the contents of `folder`."""
     if folder.exists():
         shutil.rmtree(folder)
     options = ("--only", *FAULTS, f"--runs={runs}", f"--output={folder}")

@@ -200,7 +200,7 @@ public static class AkkaWitness
         return new { o.Mapping, Akka = typeof(ActorSystem).Assembly.GetName().Version!.ToString(), Accounts = answers, PersistenceIds = ids, Tags = tags };
     }
 
-    /// <summary>Persists from several actors; what the actor answered is acknowledged. An actor that stops (a failed write stops it) is made anew, and its state must hold every acknowledged event.</summary>
+    /// <summary>Persists events from several actors, treating each reply as an acknowledgment. An actor that stops after a failed write is recreated, and its state must contain every acknowledged event.</summary>
     public static async Task<int> Load(Options o)
     {
         using var system = ActorSystem.Create("witness", Configuration(o));

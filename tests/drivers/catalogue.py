@@ -85,7 +85,7 @@ def drivers(key_der: pathlib.Path) -> list[Driver]:
             Driver("asyncpg", (python, "asyncpg_.py"), TRANSACTION, f"in the URL: {PEM.replace(' ', '&')}"), "statement_cache_size=0"
         ),
         Driver("pg8000", (python, "pg8000_.py"), SESSION, "ssl_context=context with load_cert_chain(cert, key)"),
-        Driver("SQLAlchemy", (python, "sqlalchemy_.py"), TRANSACTION, "postgresql+psycopg URL with the words of psycopg"),
+        Driver("SQLAlchemy", (python, "sqlalchemy_.py"), TRANSACTION, "postgresql+psycopg URL with the psycopg options"),
         Driver("Django", (python, "django_.py"), SESSION, f"OPTIONS: {PEM}", "`DISABLE_SERVER_SIDE_CURSORS=True`"),
         Driver(
             "Django, DISABLE_SERVER_SIDE_CURSORS", (python, "django_.py"), TRANSACTION, f"OPTIONS: {PEM}",
@@ -123,7 +123,7 @@ def drivers(key_der: pathlib.Path) -> list[Driver]:
 
 
 def key_for(pem: pathlib.Path) -> pathlib.Path:
-    """Write the key of a PEM as PKCS#8 DER, and beside it the certificate alone, as pgjdbc wants them; return the key's file."""
+    """Split a PEM file into a PKCS#8 DER key and a certificate, as pgjdbc requires, and return the key's path."""
     key = CACHE / "key.pk8"
     command = ["openssl", "pkcs8", "-topk8", "-nocrypt", "-outform", "DER", "-in", str(pem), "-out", str(key)]
     subprocess.run(command, check=True)

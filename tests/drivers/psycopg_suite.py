@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Runs psycopg's own tests on PostgreSQL and through a pool, and tells what fails through the pool alone.
+"""Run psycopg's test suite directly on PostgreSQL and through a pool, and report the tests that fail only through the pool.
 
-    HOLDFAST_PSYCOPG=FOLDER python -m drivers.psycopg_suite
+    HOLDFAST_PSYCOPG=DIRECTORY python -m drivers.psycopg_suite
 
-FOLDER is the source of psycopg VERSION (its packages lack the tests). Synchronous tests that are not marked slow.
+DIRECTORY is the source tree of psycopg VERSION (its packages do not include the tests). Asynchronous and slow tests are skipped.
 """
 
 from __future__ import annotations

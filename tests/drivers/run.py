@@ -53,7 +53,7 @@ class Run:
 
 
 def schema(tier: Tier) -> None:
-    """Make the tables anew."""
+    """Recreate the tables."""
     for statement in (SCHEMA, *(WORKER_SCHEMA.format(owner=OWNER, worker=worker) for worker in range(WORKERS))):
         for part in filter(str.strip, statement.split(";")):
             tier.execute(f"SET ROLE {OWNER}; {part}" if "SET ROLE" not in part else part)
@@ -80,9 +80,9 @@ def run(
     tier: Tier, command: Sequence[str | pathlib.Path], port: int, *, database: str = DATABASE, count: int = 60,
     variables: Mapping[str, str] | None = None, altered: Any = None,
 ) -> Run:  # fmt: skip
-    """Run a program on a port and database beside other clients; return what it told.
+    """Run a driver program against a port and database while other clients are active, and return its results.
 
-    altered is called when its table has been altered, and before the program continues.
+    `altered` is called after the table has been altered and before the program continues.
     """
     schema(tier)
     environment = {**tier.environment(port, database), **(variables or {})}

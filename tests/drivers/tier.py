@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A tier on loopback for drivers and measurements: PostgreSQL, HAProxy before it, and PgBouncers as the role renders them.
+"""A loopback deployment for driver tests and benchmarks: PostgreSQL, HAProxy, and PgBouncer configured from the role's templates.
 
-Everything speaks TLS with certificates and passwords, as on hosts; only names of folders and ports differ.
+All connections use TLS with certificates and passwords, as on managed hosts. Only the directories and ports differ.
 """
 
 from __future__ import annotations

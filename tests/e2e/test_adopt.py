@@ -56,10 +56,10 @@ def test_unsuitable_server_is_rejected_without_changes(lab: Lab) -> None:
     assert "listen_addresses is 'localhost'" in sites.rejection(lab, "adopt", confirm_adopt="east")
     listen_on_network(lab)
     output = sites.rejection(lab, "adopt", confirm_adopt="east", adopt_name="other")
-    assert "/etc/postgresql/17/other is not there, found are: 17/main" in output
+    assert "/etc/postgresql/17/other does not exist (found: 17/main)" in output
     lab.sql("CREATE UNLOGGED TABLE cache (i int)", host=OLD)
     output = sites.rejection(lab, "adopt", confirm_adopt="east")
-    assert "unlogged tables are empty afterwards, there are 1 in postgres" in output
+    assert "Unlogged tables will be empty after adoption: 1 in postgres" in output
 
 
 def test_adoption_loses_no_write_and_is_idempotent(lab: Lab) -> None:

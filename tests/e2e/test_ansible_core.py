@@ -133,7 +133,7 @@ def test_molecule_scenario_and_restore_over_ssh_leak_no_secret(
         host.check_output(IMITATE_UBUNTU)
     refused(lab, "use ansible-core 2.22", "site")
     monkeypatch.setattr(playbook, "BIN", venv / "bin")
-    refused(lab, "set host_allow_untested_os to true", "preflight")
+    refused(lab, "Set host_allow_untested_os to true", "preflight")
     inventory = tmp_path / "ubuntu.yml"
     inventory.write_text(
         "all: {vars: {host_allow_untested_os: true, cluster_postgresql_version: 17, ansible_ssh_use_tty: false}}"

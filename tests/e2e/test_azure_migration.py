@@ -121,11 +121,11 @@ def test_invalid_source_is_rejected(account: dict[str, Options], tmp_path: Path)
     options = {**account["plain"], "folder": str(tmp_path)}
     string = options["connection_string"]
     for change, message in (
-        ({"table": "nowhere"}, "the account has no table nowhere"),
-        ({"container": "nowhere"}, "the account has no container nowhere"),
-        ({"connection_string": "AccountName=x"}, "the connection string is not one of a storage account"),
-        ({"connection_string": string.replace("AccountKey=E", "AccountKey=F")}, "the account refuses to show its"),
-        ({"connection_string": string.replace("127.0.0.1:", "127.0.0.1:1")}, "can't be reached"),
+        ({"table": "nowhere"}, "The storage account has no table nowhere"),
+        ({"container": "nowhere"}, "The storage account has no container nowhere"),
+        ({"connection_string": "AccountName=x"}, "connection string is malformed"),
+        ({"connection_string": string.replace("AccountKey=E", "AccountKey=F")}, "was denied (40"),
+        ({"connection_string": string.replace("127.0.0.1:", "127.0.0.1:1")}, "Cannot reach"),
     ):
         assert message in fail_module("_akka_azure_migrate", {**options, **change})
     assert list(tmp_path.glob("events/*")) == []
@@ -134,7 +134,7 @@ def test_invalid_source_is_rejected(account: dict[str, Options], tmp_path: Path)
 def test_shared_access_signature_works_until_it_expires(account: dict[str, Options], tmp_path: Path) -> None:
     options = {**account["plain"], "folder": str(tmp_path)}
     message = fail_module("_akka_azure_migrate", with_signature(options, -1))
-    assert "the account refuses to show its" in message
+    assert "was denied (40" in message
     assert "has not expired" in message
     assert list(tmp_path.glob("events/*")) == []
     assert run_module("_akka_azure_migrate", with_signature(options, 1))["events"] > 0

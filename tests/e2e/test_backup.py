@@ -300,7 +300,7 @@ def test_dump_to_a_full_disk_fails_and_leaves_nothing(lab: Lab) -> None:
     lab.sql("SELECT lo_import('/var/lib/postgresql/random')", "orderdb")
     before = labels(lab, "logical")
     limit_space(lab, DIRECTORY, 30)
-    for extra, message in ((0, "Nothing was begun"), (65, "failed on every member")):
+    for extra, message in ((0, "Nothing was started"), (65, "failed on every member")):
         add_space(lab, extra)
         assert message in backups.error(lab, *dump)
         assert partial_directories(lab) == []
@@ -318,7 +318,7 @@ def test_schedule_is_validated_and_then_replaced(lab: Lab) -> None:
     extra = {"name": "extra", "kind": "logical", "calendar": "Sun 03:00"}
     for jobs, message in (
         ([{**extra, "calendar": "every night"}], "not a calendar expression"),
-        ([extra, extra], "two jobs are called extra"),
+        ([extra, extra], "duplicate job name extra"),
         ([{**extra, "options": {"sections": ["half"]}}], "half"),
     ):
         assert message in lab.play(*SCHEDULE, expect="failure", backup_jobs=jobs).failures

@@ -44,7 +44,7 @@ def test_missing_mounts_stop_services_and_playbooks(lab: Lab) -> None:
     wait_until_healthy(lab)
 
 
-def test_address_that_arrives_a_minute_late(lab: Lab) -> None:
+def test_boot_with_ip_address_assigned_a_minute_late(lab: Lab) -> None:
     host = max(set(lab.hosts) - {lab.leader()})
     container = f"{lab.name}-{host}"
     subprocess.run(["docker", "network", "disconnect", lab.name, container], check=True)

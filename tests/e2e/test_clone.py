@@ -83,12 +83,12 @@ def test_bad_requests_failed_sql_and_refresh(lab: Lab) -> None:
     host, source = clone.hosts["node4"], options["clone_source"]
     before = host.check_output(DIGEST)
     for wrong, message in (
-        ({"cluster_name": "staging"}, "has the name of its source"),
+        ({"cluster_name": "staging"}, "has the same name as its source"),
         ({"cluster_name": "other"}, "it has no stanza 'other'"),
         ({"passphrase": "another passphrase"}, "Check its passphrase"),
     ):
         workload.refused(clone, message, "clone", **options | {"clone_source": source | wrong})
-    workload.refused(clone, "secrets directory of the source", "clone", cluster_secrets_dir=lab.secrets, **options)
+    workload.refused(clone, "source cluster's secrets directory", "clone", cluster_secrets_dir=lab.secrets, **options)
     assert "Found backup" in clone.play("clone", "--check", **options).stdout
     assert not host.exists("pgbackrest")
 
@@ -96,7 +96,7 @@ def test_bad_requests_failed_sql_and_refresh(lab: Lab) -> None:
     plain = options | {"pgbackrest_repositories": []}
     failing = plain | {"clone_sql": [*MASK, {"database": "orderdb", "query": "SELECT 1 / 0"}]}
     assert "clone_sql[1] failed" in clone.play("clone", expect="failure", **failing).failures
-    assert "Run clone.yml again" in clone.play("site", expect="failure", pgbackrest_repositories=[]).failures
+    assert "Rerun clone.yml" in clone.play("site", expect="failure", pgbackrest_repositories=[]).failures
     assert not host.socket("tcp://5432").is_listening
     clone.play("clone", **plain, **target)
     assert_clone(clone, password, [1])

@@ -119,7 +119,7 @@ def test_unlogged_tables_are_named(lab: Lab) -> None:
 
 
 @pytest.mark.nondestructive
-def test_flushed_firewall_returns_or_is_reported(lab: Lab) -> None:
+def test_flushed_firewall_is_restored_or_reported(lab: Lab) -> None:
     host = lab.hosts["node2"]
     rules = host.run_expect([0], RULES).stdout
     host.check_output("nft delete table inet holdfast")

@@ -25,9 +25,9 @@ KEYS = 2000
 ARCHIVE_TIMEOUT = 60
 # The playbook is killed once in each phase: the play that starts it, and roughly how many seconds it lasts.
 PHASES = {
-    "The consensus store": 15,
+    "Deploy etcd": 15,
     "Restore PostgreSQL": 25,
-    "PostgreSQL under Patroni": 20,
+    "Deploy Patroni and PostgreSQL": 20,
     "Restore Valkey": 4,
     "Back up the restored cluster": 5,
 }
@@ -120,7 +120,7 @@ def test_interrupted_recovery_from_the_backup_host(lab: Lab, options: dict[str, 
         interrupted = lab.interrupt(generator.uniform(0, seconds), PLAYBOOK, after=play, **options)
         print(interrupted)
         assert not interrupted.finished
-    workload.refused(lab, "run disaster_recovery.yml again", "site")
+    workload.refused(lab, "Rerun disaster_recovery.yml", "site")
     recover(lab, options)
     lost = [write.ended for write in ledger.lost()]
     print(f"RPO: {max(lost, default=0) - min(lost, default=0):.0f} s")
@@ -154,7 +154,7 @@ def test_drill_restores_the_offsite_copies(lab: Lab, store: object_stores.Locked
     lab = backups.add_store(lab, store, tmp_path / "store.json")
     back_up_valkey(lab)
     failed = lab.play("restore_drill", expect="failure", restore_drill_engines=["valkey"])
-    assert "download from files (it has no backup of Valkey" in failed.failures
+    assert "download from files (The target has no Valkey backup" in failed.failures
 
     backups.run(lab, "now", "--engines=valkey", "--upload")
     lab.play("restore_drill")

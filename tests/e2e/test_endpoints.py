@@ -122,8 +122,8 @@ def test_lab_stackexchange_redis(endpoints: Path) -> None:
 @pytest.mark.nondestructive
 def test_lab_unknown_application_is_rejected_with_a_suggestion(lab: Lab) -> None:
     done = lab.play("endpoints", WITH_APPLICATIONS, expect="failure", endpoints_applications="order")
-    assert "order is no application" in done.failures
-    assert "Write orders" in done.failures
+    assert "Unknown application order." in done.failures
+    assert "Did you mean orders?" in done.failures
 
 
 @pytest.mark.shared

@@ -62,7 +62,7 @@ def test_encrypted_archive_requires_the_key_which_is_not_left_on_the_backup_host
     done = lab.play(
         "events_import", expect="failure", events_import_database="imported", events_import_archive="secret"
     )
-    assert "no identity is given" in done.failures
+    assert "no identity was provided" in done.failures
     assert lab.sql("SELECT count(*) FROM pg_roles WHERE rolname = 'restorer'") == "0"
 
     play(lab, "events_import", database="imported", archive="secret", identity=str(key_file))

@@ -69,7 +69,7 @@ def test_fenced_primary_is_replaced_before_the_leader_lock_expires(lab: Lab, tar
         for run in range(RUNS):
             downtime, log = kill_primary(lab, targets)
             downtimes.append(downtime)
-            assert "its lease is ended" in log
+            assert "released its leader lock" in log
             assert len(switch.requests) == run + 1, "expected one request per failure"
     print(f"fenced: median {statistics.median(downtimes):.1f} s, worst {max(downtimes):.1f} s of {RUNS}")
     assert statistics.median(downtimes) < TTL_SECONDS / 2
@@ -105,8 +105,10 @@ def test_false_confirmation_does_not_release_the_leader_lock(lab: Lab, targets: 
     with PowerSwitch(targets, confirm_but_reconnect) as switch:
         partitioned = time.time()
         faults.append(breakage.cut_off(FaultTargets.primary)(targets))
-        log = eventually(lambda: fencing_log(others, partitioned), lambda text: "is not ended" in text, 30)
-        assert f"the command says that {old.name} is off, but its host still answers" in log
+        log = eventually(
+            lambda: fencing_log(others, partitioned), lambda text: "not releasing the leader lock" in text, 30
+        )
+        assert f"the fencing command succeeded, but {old.name} is still responding" in log
         assert switch.requests == [old.name]
     time.sleep(TTL_SECONDS + MARGIN_SECONDS)
     assert lab.leader() == old.name
@@ -117,7 +119,7 @@ def test_false_confirmation_does_not_release_the_leader_lock(lab: Lab, targets: 
 def test_failover_waits_for_the_leader_lock_if_the_command_fails(lab: Lab, targets: FaultTargets) -> None:
     with PowerSwitch(targets, lambda _machine: "the BMC is unreachable"):
         downtime, log = kill_primary(lab, targets)
-    assert "the command failed" in log
+    assert "the fencing command failed" in log
     assert downtime > TTL_SECONDS / 2
 
 
@@ -131,5 +133,5 @@ def test_fencing_is_idempotent_and_can_be_disabled(lab: Lab, targets: FaultTarge
 
 @pytest.mark.nondestructive
 def test_missing_command_is_rejected_before_any_change(lab: Lab) -> None:
-    message = "patroni_fencing_command begins with '/nowhere/power-off'"
+    message = "patroni_fencing_command starts with '/nowhere/power-off'"
     refused(lab, message, PLAYBOOK, patroni_fencing_command=["/nowhere/power-off"])

@@ -121,7 +121,7 @@ def test_guard_keeps_the_primary_if_no_replica_can_be_promoted(lab: Lab) -> None
     for machine in targets.others(old):
         machine.shell("systemctl stop patroni")
     fault = breakage.postmaster("STOP")(targets)
-    assert "keeps the lead" in eventually(lambda: guard_log(old), lambda text: "keeps the lead" in text)
+    assert "not stepping down" in eventually(lambda: guard_log(old), lambda text: "not stepping down" in text)
     assert old.answers("systemctl is-active patroni") == "active"
     fault.heal()
     for machine in targets.others(old):

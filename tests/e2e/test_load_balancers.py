@@ -23,7 +23,7 @@ def holders(lab: Lab) -> list[str]:
     return [name for name, host in lab.hosts.items() if host.check_output("ip address show to %s", lab.vip)]
 
 
-def test_address_stays_while_all_balancers_hang_and_moves_to_the_first_that_recovers(lab: Lab) -> None:
+def test_vip_stays_while_all_balancers_hang_and_moves_to_the_first_to_recover(lab: Lab) -> None:
     # The first call on each host fails.
     command = 'mkdir /run/called && exit 1; echo "$HOLDFAST_VIP $HOLDFAST_HOST" > /run/assigned'
     lab.play("site", "--tags", "haproxy", haproxy_vip_command=["/bin/sh", "-c", command])

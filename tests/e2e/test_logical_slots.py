@@ -142,9 +142,14 @@ def test_restore_is_reported_and_only_an_absent_slot_is_dropped(cdc: Lab) -> Non
 
     backups.run(cdc, *backups.job("logical", databases=["orderdb"]))
     done = cdc.play("restore_logical", expect="failure", restore_database="orderdb", restore_replace=True)
-    assert "would stay with the replaced database" in done.failures
+    assert "would remain attached to the replaced database" in done.failures
     workload.refused(
-        cdc, "prevents a start", "site", "--tags=patroni", patroni_logical_slots=[], patroni_event_stores=[]
+        cdc,
+        "would prevent PostgreSQL from starting",
+        "site",
+        "--tags=patroni",
+        patroni_logical_slots=[],
+        patroni_event_stores=[],
     )
     declare(cdc, patroni_logical_slots=[]).play("site", "--tags=patroni")
     assert list(workload.findings(cdc, "slot_undeclared")) == [f"{leader}, slot ledger"]

@@ -71,7 +71,7 @@ def test_unsafe_removal_or_replacement_is_rejected(lab: Lab) -> None:
     refused(lab, "[etcd_members]", "remove_node", remove_node_host="node3")
     refused(
         lab,
-        "1 more may be lost",
+        "must tolerate losing 1 more",
         "remove_node",
         "--tags=etcd",
         remove_node_host="node3",
@@ -80,9 +80,9 @@ def test_unsafe_removal_or_replacement_is_rejected(lab: Lab) -> None:
     refused(
         lab, "patroni_synchronous_node_count", *patroni, remove_node_host=lab.leader(), patroni_synchronous_node_count=2
     )
-    refused(lab, "still answers", *patroni, remove_node_host="node3", remove_node_dead=True)
-    refused(lab, "last host of the group backup", "remove_node", remove_node_host="backup1")
-    refused(lab, "still answers", "replace_node", replace_node_host="node3")
+    refused(lab, "is still responding", *patroni, remove_node_host="node3", remove_node_dead=True)
+    refused(lab, "last host in the backup group", "remove_node", remove_node_host="backup1")
+    refused(lab, "is still responding", "replace_node", replace_node_host="node3")
     assert (patroni_members(lab), etcd_voters(lab)) == before
 
 
@@ -220,4 +220,4 @@ def test_module_restarts_reloads_and_reinitializes(lab: Lab, replica: Member, tm
     assert_streaming(lab, 60)
     rejected = Member(lab, lab.leader(), tmp_path).run(state="reinitialized")
     assert rejected["failed"]
-    assert "run switchover.yml first" in rejected["msg"]
+    assert "Run switchover.yml first" in rejected["msg"]

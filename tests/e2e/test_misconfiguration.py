@@ -77,7 +77,7 @@ def test_etcd_alarm_blocks_playbooks_that_restart_patroni(lab: Lab) -> None:
     member = login["header"]["member_id"]
     etcd_request(lab, "maintenance/alarm", login["token"], action="ACTIVATE", alarm="NOSPACE", memberID=member)
     for playbook, *arguments in (["switchover"], ["update", "--tags", "patroni"], ["renumber"]):
-        assert "etcd has an alarm" in lab.play(playbook, *arguments, expect="failure").failures, playbook
+        assert "etcd has an active alarm" in lab.play(playbook, *arguments, expect="failure").failures, playbook
     restore = lab.play("restore_postgresql", expect="failure", confirm_restore=lab.cluster)
     assert "reclaim_etcd.yml" in restore.failures
     assert restore.changes == {}

@@ -98,8 +98,13 @@ def test_every_panel_has_data(lab: Lab, prometheus: Prometheus) -> None:
     lab.backup.check_output("holdfast-backup now --engines valkey")
     assert eventually(lambda: prometheus.series("holdfast_backup_last_good_timestamp_seconds > 0"), bool)
     # The cluster is healthy and idle, and no scheduled backup job has run yet.
-    idle = {"overview: What is wrong", "overview: Planned work", "overview: Long work", "hosts: Units that do not run"}
-    idle |= {"backups: Jobs", "backups: Age of the last proof", "queries: Table bloat"}
+    idle = {
+        "overview: Active findings",
+        "overview: Planned maintenance",
+        "overview: Long-running operations",
+        "hosts: Inactive units",
+    }
+    idle |= {"backups: Jobs", "backups: Time since last verification", "queries: Table bloat"}
     lab.sql("SELECT pg_sleep(0.5)", "orderdb")
 
     def empty_panels() -> set[str]:
@@ -193,7 +198,7 @@ def test_preflight_reports_an_unreachable_target(lab: Lab, monitoring_address: s
     done = lab.play("preflight")
     machine.network("iptables", "-D", *rule)
     output = " ".join((done.stdout + done.stderr).split())
-    assert f"no way to node2 ({machine.address}) on port 9187: timed out" in output
+    assert f"cannot reach node2 ({machine.address}) on port 9187: timed out" in output
 
 
 @pytest.mark.nondestructive

@@ -86,7 +86,7 @@ def assert_backup_is_uploaded_encrypted_and_fetched(lab: Lab, stores: Path) -> N
     label = holdfast_backup(lab, *DUMP)["labels"]["logical"][0]
     holdfast_backup(lab, *UPLOAD)
     assert copies(lab, label) == EVERYWHERE
-    assert holdfast_backup(lab, *UPLOAD)["message"] == "0 copies made"
+    assert holdfast_backup(lab, *UPLOAD)["message"] == "0 backup(s) uploaded"
     lab.backup.check_output(f"cp -a {BACKUPS}/logical/{label} /tmp/{label}")
     for name in ("secret", "azure", "s3"):
         lab.backup.check_output(f"rm -r {BACKUPS}/logical/{label}")

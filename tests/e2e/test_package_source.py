@@ -25,7 +25,12 @@ def assert_bad_input_is_rejected(lab: Lab, wrong_source: dict[str, str]) -> None
         patroni_logical_slots=[{"name": "orders", "database": "other"}],
     )
     assert done.changes == {}
-    for text in ("have PostgreSQL 15, 17", "2.59 or later", "write vector", "undeclared database other"):
+    for text in (
+        "PostgreSQL versions: 15, 17",
+        "2.59 or later",
+        "Change the name to vector",
+        "undeclared database other",
+    ):
         assert text in done.failures, done.failures
     workload.refused(lab, "signed with the declared key", "site", host_package_source=wrong_source)
 

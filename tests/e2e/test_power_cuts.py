@@ -138,18 +138,18 @@ def durable_valkey(lab: Lab) -> None:
 
 @pytest.mark.ci
 @pytest.mark.usefixtures("durable_valkey")
-def test_cut_of_all_hosts(lab: Lab) -> None:
+def test_power_cut_on_all_hosts(lab: Lab) -> None:
     assert cut_under_load(lab, lab.all_hosts, 3) == 0
 
 
-def test_cut_of_all_hosts_with_default_settings(lab: Lab) -> None:
+def test_power_cut_on_all_hosts_with_default_settings(lab: Lab) -> None:
     """Valkey may lose its last writes, but must start without help."""
     started = int(time.time())
     cut_under_load(lab, lab.all_hosts, 3)
     journal = "\n".join(
         host.check_output(f"journalctl --since=@{started} --unit='valkey-server@*'") for host in lab.hosts.values()
     )
-    print(*(line for line in journal.splitlines() if "Its start waits" in line or "server starts" in line), sep="\n")
+    print(*(line for line in journal.splitlines() if "Delaying startup" in line or "local data" in line), sep="\n")
     assert journal.count("cannot be elected") == len(lab.hosts)
 
 
@@ -159,7 +159,7 @@ def test_cuts_in_the_fault_campaign(lab: Lab, tmp_path: Path) -> None:
     assert campaign.fixed(lab.fault_targets(), faults, tmp_path) == 0
 
 
-def test_cut_of_all_hosts_loses_commits_without_fsync(lab: Lab) -> None:
+def test_power_cut_on_all_hosts_loses_commits_without_fsync(lab: Lab) -> None:
     """The control: this shows that the other tests depend on fsync."""
     lab.sql("CREATE TABLE control (id int)")
     for host in lab.hosts:
@@ -243,7 +243,7 @@ def test_cuts_during_bootstrap(lab: Lab) -> None:
 
 def test_cut_during_password_rotation(lab: Lab) -> None:
     """Patroni's files have the new passwords and PostgreSQL has the old ones, so replicas cannot connect until the next run."""
-    print(lab.interrupt(0, "rotate_passwords", after="Write the files of PgBouncer"))
+    print(lab.interrupt(0, "rotate_passwords", after="Write the PgBouncer configuration"))
     blackout(lab)
     writable = "psql -XAtU postgres -c 'SELECT pg_is_in_recovery()' | grep -x f"
     assert eventually(lambda: any(host.run(writable).succeeded for host in lab.hosts.values()), bool, 120)
@@ -277,7 +277,7 @@ def test_cuts_during_installation(lab: Lab) -> None:
     for host in lab.all_hosts.values():
         # The lab's image turns off dpkg's own calls to fsync.
         host.check_output("sed -i /force-unsafe-io/d /etc/dpkg/dpkg.cfg.d/* && sync --file-system /etc")
-    for play in ("Packages, kernel, time and certificates", "The consensus store"):
+    for play in ("Prepare the hosts", "Deploy etcd"):
         print(lab.interrupt(generator.uniform(20, 45), "site", after=play))
         blackout(lab)
     lab.play("molecule/default/converge.yml")

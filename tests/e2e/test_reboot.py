@@ -102,7 +102,7 @@ def test_lock_survives_reboots_and_covers_a_limited_run(lab: Lab) -> None:
             for host in lab.hosts.values():
                 host.check_output("rm -r /run/holdfast")
             assert eventually(locked, bool)
-            workload.refused(lab, "is changing this cluster", "site", "--limit", "backup1")
+            workload.refused(lab, "The cluster is locked by", "site", "--limit", "backup1")
         finally:
             gate.touch()
         run.result()

@@ -39,7 +39,7 @@ def transitional_secrets(lab: Lab) -> list[Path]:
 
 @pytest.mark.nondestructive
 def test_invalid_input_is_rejected_before_any_change(lab: Lab) -> None:
-    refused(lab, "one of nothing, begin, switch, finish", "rotate_certificates", rotate_certificates_ca="start")
+    refused(lab, "one of (empty), begin, switch, finish", "rotate_certificates", rotate_certificates_ca="start")
     refused(lab, "without --limit", "rotate_certificates", "--limit", "node1")
     refused(lab, "rotate_certificates_ca=begin first", "rotate_certificates", rotate_certificates_ca="switch")
     refused(lab, "rotate_certificates_ca=switch first", "rotate_certificates", rotate_certificates_ca="finish")
@@ -120,7 +120,7 @@ def test_lost_secrets_directory_is_recovered(lab: Lab, tmp_path: Path) -> None:
     (tmp_path / "connection.env").write_text(f"PGUSER=orderuser\nPGPASSWORD={password}\n")
     with applications(clients):
         refused(lab, "[authority]", "site")
-        refused(lab, "What it costs", "recover_secrets")
+        refused(lab, "After a recovery, certificates expire", "recover_secrets")
         lab.play("recover_secrets", confirm_recover_secrets=lab.cluster)
         lab.play("rotate_certificates", rotate_certificates_ca="begin")
         shutil.copy(lab.certificate_authority, clients.certificate_authority)

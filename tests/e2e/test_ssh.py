@@ -62,7 +62,10 @@ LAB_VALUES = {
     "orders_b": "orderuser",
     "public.items": "public.sample_rows",
 }
-REJECTIONS = re.compile(r"Nothing (was|is) (changed|done|backed|restored|written)|[Nn]o host was changed|there is no ")
+REJECTIONS = re.compile(
+    r"Nothing (was|is) (changed|done|backed|restored|written)|[Nn]o host was changed"
+    r"|Archive \S+ was not found|Schema \S+ does not exist|mapping, does not exist|there is no "
+)
 # Only tags and variables are passed on, so commands that differ in other options are the same test.
 COMMANDS = list({(one.playbook, one.tags, repr(one.variables)): one for one in documented.commands()}.values())
 
@@ -186,7 +189,7 @@ def lab_value(value: Any) -> Any:
     """Return the lab's equivalent of an example value. Timestamps become the current time."""
     if isinstance(value, list):
         return [lab_value(inner) for inner in value]
-    if isinstance(value, str) and re.fullmatch(r"20\d\d-\d\d-\d\d \d\d:\d\d:\d\d\+00:00", value):
+    if isinstance(value, str) and re.fullmatch(r"\$target|20\d\d-\d\d-\d\d \d\d:\d\d:\d\d\+00:00", value):
         return time.strftime("%Y-%m-%d %H:%M:%S+00:00", time.gmtime())
     return LAB_VALUES.get(value, value) if isinstance(value, str) else value
 
@@ -247,7 +250,7 @@ def test_missing_secret_is_rejected(operator: Operator) -> None:
     chown(directory)
     done = operator.attempt("site", "--extra-vars", json.dumps({"cluster_secrets_dir": str(directory)}))
     assert done.returncode != 0
-    assert "no file valkey_admin" in done.failures
+    assert "the secret valkey_admin is in use but missing" in done.failures
     assert not (directory / "valkey_admin").exists()
 
 
@@ -257,7 +260,7 @@ def test_one_of_two_concurrent_runs_is_rejected(operator: Operator) -> None:
         runs = list(pool.map(operator.attempt, ["site", "site"]))
     failures = [done.failures for done in runs if done.returncode]
     assert len(failures) == 1, failures
-    assert "is changing this cluster now" in failures[0]
+    assert "The cluster is locked by" in failures[0]
 
 
 @pytest.mark.shared

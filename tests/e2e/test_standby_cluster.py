@@ -76,7 +76,9 @@ def test_standby_cluster_replicates_and_is_idempotent(lab: Lab) -> None:
 def test_promotion_is_rejected_while_the_primary_cluster_accepts_writes() -> None:
     standby = west()
     assert "confirm_promote is ''" in sites.rejection(standby, "promote_cluster")
-    assert "is a primary and takes writes" in sites.rejection(standby, "promote_cluster", confirm_promote="west")
+    assert "is a primary, so both sites would accept writes" in sites.rejection(
+        standby, "promote_cluster", confirm_promote="west"
+    )
 
 
 def test_site_switchover_loses_no_write(lab: Lab) -> None:
@@ -109,7 +111,7 @@ def test_failed_site_is_replaced_and_rebuilt_as_a_standby(lab: Lab) -> None:
     subprocess.run(["docker", "start", f"{lab.name}-node2"], check=True, capture_output=True)
     wait_for_result(lab, "node2", IN_RECOVERY, "f")
     failed = west()
-    assert "so this site cannot follow" in sites.rejection(failed, "demote_cluster", confirm_demote="west")
+    assert "so this site cannot become a standby" in sites.rejection(failed, "demote_cluster", confirm_demote="west")
     failed.play("destroy", confirm_destroy="west")
     failed.play("site")
     wait_for_marker(lab, "node2", 3)

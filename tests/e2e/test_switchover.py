@@ -131,7 +131,7 @@ def test_check_mode_reports_the_leader_and_changes_nothing(lab: Lab) -> None:
 @pytest.mark.nondestructive
 def test_unknown_candidate_is_rejected(lab: Lab) -> None:
     done = lab.play("switchover", expect="failure", switchover_candidate="node9")
-    assert "node9 is not a member, replicas are: " in done.stdout
+    assert "node9 is not a member (available replicas: " in done.stdout
     assert none_paused(pool_states(lab))
 
 
@@ -141,7 +141,7 @@ def test_long_transaction_cancels_the_switchover(lab: Lab) -> None:
     with lab.connect(autocommit=False) as connection:
         connection.execute("SELECT 1")
         done = lab.play("switchover", expect="failure", switchover_pause_timeout=2)
-        assert "transactions last longer than 2 s" in done.stdout
+        assert "transactions did not finish within 2 s" in done.stdout
         assert connection.execute("SELECT 2").fetchone() == (2,)
     assert none_paused(pool_states(lab))
     assert lab.leader() == before

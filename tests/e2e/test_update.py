@@ -87,7 +87,7 @@ def assert_check_mode_reports_upgrades_and_restarts(lab: Lab) -> None:
     for name in lab.hosts:
         for package in ("etcd-server", "postgresql-17", "haproxy"):
             assert re.search(rf"\b{name}: [^\n]*\b{package} \S+ -> \S+\+holdfast", done.stdout), package
-    assert "after a replica has taken over while the pools wait" in done.stdout
+    assert "after a switchover with the pools paused" in done.stdout
     assert processes(lab) == before
     assert lab.leader() == leader
 
@@ -101,7 +101,7 @@ def test_unhealthy_member_stops_the_update_before_any_change(lab: Lab) -> None:
     # The playbook queries the first host, which either reports the stopped member or is that member.
     # The member's key in etcd can expire while the playbook waits.
     assert re.search(
-        rf"{stopped} is (in state|not a member)|{lab.addresses[stopped]}:8008/cluster: no answer", failures
+        rf"{stopped} is (in state|not a member)|{lab.addresses[stopped]}:8008/cluster: no response", failures
     )
     after = processes(lab)
     for name, host in lab.hosts.items():
@@ -176,7 +176,7 @@ def test_rolling_restart_applies_max_connections(lab: Lab, difference: int) -> N
     assert lab.play("site", *setting).changes
     assert eventually(lambda: pending_restarts(lab), lambda names: names == set(lab.hosts), 30) == set(lab.hosts)
     checked = lab.play("update", "--check", *setting, update_packages=False)
-    assert set(checked.changes) >= set(lab.hosts) or "waits for a restart" in checked.stdout
+    assert set(checked.changes) >= set(lab.hosts) or "pending restart:" in checked.stdout
     if difference > 0:
         assert f"max_connections {current} -> {connections}" in checked.stdout
     before = processes(lab)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""This version of the collection takes over a cluster that version 0.1 installed, and applications see no error.
+"""Clusters that versions 0.1 and 0.2.0 installed are upgraded without client errors.
 
 HOLDFAST_FROM selects another commit of 0.1. The checkout must have the history that contains it.
 """
@@ -61,7 +61,7 @@ def wait_for_cluster(lab: Lab) -> None:
 EARLIER = Snapshot(
     "earlier-version", prepare=install_earlier_version, ready=wait_for_cluster, environment={"HOLDFAST_FROM": FROM}
 )
-BEFORE_THE_MODEL = replace(EARLIER, name="before-the-model", environment={"HOLDFAST_FROM": "568b0a7"})
+RELEASE_0_2 = replace(EARLIER, name="release-0-2", environment={"HOLDFAST_FROM": "d676b789"})
 
 
 def postmasters(lab: Lab) -> dict[str, str]:
@@ -90,8 +90,8 @@ def test_upgrade_and_migration_to_a_separate_client_ca_under_load(lab: Lab) -> N
     workload.check(lab, "critical")
 
 
-@pytest.mark.snapshot(BEFORE_THE_MODEL)
-def test_upgrade_to_the_cluster_model_restarts_no_database_server(lab: Lab) -> None:
+@pytest.mark.snapshot(RELEASE_0_2)
+def test_upgrade_from_0_2_0_under_load_restarts_no_database_server(lab: Lab) -> None:
     def servers() -> list[object]:
         return [postmasters(lab), *(host.check_output("pgrep valkey-server") for host in lab.hosts.values())]
 

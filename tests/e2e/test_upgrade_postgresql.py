@@ -35,7 +35,7 @@ def upgrade_without_client_errors(lab: Lab) -> None:
         started = time.time()
         done = upgrade(lab)
         print(f"upgraded to PostgreSQL {server_version(lab)} with {GIB:g} GiB in {time.time() - started:.0f} s")
-    print(*re.findall(r"Clients have waited for [\d.]+ s", done.stdout))
+    print(*re.findall(r"Clients were paused for [\d.]+ s", done.stdout))
 
 
 def upgrade_with_interruptions(lab: Lab, kills: int) -> None:
@@ -45,7 +45,11 @@ def upgrade_with_interruptions(lab: Lab, kills: int) -> None:
         # The delay grows, so that early kills occur while PostgreSQL is stopped and later ones after it has restarted.
         for kill in range(kills):
             seconds = generator.uniform(5, 12 + kill**2 / 2)
-            print(lab.interrupt(seconds, PLAYBOOK, after="Upgrade while the pools wait", confirm_upgrade=lab.cluster))
+            print(
+                lab.interrupt(
+                    seconds, PLAYBOOK, after="Upgrade in place while the pools are paused", confirm_upgrade=lab.cluster
+                )
+            )
         upgrade(lab)
     print(f"{len(ledger.acknowledged)} transactions, downtime {ledger.downtime():.0f} s, {len(ledger.errors)} errors")
     assert ledger.lost() == []
@@ -58,11 +62,12 @@ def test_in_place_upgrade_requires_a_successful_rehearsal(lab: Lab) -> None:
     assert "was not rehearsed" in upgrade(lab, expect="failure").failures
     probes = [{"database": "orderdb", "query": "SELECT false"}]
     done = lab.play(PLAYBOOK, expect="failure", upgrade_action="rehearse", upgrade_probes=probes)
-    assert "did not answer these probes" in done.failures
-    assert "failed: the upgraded data did not answer" in upgrade(lab, expect="failure").failures
+    assert "these probes did not return true" in done.failures
+    assert "failed: these probes did not return true" in upgrade(lab, expect="failure").failures
     assert server_version(lab) == before
     lab.play(PLAYBOOK, upgrade_action="rehearse")
-    assert re.search(r"upgrade to \d+: proved", lab.backup.check_output("holdfast-backup catalogue"))
+    catalog = lab.backup.check_output("holdfast-backup catalogue")
+    assert re.search(r"upgrade to \d+: proved", catalog)  # codespell:ignore
 
 
 @pytest.mark.parametrize("kills", [0, upgrades.KILLS], ids=["uninterrupted", "interrupted"])
@@ -129,7 +134,7 @@ def test_logical_upgrade_resumes_switches_over_and_rolls_back(lab: Lab) -> None:
 
     workload.refused(lab, "-e upgrade_accept=writes", PLAYBOOK, confirm_upgrade=lab.cluster, upgrade_action="back")
     back: dict[str, Any] = {"confirm_upgrade": lab.cluster, "upgrade_action": "back", "upgrade_accept": "writes"}
-    lab.interrupt(0, PLAYBOOK, after="Note the new version on every host", **back)
+    lab.interrupt(0, PLAYBOOK, after="Record the new version on every host", **back)
     workload.refused(lab, "A rollback was interrupted", PLAYBOOK, confirm_upgrade=lab.cluster, upgrade_action="cleanup")
     lab.play(PLAYBOOK, **back)
     assert server_version(lab) == old

@@ -27,7 +27,7 @@ CLIENTS = 8
 # A client is disconnected when its balancer reboots, and again when the virtual IP moves on.
 DISCONNECTS = 2
 INDEX_FILE = "SELECT pg_relation_filenode('words_pkey')"
-PLAY = "Bring hosts to the next release, one after the other"
+PLAY = "Perform a rolling OS upgrade"
 
 
 def is_upgraded(host: Host) -> bool:

@@ -188,7 +188,8 @@ def test_removal_below_three_hosts_is_rejected(lab: Lab) -> None:
 @pytest.mark.shared
 def test_failed_host_is_replaced(lab: Lab) -> None:
     """Clients see errors only until the failover, and lose at most the writes of the last second before the failure."""
-    assert "still answers" in lab.play("replace_node", expect="failure", replace_node_host="node3").stdout
+    rejected = lab.play("replace_node", expect="failure", replace_node_host="node3")
+    assert "is still a running cluster member" in rejected.stdout
     lost = {line.split()[0] for line in nodes(lab) if f" {lab.addresses['node3']}:" in line}
     assert len(lost) == 2
     with valkey_load.Load(7001, KEYS, lab.valkey_login) as load:

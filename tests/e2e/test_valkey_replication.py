@@ -300,7 +300,7 @@ def test_disaster_recovery_and_migration_to_cluster_mode(
         assert client.info("keyspace")["db3"]["keys"] == 1
 
     workload.refused(lab, "applies only to switchover.yml", "reboot", switchover_engine="valkey")
-    workload.refused(lab, "migrate with a backup and a restore", "site", valkey_mode="cluster")
+    workload.refused(lab, "migrate using backup and restore", "site", valkey_mode="cluster")
     workload.refused(
         lab, "installed in replication mode", "destroy", valkey_mode="cluster", confirm_destroy=lab.cluster
     )
@@ -310,7 +310,7 @@ def test_disaster_recovery_and_migration_to_cluster_mode(
     monkeypatch.setenv("HOLDFAST_VALKEY_MODE", "cluster")
     lab.play("site")
     workload.refused(
-        lab, "the backup needs 4 databases", "restore_valkey", restore_label=two_databases, confirm_restore=lab.cluster
+        lab, "The backup needs 4 databases", "restore_valkey", restore_label=two_databases, confirm_restore=lab.cluster
     )
     lab.play("restore_valkey", restore_label=one_database, confirm_restore=lab.cluster)
     with valkey_load.cluster_client(SERVER, lab.valkey_login) as client:

@@ -75,7 +75,7 @@ def test_replica_takes_over(lab: Lab, name: str) -> None:
     assert primary(lab) != old
 
 
-def test_sessions_from_before_a_reload_leave_a_hung_primary(lab: Lab) -> None:
+def test_sessions_opened_before_a_reload_fail_over_from_a_hung_primary(lab: Lab) -> None:
     with campaign(lab) as (ledger, old, replica, _other):
         for shell in lab.hosts.values():
             shell.check_output("systemctl reload haproxy")
@@ -106,7 +106,7 @@ def test_stale_replica_is_not_promoted_after_all_servers_were_down(lab: Lab) -> 
         for host in (other, old):
             lab.hosts[host].check_output(f"systemctl stop {SERVER_UNIT}")
         lab.hosts[stale].check_output(START)
-        assert logs(lab, stale, f"Waiting: the primary {lab.addresses[old]}")
+        assert logs(lab, stale, f"Waiting: Valkey has no usable primary: the primary {lab.addresses[old]}")
         # Long enough for a failover, if there were a candidate.
         time.sleep(10)
         for host in (old, other):
@@ -134,6 +134,6 @@ def test_primary_without_data_waits_until_the_operator_chooses_a_replica(lab: La
         lab.hosts[old].check_output("find /var/lib/valkey/7001 -mindepth 1 ! -name sentinel.conf -delete")
         for shell in lab.hosts.values():
             shell.check_output(START)
-        assert logs(lab, old, "this primary has lost its data")
+        assert logs(lab, old, "This primary has lost its data")
         lab.hosts[replica].check_output("touch /var/lib/valkey/7001/force-start")
     assert primary(lab) == replica

@@ -25,7 +25,7 @@ from faults.watch import FOR_PEOPLE, Labels, Prometheus, webhook
 
 RESULTS = ROOT / "tests/faults/results/alerts.json"
 PAGE = ROOT / "docs/benchmarks/alerts.md"
-# Alertmanager's group_interval and group_wait, and room.
+# Alertmanager's group_interval and group_wait, plus a margin.
 DELIVERY = 150
 # Longer than alerts stay quiet after a playbook.
 CALM = 480
@@ -87,7 +87,7 @@ class Watched:
         return not sign.is_in(active) and not any(work in self._rules[sign.alert]["query"] for work in quiet)
 
     def attempt(self, fault: Fault) -> Seen:
-        """Strike, wait for the alert, heal, wait until all is well. Raises LabError."""
+        """Inject the fault, wait for its alert, revert the fault, and wait for recovery. Raises LabError."""
         sign, seen = SIGNS[fault.name], Seen(time.strftime("%Y-%m-%d"))
         wound = fault.strike(self._lab)
         struck = wound.begun or time.monotonic()

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Ways to break a host: each strikes, shows that it happened, and is healed. Real ones: signals, dead hosts, cut networks, full disks."""
+"""Inject, confirm and revert real host faults: signals, host failures, network partitions and full disks."""
 
 from __future__ import annotations
 
@@ -24,9 +24,12 @@ CLOCKED = ("patroni", "patroni-guard")
 
 @dataclass(frozen=True)
 class Wound:
-    """What a strike did. target: where. happened: returns an empty text once it shows. heal: takes it back.
+    """An injected fault.
 
-    begun: when it struck, for those that need preparations; 0 for those that strike at once.
+    target: the location of the fault.
+    happened: returns an empty string once the fault has taken effect.
+    heal: reverts the fault.
+    begun: the injection time for faults that need preparation, or 0 for immediate faults.
     """
 
     target: str
@@ -36,7 +39,7 @@ class Wound:
 
 
 def nothing() -> None:
-    """Heal by doing nothing: what broke has to come back by itself."""
+    """Do nothing, because the failed component must recover automatically."""
 
 
 # Processes
@@ -126,10 +129,10 @@ def _start(machine: Machine, unit: str) -> None:
 
 
 def balancer(lab: Lab) -> Machine:
-    """Return the host with the virtual address."""
+    """Return the host that holds the virtual IP."""
     machine = lab.balancer()
     if machine is None:
-        raise LabError("nobody has the virtual address")
+        raise LabError("no host holds the virtual IP")
     return machine
 
 
@@ -230,7 +233,7 @@ def from_etcd(lab: Lab) -> Wound:
 
 
 def from_clients(lab: Lab) -> Wound:
-    """Cut the balancer that has the virtual address from the clients."""
+    """Partition the load balancer that holds the virtual IP from the clients."""
     machine = balancer(lab)
     return _rules(machine, [f"INPUT -s {lab.clients}", f"OUTPUT -d {lab.clients}"])
 
@@ -387,7 +390,7 @@ def _step_back(machine: Machine) -> None:
 
 
 def both(first: Callable[[Lab], Wound], second: Callable[[Lab], Wound], between: float = 0.0) -> Callable[[Lab], Wound]:
-    """Strike twice. Where the second finds nothing to hit, the first is healed."""
+    """Inject two faults. If the second has no target, revert the first."""
 
     def strike(lab: Lab) -> Wound:
         one = first(lab)

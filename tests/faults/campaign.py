@@ -61,7 +61,7 @@ class Outcome:
 
 
 def prepare(lab: Lab) -> None:
-    """Make tables and keys anew; again where a connection still leads to what was broken before. Raises LabError."""
+    """Recreate the tables and keys, retrying on connections left stale by an earlier fault. Raises LabError."""
 
     def problem() -> str:
         try:
@@ -136,7 +136,7 @@ def _spread(lab: Lab) -> None:
 
 
 def _add_figures(lab: Lab, folder: Path, outcome: Outcome) -> None:
-    """Add what each fault cost to what earlier runs of this folder found, and write medians and worst of all."""
+    """Append each fault's downtime to the earlier results in the directory, and write the overall medians and maximums."""
     results = folder / "trials.jsonl"
     words: dict[str, Any] = {
         "date": time.strftime("%Y-%m-%d"),

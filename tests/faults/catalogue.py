@@ -36,12 +36,14 @@ class Until(Enum):
 
 @dataclass(frozen=True)
 class Fault:
-    """One way to break the lab.
+    """A fault that can be injected into the lab.
 
-    hold: seconds until it is healed; until: what ends it earlier. Unless that is TIME, service must resume before it is healed.
-    freezes: it stops what has to end the old primary: without a watchdog device that one stays open, though with nobody
-    to confirm its commits. crowding: it takes a host, so none may have most of Valkey's primaries.
-    chance: whether schedules by chance may choose it.
+    hold: seconds until the fault is reverted.
+    until: the condition that ends the fault early. Unless it is TIME, service must resume while the fault is active.
+    freezes: whether the fault suspends the processes that fence the old primary. Without a watchdog device, that primary keeps
+        accepting connections, but no standby confirms its commits.
+    crowding: whether the fault takes down a host, in which case no host may run a majority of the Valkey primaries.
+    chance: whether random schedules may include the fault.
     """
 
     name: str
@@ -99,7 +101,7 @@ HOSTS = [
     Fault("replica's host killed", "power loss of a replica's host", b.host("kill", Lab.replica), 8, crowding=True),
     Fault(
         "balancer killed",
-        "power loss of the host with the virtual address",
+        "power loss on the host with the virtual IP",
         b.host("kill", b.balancer),
         40,
         Until.SERVED,
@@ -152,7 +154,7 @@ NETWORKS = [
     ),
     Fault("primary cut from etcd", "only etcd's ports are cut", b.from_etcd, 40, Until.MOVED),
     Fault("replica cut off", "no packet in or out of a replica's host", b.cut_off(Lab.replica), 8, crowding=True),
-    Fault("balancer cut from clients", "clients cannot reach the host with the virtual address", b.from_clients, 10),
+    Fault("balancer cut from clients", "clients cannot reach the host with the virtual IP", b.from_clients, 10),
     Fault("lossy network", "one packet in five of the primary's host is lost", b.lossy, 12),
     Fault("slow network", "the primary's host sends 1 Mbit/s", b.slow, 12),
 ]
@@ -161,7 +163,7 @@ STORES = [
     Fault("etcd quorum lost", "two of three etcd members are gone", b.etcd_quorum, 12),
     Fault(
         "etcd member's data lost",
-        "a follower's data are deleted, site.yml lets it join anew",
+        "a follower's data is deleted and site.yml adds the member again",
         o.etcd_data_lost,
         5,
         chance=False,

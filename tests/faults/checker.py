@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What a history proves: lost, phantom, duplicated and reordered writes, wrong sums, two writers, outages. Pure."""
+"""Check a history for lost, phantom, duplicated and reordered writes, wrong sums, split brain and outages. Pure."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ class Violation:
 
 @dataclass(frozen=True, slots=True)
 class Outage:
-    """A time in which no operation of a route was acknowledged. start and end: acknowledgements around it."""
+    """A period with no acknowledged operation on a route. `start` and `end` are the times of the surrounding acknowledgments."""
 
     route: str
     start: float
@@ -173,10 +173,10 @@ def check_staleness(found: Iterable[tuple[Operation, float]], limit: float, work
 
 
 def check_writers(probes: Iterable[Probe]) -> list[Violation]:
-    """Find two servers that would have taken writes at one time.
+    """Find servers that were writable at the same time.
 
-    A server that was writable in two looks, with no look between that said otherwise, was so all the time between;
-    another server's writable look that lies wholly inside proves two writers.
+    A server that was writable in two probes, with no contrary result between them, is considered writable for the entire interval.
+    If a probe entirely within that interval finds another server writable, there were two writers.
     """
     spans: dict[str, list[tuple[float, float]]] = defaultdict(list)
     inspections: dict[str, list[Probe]] = defaultdict(list)
@@ -248,7 +248,7 @@ def served(operations: Sequence[Operation], parts: Iterable[str], since: float) 
 
 
 def part_of(operation: Operation) -> str:
-    """Return what is away or not as a whole: a route, and in Valkey's cluster the shard of the key beside it."""
+    """Return the operation's unit of availability: its route and, for Valkey Cluster, the key's shard."""
     return f"{operation.route} {operation.shard}" if operation.shard >= 0 else operation.route
 
 

@@ -83,7 +83,7 @@ def _dependencies(happened: Sequence[Operation], final: Mapping[str, Sequence[An
 
 
 def _add_real_time(graph: Graph, happened: Sequence[Operation]) -> None:
-    """Add that who was acknowledged comes before who began later: by a chain of moments, one for each acknowledgement."""
+    """Order each acknowledged operation before those that started later, using a chain with one node per acknowledgment."""
     ended = sorted((o.end, number) for number, o in enumerate(happened) if o.acknowledged)
     times = [end for end, _number in ended]
     moments = range(len(happened), len(happened) + len(ended))

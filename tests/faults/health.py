@@ -97,7 +97,7 @@ def _balancers(inspections: Mapping[str, Look], vip: str) -> str:
     if down:
         return f"a balancer's services are down on {', '.join(down)}"
     holders = [name for name, inspect in inspections.items() if vip in inspect.addresses]
-    return "" if len(holders) == 1 else f"{len(holders)} hosts have the virtual address"
+    return "" if len(holders) == 1 else f"{len(holders)} hosts hold the virtual IP"
 
 
 def _valkey(inspections: Mapping[str, Look]) -> str:

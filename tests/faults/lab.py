@@ -160,7 +160,7 @@ class Lab:
         return self.machines[found[0]]
 
     def replica(self) -> Machine:
-        """Return a host whose PostgreSQL is a replica, and which does not hold the virtual address if there is one."""
+        """Return a PostgreSQL replica host, preferably one that does not hold the virtual IP."""
         holder = self.balancer()
         return sorted(self.others(self.primary()), key=lambda machine: machine == holder)[0]
 
@@ -169,7 +169,7 @@ class Lab:
         return json.loads(answer) if answer else {}
 
     def balancer(self) -> Machine | None:
-        """Return the host that has the virtual address."""
+        """Return the host that holds the virtual IP."""
         vip = self.environment["PGHOST"]
         said = self.ask_all(lambda machine: machine.answers("ip -4 -o address show"))
         return next((self.machines[name] for name, text in said.items() if f" {vip}/" in text), None)

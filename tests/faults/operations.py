@@ -158,7 +158,7 @@ def backup_host(lab: Lab) -> str:
 
 
 def reshard(lab: Lab) -> Wound:
-    """Let site.yml take slots from a Valkey primary by weight and kill it meanwhile; another run heals what was left open."""
+    """Kill a Valkey primary while site.yml moves slots off it after a weight change. A second run repairs the open slots."""
     machine, port = lab.valkey_role("master")
     weight = f"1 if inventory_hostname == '{machine.name}' else 3"
     instances = ", ".join(f"{{'port': {one}, 'weight': {weight}}}" for one in lab.valkey_ports(machine))
@@ -248,7 +248,7 @@ def rolling_update(lab: Lab) -> Wound:
 
 
 def etcd_data_lost(lab: Lab) -> Wound:
-    """Delete what a follower of etcd has. It must not begin anew by itself; site.yml lets it join again."""
+    """Delete an etcd follower's data. The member must not bootstrap automatically; site.yml adds it again."""
     machine = lab.others(lab.etcd_leader())[0]
     machine.shell(
         "systemctl kill --signal KILL etcd; systemctl stop etcd; find /var/lib/etcd -mindepth 2 -delete; systemctl start --no-block etcd"

@@ -46,61 +46,58 @@ AUTOBASE = {
     "primary cut off": (36.4, 36.6, 46.6),
     "planned switchover": (4.7, 5.0, 6.4),
 }
-HEAD = """# Faults, measured
+HEAD = """# Failover downtime
 
-Longest time in which clients of the lab had no write acknowledged, in seconds.
-`make bench BENCH=failover` adds new measurements to the existing ones; `make faults` measures every fault once.
-Absolute figures are the machine's; where hosts, clients and probes share two cores
-they are upper bounds.
+Downtime is the longest interval without an acknowledged write during an [injected fault](../faults.md). All times are in seconds.
+Hosts, clients and probes share two cores, which inflates the results. To add data, run `make bench BENCH=failover` or `make faults`.
+
+In the fault names, `stopped` means frozen with `SIGSTOP`, and `gone` means killed without a restart. A `cut off` host is fully isolated,
+while a `half cut` host remains reachable by clients. `deaf` and `mute` block traffic from and to the other hosts, respectively.
 """
-WAYS = """PostgreSQL is the slower of two ways: the pools at the virtual address, and HAProxy by a connection string with all balancers.
-Valkey is the shard that was away longest, written without `WAIT`; a write with `WAIT 1` to a shard with one replica waits on until a
-replica is back. Errors are those of all clients of the pools together.
-25006 is what a writer is told by a server that takes no writes.
+WAYS = """PostgreSQL downtime is for the slower route: PgBouncer on the virtual IP, or HAProxy with a multi-host connection string.
+Valkey downtime is for the worst-affected shard, without `WAIT`. Pool errors are summed over all PgBouncer clients.
+SQLSTATE 25006 means that a write reached a read-only server. Recovery is the time from the end of the fault until the cluster is healthy.
 """
-BESIDE = """## Beside autobase
+BESIDE = """## Comparison with autobase
 
-Its defaults on hosts of the same kind (Debian 13, three converged hosts, a writer through HAProxy every 10 ms); seconds.
+autobase was measured with its default settings on three similar Debian 13 hosts, with a client writing through HAProxy every 10 ms.
 
-| | autobase, each run | median | holdfast, median | ratio |
+| Fault | Individual autobase runs | Median for autobase | Median for holdfast | Ratio |
 |---|---|---|---|---|
 """
-VALKEY = """## Where Valkey's clients wait
+VALKEY = """## Valkey downtime
 
-Faults in which a shard was away for more than 5 s in some run; seconds, median and worst.
-The client is ours: valkey-py with a timeout of 2 s, which asks who leads after each error.
+This table shows the median and maximum downtime for faults that made a shard unavailable for more than 5 s in any run.
+The client uses valkey-py with a 2 s timeout and refreshes the topology after each error.
 
-| fault | the fault lasts | without `WAIT` | with `WAIT 1` |
+| Fault | Fault duration | Without `WAIT` | With `WAIT 1` |
 |---|---|---|---|
 """
 PARTS = """
-- **The servers' part** is 8 to 9 s at a node timeout of 5 s, until a replica is elected ([guarantees](../guarantees.md#valkey)).
-  There is no route in between, as clients go to the servers themselves.
-- **`WAIT 1`** needs a replica, and the lab has one for each shard, which leads after the failover.
-  So confirmed writes wait until the fault is over and the old primary follows.
-  With `valkey_replicas: 2` they [wait 9 s](valkey.md#when-a-host-is-lost-with-one-replica-and-with-two).
-- **Deaf, mute, half cut** have worst runs above 15 s, from a client that could keep asking the server which was cut off who leads.
-  Since 2026-12-27 it starts anew after `CLUSTERDOWN`, and waited 4.1 s at most in 18 such faults.
-- **A power loss** now costs more than the table says: 27 and 30 s without `WAIT`, in two runs on 2026-12-27.
-  A primary that may lack its last writes waits 13 s for a replica to take over before it starts.
-  None is elected while all primaries wait.
-- **A library's part** is what it waits beyond that: [by library and options](valkey.md#clients-while-a-primary-is-away).
+- Electing a replica takes 8 to 9 s with a node timeout of 5 s. [Client libraries](valkey.md#downtime-by-client-library) can add to this.
+- The lab has one replica per shard, so `WAIT 1` cannot succeed after a failover until the old primary rejoins.
+  With `valkey_replicas: 2`, confirmed writes [resume after 9 s](valkey.md#downtime-by-replica-count).
+- Without `WAIT`, the maximums for `deaf`, `mute` and `half cut` were caused by the client repeatedly querying the isolated node.
+  Since 2026-12-27, the client is recreated after `CLUSTERDOWN`, which limited downtime to 4.1 s in 18 such faults.
+- A later `power loss` run on 2026-12-31 was slower than shown here: 22 to 25 s for Valkey and 30 s for PostgreSQL,
+  including the time to boot four hosts. Primaries do not wait for an election in this case.
+- The `Valkey primary killed` results predate the [startup delay](../spread.md#restart-after-a-crash).
+  Writes with `WAIT` paused for 15 s with the delay, compared with 6 to 7 s without it.
 """
 AWAY = 5.0
 LOSSES = """
-autobase's switchovers came with errors. Patroni's own asynchronous defaults lost 1,507 acknowledged rows where the primary was cut from the
-others and clients still reached it; with quorum commit none is lost.
+Clients saw errors during autobase's switchovers. With Patroni's default asynchronous replication, 1,507 acknowledged rows were lost
+when the primary was isolated from its peers but still reachable by clients. No rows were lost with quorum commit.
 """
-CHANCE = """## By chance
+CHANCE = """## Random schedules
 
-`make faults ARGS='--seeds 1-100'`:
-a schedule of two or three faults for each seed, mostly overlapping, under all clients; then everything has to come
-back by itself and every acknowledged write is checked ([Break it on purpose](../faults.md)).
+`make faults ARGS='--seeds 1-100'` injects two or three faults per seed, usually overlapping, while all workloads run.
+After each schedule, the cluster must recover automatically, and every acknowledged write is verified.
 """
 
 
 def beside(found: Sequence[Mapping[str, Any]]) -> str:
-    """Return autobase's figures beside the medians of ours, for what was measured of both."""
+    """Return the section that compares autobase's results with this collection's medians."""
     lines = []
     for fault, theirs in AUTOBASE.items():
         gaps = [
@@ -115,7 +112,7 @@ def beside(found: Sequence[Mapping[str, Any]]) -> str:
 
 
 def valkey(found: Sequence[Mapping[str, Any]]) -> str:
-    """Return how long writes to Valkey waited, with and without WAIT, beside how long each fault lasted."""
+    """Return the section that lists each fault's duration and the Valkey write downtime with and without WAIT."""
     lines = []
     for fault in sorted({one["fault"] for one in found if one["gaps"].get("valkey plain", 0.0) > AWAY}):
         mine = [one for one in found if one["fault"] == fault]

@@ -59,7 +59,7 @@ class Route:
 
 
 def routes(lab: Lab) -> dict[str, Route]:
-    """Return the ways: the pools at the virtual address, and HAProxy on all balancers by multi-host libpq."""
+    """Return the routes: PgBouncer at the virtual IP, and HAProxy on all load balancers through a multi-host libpq connection."""
     words = lab.environment
     common = {
         "user": words["PGUSER"],
@@ -70,7 +70,7 @@ def routes(lab: Lab) -> dict[str, Route]:
         "sslkey": words["PGSSLKEY"],
         "connect_timeout": CONNECT,
         "tcp_user_timeout": 10_000,
-        # Who waits for an answer sends nothing: only keepalives find out that the virtual address is elsewhere now.
+        # A client waiting for a response sends nothing, so only keepalives detect that the virtual IP has moved.
         "keepalives_idle": 2,
         "keepalives_interval": 2,
         "keepalives_count": 3,
@@ -273,7 +273,7 @@ def _inspect(node: str, shell: subprocess.Popen[str]) -> Probe | None:
 
 
 def prepare(lab: Lab) -> None:
-    """Make the tables anew."""
+    """Recreate the tables."""
     with psycopg.connect(**routes(lab)["pool"].options) as connection:
         connection.execute(TABLES)
 

@@ -25,12 +25,14 @@ WIDTH = 1400
 
 @dataclass
 class Trial:
-    """One fault of a campaign.
+    """The result of one fault in a campaign.
 
-    gaps: longest time without an acknowledgement, by route, in seconds; away: all such times over a second together.
-    failed: errors by route. states: errors by SQLSTATE, with 40001 of serializable transactions.
-    skipped: why it found nothing to hit, where something else was broken at the time.
-    recovering: what was sick after healing, each from which second on.
+    gaps: the longest interval without an acknowledgment on each route, in seconds.
+    away: the sum of all such intervals longer than one second.
+    failed: errors by route.
+    states: errors by SQLSTATE, including 40001 from serializable transactions.
+    skipped: the reason that the fault had no target, if another fault was active.
+    recovering: health problems after the fault was reverted, each with its start time in seconds.
     """
 
     fault: str
@@ -165,9 +167,7 @@ WRITES = {"PostgreSQL": ("pool", "balancers"), "Valkey": ("valkey plain",)}
 def figures(found: Sequence[Mapping[str, Any]]) -> str:
     """Return how long writers waited for each fault over all its runs, as Markdown: median and worst, in seconds."""
     ways = [f"{name}, {figure}" for name in WRITES for figure in ("median", "worst")]
-    lines = [
-        f"| fault | runs | {' | '.join(ways)} | errors of pool clients, median | 25006 in all runs | whole again, median |"
-    ]
+    lines = [f"| Fault | Runs | {' | '.join(ways)} | Pool errors, median | SQLSTATE 25006, total | Recovery, median |"]
     lines.append("|---" * (len(ways) + 5) + "|")
     for fault in sorted({one["fault"] for one in found}):
         mine = [one for one in found if one["fault"] == fault]
@@ -244,21 +244,21 @@ def summary(found: Sequence[Mapping[str, Any]]) -> str:
     kinds = Counter(violation["kind"] for one in found for violation in one["violations"])
     failed = [one for one in found if one["failed"]]
     rows = [
-        ("schedules", len(found)),
-        ("faults that happened", sum(happened.values())),
-        ("operations acknowledged", sum(one["acknowledged"] for one in found)),
+        ("Schedules", len(found)),
+        ("Faults injected", sum(happened.values())),
+        ("Operations acknowledged", sum(one["acknowledged"] for one in found)),
         (
-            "PostgreSQL and waited Valkey writes lost, doubled, out of order or from nowhere",
+            "Lost, duplicated, reordered or unexpected writes (PostgreSQL, and Valkey with WAIT)",
             sum(kinds[k] for k in LOSSES),
         ),
-        ("wrong sums", kinds["sum"]),
-        ("looks at each server for a second writer", sum(one["looks"] for one in found)),
-        ("two writers at one time", kinds["two writers"] + kinds["two acknowledgers"]),
-        ("schedules after which something did not come back by itself", sum(bool(one["problems"]) for one in found)),
-        ("Valkey writes without WAIT that were lost", sum(one["plain_lost"] or 0 for one in found)),
-        ("oldest read of a replica, in seconds", max((one["oldest_read"] for one in found), default=0)),
+        ("Incorrect balance totals", kinds["sum"]),
+        ("Split-brain probes", sum(one["looks"] for one in found)),
+        ("Split-brain incidents", kinds["two writers"] + kinds["two acknowledgers"]),
+        ("Schedules without automatic recovery", sum(bool(one["problems"]) for one in found)),
+        ("Lost Valkey writes without WAIT", sum(one["plain_lost"] or 0 for one in found)),
+        ("Maximum replica staleness (s)", max((one["oldest_read"] for one in found), default=0)),
     ]
-    lines = ["| | |", "|---|---|", *(f"| {words} | {number} |" for words, number in rows), ""]
-    lines += ["| fault | times |", "|---|---|", *(f"| {name} | {n} |" for name, n in sorted(happened.items())), ""]
+    lines = ["| Metric | Value |", "|---|---|", *(f"| {words} | {number} |" for words, number in rows), ""]
+    lines += ["| Fault | Count |", "|---|---|", *(f"| {name} | {n} |" for name, n in sorted(happened.items())), ""]
     lines += [f"Seed {one['seed']} failed: {schedule_line(one)}" for one in failed]
     return "\n".join(lines).rstrip() + "\n"

@@ -36,6 +36,6 @@ def draw(seed: int, names: Sequence[str]) -> list[Step]:
 
 
 def acts(steps: Sequence[Step]) -> list[tuple[float, str, Step]]:
-    """Return strikes and heals in order of time."""
+    """Return the injections and repairs in chronological order."""
     found = [(step.at, "strike", step) for step in steps] + [(step.until, "heal", step) for step in steps]
     return sorted(found, key=lambda act: act[0])

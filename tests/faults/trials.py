@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Strike, show that it happened, hold, heal, wait until all is well: one fault, or a schedule of several."""
+"""Run one fault or a schedule of faults: inject, confirm, hold, revert, and wait for recovery."""
 
 from __future__ import annotations
 
@@ -59,7 +59,7 @@ def _heal(trial: Trial, wound: Wound) -> None:
     try:
         wound.heal()
     except LabError as error:
-        trial.problem = f"{trial.problem} not healed: {error}".strip()
+        trial.problem = f"{trial.problem} repair failed: {error}".strip()
 
 
 def _recover(lab: Lab, trials: Sequence[Trial], history: History) -> None:
@@ -139,7 +139,7 @@ def play(lab: Lab, steps: Sequence[Step], history: History) -> list[Trial]:
         elif step in wounds:
             _try_heal(trials[step], wounds[step], history)
     for step, wound in wounds.items():
-        # What could not be healed while something else was broken can be now.
+        # Retry repairs that failed while another fault was active.
         if not trials[step].healed:
             _heal(trials[step], wound)
             trials[step].healed = time.monotonic()

@@ -90,9 +90,9 @@ class Client:
         self._history.operations.append(Operation(*words, start, now, outcome, None, problem, shard_of(key)))
 
     def _again(self, problem: str) -> None:
-        """Ask for the topology anew; a client that cannot even do that starts from the seeds next time.
+        """Refresh the topology. If that fails, reconnect through the seed nodes next time.
 
-        So does one that was told CLUSTERDOWN, as docs/connecting.md advises: it might keep asking a server that is cut off.
+        Also reconnect after CLUSTERDOWN, as docs/connecting.md recommends, or the client might keep querying a partitioned server.
         """
         try:
             if self._cluster is not None and problem.startswith(ClusterDownError.__name__):

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The final state of a lab beside the history: every broken promise."""
+"""Compare the lab's final state with the history and report every violated guarantee."""
 
 from __future__ import annotations
 

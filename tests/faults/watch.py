@@ -34,7 +34,7 @@ class Prometheus:
 
     def ask(self, path: str) -> Any:
         """Return the data of an answer of the API."""
-        # Anew each time: certificates may rotate meanwhile.
+        # Create a new context each time, because the certificates may have been rotated.
         context = ssl.create_default_context(cafile=self._environment["PGSSLROOTCERT"])
         context.load_cert_chain(self._environment["PROMETHEUS_CERT"])
         url = f"{self._environment['PROMETHEUS_URL']}/api/v1/{path}"

@@ -88,10 +88,10 @@ def verify(query: Callable[[str], str], names: Iterable[str] = tuple(CASES)) -> 
 
 def record(operation: str, verdicts: Mapping[str, str]) -> None:
     """Write verdicts, by extension, into one column of the table of tested operations."""
-    before, marker, rest = PAGE.read_text(encoding="utf-8").partition("| extension | install |")
+    before, marker, rest = PAGE.read_text(encoding="utf-8").partition("| Extension | Install |")
     table, _blank, after = (marker + rest).partition("\n\n")
     rows = [line.split("|") for line in table.splitlines()]
     for name, verdict in verdicts.items():
         (row,) = (row for row in rows if row[1] == f" `{name}` ")
-        row[rows[0].index(f" {operation} ")] = f" {verdict} "
+        row[rows[0].index(f" {operation.capitalize()} ")] = f" {verdict} "
     PAGE.write_text(before + "\n".join(map("|".join, rows)) + "\n\n" + after, encoding="utf-8")

@@ -39,7 +39,7 @@ class Etcd:
         self.clients[name] = f"https://127.0.0.1:{client}"
 
     def data(self, name: str) -> Path:
-        """Return a server's data folder."""
+        """Return a server's data directory."""
         return self._folder / name
 
     def start(self, name: str, initial: str, state: str) -> None:

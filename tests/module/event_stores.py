@@ -70,7 +70,7 @@ class Server:
         return self.database.port
 
     def make(self, name: str, store: str = "", rows: bool = True) -> str:
-        """Make a database anew, with a store of tests/data/events, or its tables alone; return its name."""
+        """Recreate a database with a store from tests/data/events, optionally without rows, and return its name."""
         self.drop(name)
         with self.connect("postgres") as connection:
             connection.execute(f'CREATE DATABASE "{name}"')
@@ -81,7 +81,7 @@ class Server:
         return name
 
     def copy(self, name: str, to: str) -> None:
-        """Make a database anew as a copy of another."""
+        """Recreate a database as a copy of another."""
         self.drop(to)
         self.query("postgres", f'CREATE DATABASE "{to}" TEMPLATE "{name}"')
         self.made.add(to)

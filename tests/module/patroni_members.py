@@ -34,7 +34,7 @@ for unit; do :; done
 [ "$2" = --now ] && verb=$verb-now
 home={folder}/$unit
 pid=$(cat "$home/pid" 2>/dev/null)
-# Nobody may have waited for one that has ended.
+# An exited process may remain a zombie.
 runs() {{ grep -qs '^State:.[^Z]' "/proc/$pid/status"; }}
 case $verb in
   start|enable-now)
@@ -72,9 +72,9 @@ def until(condition: Callable[[], object], what: str, seconds: float = 300) -> N
 
 
 class Cluster:
-    """Members on loopback, whose WAL is in a folder beside their data.
+    """Patroni members on loopback, each with a WAL directory next to its data directory.
 
-    versions: the one that they have, and the one that they get; wal_level: of the first.
+    versions: the current and target PostgreSQL versions. wal_level: the setting for the current version.
     """
 
     def __init__(self, folder: Path, names: Sequence[str], versions: tuple[int, int], wal_level: str) -> None:
@@ -121,7 +121,7 @@ class Cluster:
             shutil.chown(path, USER)
 
     def wal_dir(self, name: str) -> Path:
-        """Return the folder of a member's WAL."""
+        """Return a member's WAL directory."""
         return self.folder / name / "wal/lab"
 
     def configure(self, name: str, path: Path, version: int) -> None:

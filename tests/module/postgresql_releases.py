@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""PostgreSQL of other Debian releases, each with its own C library and ICU, as programs that find each other by their paths.
+"""Run PostgreSQL binaries from other Debian releases, each with that release's C library and ICU.
 
-pg_upgrade runs programs of both versions itself, from the folders that it is given. So each program of a release becomes a script in a
-folder laid out like Debian's, which starts the real one by the release's own dynamic loader.
+pg_upgrade runs the binaries of both versions from the directories passed to it. Each binary therefore gets a wrapper script in a
+Debian-style directory layout, which starts it with the release's dynamic loader.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ def unpack(suite: str, *packages: str) -> Path:
 
 
 def lay_out(suite: str, version: int, folder: Path, *extensions: str) -> Path:
-    """Make the programs of a release's PostgreSQL below a folder; return the folder that holds them."""
+    """Create wrappers for a release's PostgreSQL binaries under `folder`, and return their directory."""
     root = unpack(suite, f"postgresql-{version}", *extensions)
     loader = next(path for path in root.rglob("ld-linux*.so.*") if path.is_file() and not path.is_symlink())
     libraries = [path for path in (loader.parent, *root.glob("usr/lib/*-linux-gnu")) if path.is_dir()]

@@ -34,12 +34,12 @@ Key = tuple[int, str]
 
 
 class Client(ValkeyCluster):
-    """A cluster client that follows ASK to any node, as the cluster specification has it.
+    """A cluster client that follows ASK redirections to any node, as the cluster specification requires.
 
-    valkey 6.2 and redis fail with AttributeError where they do not know the node yet (redis/redis-py#2432): a new node is
-    listed by CLUSTER SLOTS once it owns a slot. strangers: such nodes, by name. followed: how often ASK led to one.
+    valkey 6.2 and redis raise AttributeError on a redirection to an unknown node (redis/redis-py#2432), and CLUSTER SLOTS lists a
+    new node only once it owns a slot. `strangers` holds these nodes by name, and `followed` counts the redirections to them.
 
-    The library knows database 0 only, so another one is set where it keeps how it connects to nodes.
+    The library supports only database 0, so other databases are selected through its node connection settings.
     """
 
     def __init__(self, database: int = 0, **options: Any) -> None:
@@ -153,12 +153,12 @@ def _missing(client: Client, strings: int, hashes: int, database: int) -> list[s
 
 
 class Load:
-    """A client beside what is tested, of so many databases in turn, which rests for pause seconds between operations.
+    """A background client that cycles through the given number of databases and sleeps `pause` seconds between operations.
 
-    After the block `seen` has what it saw.
+    The results are available in `seen` after the block exits.
 
-    seen: operations, errors (texts), error_times, unknown (redirections to nodes that the library did not know), wrong (keys
-    that had another value than acknowledged), wrong_times (when it was acknowledged, 0 for keys filled before), p50, p99,
+    seen: operations, errors (messages), error_times, unknown (redirections to nodes unknown to the library), wrong (keys whose
+    value differed from the acknowledged one), wrong_times (acknowledgment times, 0 for preloaded keys), p50, p99,
     longest (ms). Times are seconds since the epoch.
     """
 

@@ -36,20 +36,20 @@ def wait_for(condition: Callable[[], bool], seconds: float = 60.0, pause: float 
 
 
 def binaries(version: str) -> Path:
-    """Return the folder with the programs of a version, fetching them if need be."""
+    """Return the directory containing a version's binaries, downloading them if necessary."""
     return unpack(SUITES[version], "valkey-server", "valkey-tools") / "run"
 
 
 @dataclass(frozen=True)
 class Certificates:
-    """PEM files: the authority and one combined file (key and certificate) that servers and clients use."""
+    """PEM files: the CA certificate, and a combined key and certificate shared by servers and clients."""
 
     ca: Path
     combined: Path
 
 
 def make_certificates(folder: Path, name: str = "node") -> Certificates:
-    """Make an authority and a certificate for 127.0.0.1 and localhost. name: its common name, empty for none."""
+    """Create a CA and a certificate for 127.0.0.1 and localhost. `name` is the common name, which is omitted if empty."""
     now = datetime.datetime.now(datetime.UTC)
 
     def builder(name: str, issuer: str, key: Any) -> x509.CertificateBuilder:
@@ -65,7 +65,7 @@ def make_certificates(folder: Path, name: str = "node") -> Certificates:
 
     authority_key, key = (ec.generate_private_key(ec.SECP256R1()) for _key in range(2))
     authority = (
-        builder("test authority", "test authority", authority_key)
+        builder("test CA", "test CA", authority_key)
         .add_extension(x509.BasicConstraints(ca=True, path_length=0), critical=True)
         .add_extension(x509.KeyUsage(False, False, False, False, False, True, True, False, False), critical=True)
         .add_extension(x509.SubjectKeyIdentifier.from_public_key(authority_key.public_key()), critical=False)
@@ -74,7 +74,7 @@ def make_certificates(folder: Path, name: str = "node") -> Certificates:
     names = [x509.DNSName("localhost"), x509.IPAddress(ipaddress.ip_address("127.0.0.1"))]
     usage = [ExtendedKeyUsageOID.SERVER_AUTH, ExtendedKeyUsageOID.CLIENT_AUTH]
     leaf = (
-        builder(name, "test authority", key)
+        builder(name, "test CA", key)
         .add_extension(x509.SubjectAlternativeName(names), critical=not name)
         .add_extension(x509.ExtendedKeyUsage(usage), critical=False)
         # Python 3.13 wants it.

@@ -24,7 +24,7 @@ def test_severities() -> None:
     assert at_least([mild, worse, bad], "warning") == [worse, bad]
     assert at_least([mild, worse, bad], "none") == []
     assert by_severity([mild, worse, bad]) == [worse, bad, mild]
-    with pytest.raises(ValueError, match="severity 'bad' is none of"):
+    with pytest.raises(ValueError, match="Unknown severity 'bad'"):
         finding("bad")
 
 
@@ -33,4 +33,4 @@ def test_as_data_and_as_text() -> None:
         "rule": "rule", "severity": "info", "where": "node1", "found": "7 bytes", "allowed": "at most 5 bytes",
         "remedy": "Wait.",
     }  # fmt: skip
-    assert str(finding("critical")) == "critical: rule: node1: 7 bytes (allowed: at most 5 bytes). Wait."
+    assert str(finding("critical")) == "critical: rule: node1: 7 bytes (expected: at most 5 bytes). Wait."

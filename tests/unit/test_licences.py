@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Every file says its licence, in a line of its own or by REUSE.toml, and the line changes nothing that a template renders."""
+"""Test that every file declares its license in a header or in REUSE.toml, and that headers do not affect template output."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ def spdx() -> ModuleType:
     return module
 
 
-def test_every_file_has_the_line_of_its_licence(spdx: ModuleType) -> None:
+def test_every_file_has_a_license_header(spdx: ModuleType) -> None:
     texts = {path: (ROOT / path).read_text(encoding="utf-8") for path in spdx.files()}
     assert len(texts) > 500
     lacking = [path for path, text in texts.items() if text and f"{spdx.MARK} {spdx.licence(path)}" not in text[:2000]]
@@ -65,7 +65,7 @@ def test_templates_render_the_same_with_the_line(path: Path, trim: bool, spdx: M
 
 
 def pieces(engine: jinja2.Environment, text: str) -> str:
-    """Return what a template is to Jinja, text beside text as one."""
+    """Return a template as parsed by Jinja, with adjacent text merged."""
     found = ""
     for _line, kind, value in engine.lex(text):
         if not kind.startswith("comment"):
@@ -73,8 +73,8 @@ def pieces(engine: jinja2.Environment, text: str) -> str:
     return found
 
 
-def test_licences_that_are_named_are_here() -> None:
-    """As the specification of REUSE has it: a file for each licence, of its identifier's name."""
+def test_referenced_licenses_are_included() -> None:
+    """The REUSE specification requires one file per license, named after its identifier."""
     entries = tomllib.loads((ROOT / "REUSE.toml").read_text(encoding="utf-8"))["annotations"]
     named = {name for entry in entries for name in entry["SPDX-License-Identifier"].split(" OR ")}
     assert {f"{name}.txt" for name in named} == {path.name for path in (ROOT / "LICENSES").iterdir()}

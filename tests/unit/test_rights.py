@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Root does not follow names in folders that the users of services own: what it writes or gives away there, it reaches by other means."""
+"""Test that root never follows symlinks when writing files or changing ownership in directories owned by service users."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ SCRIPTS = [
     path for path in (ROOT / "roles").glob("*/files/*") if path.is_file() and path.read_text().startswith("#!/bin/")
 ]
 # Functions that open for writing, or give away, what a path leads to; each with the reason why nobody else can lay a link there.
-STORE = "work in backup_dir is done as the user who owns its folders"
+STORE = "operations in backup_dir run as the directory owner"
 RUN = "/run/holdfast is root's"
 UTILS = "plugins/module_utils"
 NOBODY_LAYS_A_LINK = {
@@ -33,13 +33,13 @@ NOBODY_LAYS_A_LINK = {
     f"{UTILS}/backup/store.py: begin": STORE,
     f"{UTILS}/backup/store.py: record": STORE,
     f"{UTILS}/events/azure_read.py: _copied": "a descriptor, whose file is open",
-    f"{UTILS}/events/psql.py: compress": "backup_dir, or the folder that an operator names",
+    f"{UTILS}/events/psql.py: compress": "backup_dir, or a directory specified by the operator",
     f"{UTILS}/files/rights.py: hand_over": "a descriptor, which was opened without following a link",
     f"{UTILS}/backup/valkey/restore_source.py: Source._start": RUN,
     f"{UTILS}/pgbackrest/reader.py: temporary": "a new directory in /var/cache, to which only root can write",
     f"{UTILS}/bytecode.py: compiled": "a directory in /run to which only its owner has access",
     f"{UTILS}/kernel/reconcile.py: write": "/proc/sys and /sys are the kernel's",
-    f"{UTILS}/apt/probe.py: _prepare": "a temporary folder of its own",
+    f"{UTILS}/apt/probe.py: _prepare": "a private temporary directory",
     "plugins/modules/pgbouncer_pool.py: pause": RUN,
     "plugins/modules/_service_apply.py: install": "/usr/local/lib/holdfast is root's",
     "plugins/modules/_service_apply.py: write_files": "/etc and /usr/local are root's",
@@ -72,7 +72,7 @@ def follows(call: ast.Call) -> bool:
 
 
 def has_rights(node: ast.AST) -> bool:
-    """Return whether a block works with the rights of a folder's user."""
+    """Return whether a block runs with the privileges of a directory's owner."""
     calls = [item.context_expr for item in node.items] if isinstance(node, ast.With) else []
     return any(isinstance(call, ast.Call) and getattr(call.func, "id", "").startswith("rights_of") for call in calls)
 
@@ -89,7 +89,7 @@ def found(node: ast.AST, within: str = "") -> Iterator[str]:
         yield from found(child, within)
 
 
-def test_root_follows_names_only_below_its_own_folders() -> None:
+def test_root_follows_links_only_in_its_own_directories() -> None:
     places = {
         f"{path.relative_to(ROOT)}: {place}"
         for path in SOURCES
@@ -119,7 +119,7 @@ def test_scripts_give_nothing_away(path: Path) -> None:
 )
 def test_what_counts_as_following(code: str, follows_it: bool) -> None:
     assert list(found(ast.parse(code))) == [""] * follows_it
-    assert not list(found(ast.parse(f"with rights_of(folder):\n    {code}")))
+    assert not list(found(ast.parse(f"with rights_of(directory):\n    {code}")))
 
 
 def test_a_link_is_never_given_away(tmp_path: Path) -> None:
@@ -141,8 +141,8 @@ def test_the_first_who_is_not_root_decides_where_names_lead(monkeypatch: pytest.
     assert rights.decider("/var/lib/postgresql/17") == 105
 
 
-def test_a_link_in_a_services_folder_leads_root_nowhere() -> None:
-    """As root the folder is another user's; as anybody else the file is one that this user may not write."""
+def test_root_does_not_follow_a_link_in_a_service_directory() -> None:
+    """When the test runs as root, another user owns the directory. Otherwise, the file is not writable by the current user."""
     with tempfile.TemporaryDirectory() as place:
         os.chmod(place, 0o755)
         own, theirs = Path(place, "own"), Path(place, "theirs")
@@ -160,7 +160,7 @@ def test_a_link_in_a_services_folder_leads_root_nowhere() -> None:
         assert (theirs / "new").stat().st_uid == theirs.stat().st_uid
 
 
-def test_only_what_lies_in_a_folder_is_handed_over(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_ownership_changes_only_inside_the_directory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     inside, outside = tmp_path / "inside", tmp_path / "outside"
     for file in (inside / "label/dump", outside / "one", outside / "two"):
         file.parent.mkdir(parents=True, exist_ok=True)

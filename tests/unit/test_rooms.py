@@ -18,7 +18,7 @@ def test_no_import_leads_up() -> None:
     assert rooms.upward(FILES) == []
 
 
-def test_module_utils_imports_nothing_beside_itself() -> None:
+def test_module_utils_imports_no_other_plugin_code() -> None:
     outside = {
         pair for pair in rooms.arrows(FILES) if pair[0].startswith(rooms.UTILS) and not pair[1].startswith(rooms.UTILS)
     }
@@ -63,7 +63,7 @@ def test_no_class_is_too_long() -> None:
     assert {name: lines for name, lines in lengths.items() if lines > LONGEST_CLASS} == {}
 
 
-def test_every_room_says_in_a_line_what_is_in_it() -> None:
+def test_every_package_has_a_summary_line() -> None:
     folders = {source.path.parent for source in FILES.values() if source.room.count("/")}
     silent = [
         str(folder) for folder in folders if not ast.get_docstring(ast.parse((folder / "__init__.py").read_text()))

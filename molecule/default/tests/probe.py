@@ -1,13 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Knocks at ports from where it runs and says what happened: as a client without TLS, without a certificate, with one.
+"""Probe ports from the local host without TLS, without a client certificate, or with one, and report the results.
 
 Reads {"certificates": {name: {"certificate": PEM, "key": PEM}}, "ca": PEM, "knocks": [[address, port, protocol, manner]]}
-from standard input and writes one verdict for each knock: "served" or the reason why not. Standard library only, as it
-runs on the hosts. manner is "plain", "anonymous" (TLS without a certificate), or the name of a certificate.
+from standard input and writes one result per probe: "served" or the failure reason. manner is "plain", "anonymous" (TLS without
+a certificate), or a certificate name. The script runs on the managed hosts, so it uses only the standard library.
 
-What counts as served is an answer of the service behind the door, so that a service that lets a stranger in is seen
-whatever it says to him later: HTTP a status below 400; PostgreSQL a request for authentication; Valkey any reply; pgBackRest its
-greeting; the cluster bus, which never speaks first, a connection that stays open.
+A probe counts as served as soon as the service responds, so an unauthorized connection is detected even if the service rejects it
+later. The criteria are a status below 400 for HTTP, an authentication request for PostgreSQL, any reply for Valkey, and the greeting
+for pgBackRest. The cluster bus never sends first, so a connection that stays open counts as served.
 """
 
 from __future__ import annotations
@@ -68,7 +68,7 @@ JUDGES = {
 
 
 def talk(connection: socket.socket, protocol: str) -> str:
-    """Say the first word of a protocol and judge the answer."""
+    """Send the protocol's first message and evaluate the response."""
     protocol, _colon, path = protocol.partition(":")
     request = REQUESTS[protocol]
     if protocol == "bus":

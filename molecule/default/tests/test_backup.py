@@ -19,7 +19,7 @@ def test_every_job_waits_for_its_next_run(lab: Lab) -> None:
     assert waiting(jobs), jobs
 
 
-def test_secrets_have_one_reader(lab: Lab) -> None:
+def test_secrets_are_readable_only_by_their_owner(lab: Lab) -> None:
     for path, user in (("/etc/holdfast/backup.json", "root"), ("/etc/ssl/holdfast/backup.pem", "holdfast-backup")):
         file = lab.backup.file(path)
         assert (file.user, oct(file.mode)) == (user, "0o600")

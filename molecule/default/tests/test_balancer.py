@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""PgBouncer, HAProxy and the virtual address: the right member behind every port, and real work through them."""
+"""Test that PgBouncer, HAProxy and the virtual IP route each port to the correct member and carry a real workload."""
 
 from __future__ import annotations
 
@@ -70,7 +70,7 @@ def test_connection_environment_just_works(lab: Lab, monkeypatch: pytest.MonkeyP
     assert lab.environment["PGPORT"] == "6432"
 
 
-def test_virtual_address_is_on_one_host(lab: Lab) -> None:
+def test_virtual_ip_is_on_one_host(lab: Lab) -> None:
     def holders() -> list[str]:
         return [
             name
@@ -83,7 +83,7 @@ def test_virtual_address_is_on_one_host(lab: Lab) -> None:
     assert len(found) == 1, found
 
 
-def test_haproxy_limits_each_port_and_has_room_beside_them(lab: Lab, node: str) -> None:
+def test_haproxy_limits_each_port_and_keeps_spare_connections(lab: Lab, node: str) -> None:
     limits = {row["pxname"]: int(row["slim"]) for row in lab.haproxy_statistics(node) if row["svname"] == "FRONTEND"}
     del limits["liveness"]
     assert limits == {"read_write": 4000, "read_only": 4000, "synchronous": 4000, "statistics": 100, "health": 100}
@@ -93,7 +93,7 @@ def test_haproxy_limits_each_port_and_has_room_beside_them(lab: Lab, node: str) 
     assert int(process) > min(sum(limits.values()), (descriptors - 1000) // 2)
 
 
-def test_one_user_cannot_take_all_clients_of_pgbouncer(lab: Lab, node: str) -> None:
+def test_one_user_cannot_exhaust_pgbouncer_client_connections(lab: Lab, node: str) -> None:
     reported = lab.hosts[node].check_output("runuser -u pgbouncer -- psql -XAtp 6432 -c 'SHOW CONFIG'")
     settings = {name: value for name, value, *_more in (line.split("|") for line in reported.splitlines())}
     # PgBouncer 1.18 (bookworm) has no limit for a user.
@@ -129,7 +129,7 @@ def test_statistics_show_who_gets_connections(lab: Lab, node: str) -> None:
 
 
 def pgbench(lab: Lab, arguments: str) -> str:
-    """Run pgbench on a host as the application, through the virtual address and PgBouncer."""
+    """Run pgbench on a host as the application user, through the virtual IP and PgBouncer."""
     environment = {
         "PGHOST": lab.vip,
         "PGPORT": "6432",

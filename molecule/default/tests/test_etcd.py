@@ -79,13 +79,13 @@ def test_listens_only_on_the_cluster_address_and_loopback(lab: Lab, node: str) -
     assert {socket for socket in sockets if socket.endswith((":2379", ":2380"))} == expected
 
 
-def test_nobody_reads_without_a_user(lab: Lab, node: str) -> None:
+def test_unauthenticated_reads_are_rejected(lab: Lab, node: str) -> None:
     refused = etcdctl(lab, node, "get / --prefix --keys-only", user="")
     assert refused.rc != 0
     assert re.search("permission denied|user name is empty", refused.stderr), refused.stderr
 
 
-def test_patronis_user_reads_its_own_cluster_only(lab: Lab) -> None:
+def test_patroni_user_can_read_only_its_own_cluster(lab: Lab) -> None:
     leader = etcdctl(lab, "node1", f"get /service/{lab.cluster}/leader --print-value-only", "patroni", "etcd_patroni")
     assert leader.stdout.strip() == lab.leader()
     for command in ("get /service/other/leader", "put /service/other/leader node1"):

@@ -42,12 +42,12 @@ def reachable(lab: Lab, ports: list[int], source: str) -> dict[tuple[str, int], 
         return {target: error for target, error in zip(targets, errors, strict=True) if "timed out" not in error}
 
 
-def test_internal_ports_answer_only_members(lab: Lab, stranger: str) -> None:
+def test_internal_ports_are_reachable_only_from_members(lab: Lab, stranger: str) -> None:
     assert reachable(lab, INTERNAL, "") == {(node, port): "" for node in lab.hosts for port in INTERNAL}
     assert reachable(lab, INTERNAL, stranger) == {}
 
 
-def test_cluster_bus_answers_only_valkey_hosts(lab: Lab) -> None:
+def test_cluster_bus_is_reachable_only_from_valkey_hosts(lab: Lab) -> None:
     for node in lab.hosts:
         other = next(host for name, host in lab.hosts.items() if name != node)
         for port in BUS:
@@ -55,11 +55,11 @@ def test_cluster_bus_answers_only_valkey_hosts(lab: Lab) -> None:
     assert reachable(lab, BUS, "") == {}
 
 
-def test_other_ports_stay_as_they_are(lab: Lab, stranger: str, node: str) -> None:
+def test_other_ports_are_unaffected(lab: Lab, stranger: str, node: str) -> None:
     assert handshake(lab, node, 6432, stranger) == ""
 
 
-def test_rules_that_nobody_confirms_give_way_to_the_former_ones(lab: Lab, stranger: str) -> None:
+def test_unconfirmed_rules_are_rolled_back(lab: Lab, stranger: str) -> None:
     """The timer's service is started at once, in place of waiting for 90 seconds."""
     host, rules = lab.hosts["node3"], "/etc/holdfast/firewall.nft"
     before = host.check_output(LIST)

@@ -44,7 +44,7 @@ def test_service_runs_and_starts_at_boot(host: Host, service: str) -> None:
 
 
 @pytest.mark.parametrize("pattern", FOREIGN)
-def test_no_service_of_a_package_runs_beside_ours(host: Host, pattern: str) -> None:
+def test_default_package_services_are_not_running(host: Host, pattern: str) -> None:
     running = host.check_output("systemctl list-units --no-legend --plain --state=active,activating,failed %s", pattern)
     assert running == ""
 
@@ -69,7 +69,7 @@ def test_private_keys_belong_to_their_service(host: Host, name: str) -> None:
     assert "PRIVATE KEY" in file.content_string
 
 
-def test_only_private_keys_of_services_are_on_the_host(host: Host) -> None:
+def test_host_stores_only_service_private_keys(host: Host) -> None:
     found = host.check_output(
         "grep --recursive --devices=skip --files-with-matches 'PRIVATE KEY-----' /etc /root /home"
     )
@@ -103,7 +103,7 @@ def search(lab: Lab, node: str, command: str) -> str:
     return done.stdout
 
 
-def test_files_with_secrets_are_not_for_everybody(lab: Lab, node: str) -> None:
+def test_secret_files_are_not_world_readable(lab: Lab, node: str) -> None:
     files = search(
         lab,
         node,

@@ -18,7 +18,7 @@ def test_repository_is_fine_and_encrypted(lab: Lab) -> None:
     assert found[0]["status"]["code"] in {0, 2}, found
 
 
-def test_servers_run_and_listen_on_the_clusters_address_only(lab: Lab) -> None:
+def test_servers_run_and_listen_only_on_the_cluster_address(lab: Lab) -> None:
     for host in (lab.backup, *lab.hosts.values()):
         assert host.service("pgbackrest-server").is_running
         assert host.service("pgbackrest-server").is_enabled

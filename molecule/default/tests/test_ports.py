@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Every port refuses strangers: without TLS, without a certificate, with one of another authority, and applications between members.
+"""Test that every port rejects unauthorized clients: no TLS, no certificate, an untrusted CA, or an application on an internal port.
 
-Each refusal stands beside a control: at the same port somebody who may come in is served, so that a port on which nobody
-listens, or a knock that nobody would understand, cannot pass for a refusal. What a host's keys open is a table in docs/security.md.
+Each rejection is paired with a successful connection by an authorized client, so a closed port or a malformed probe cannot be
+mistaken for a rejection. See docs/security.md for the access that each host's keys grant.
 """
 
 from __future__ import annotations
@@ -25,9 +25,9 @@ from testinfra.host import Host
 
 PROBE = Path(__file__).with_name("probe.py")
 
-# Who is served where, and who is refused: a member by its certificate, an application by its certificate, anybody by a password alone.
-# Valkey's clients come so, and one that shows a certificate of the clients' authority is refused.
-# pgBackRest greets whoever shows no certificate, too, and does nothing for him: see test_repositories_know_a_key_by_its_name.
+# Accepted and rejected clients for each kind of port. Members and applications present certificates; anonymous clients use a password.
+# Valkey clients use only a password and are rejected if they present a certificate from the client CA.
+# pgBackRest also greets clients without a certificate but runs no commands for them; see test_repositories_authorize_certificates_by_name.
 SERVED = {"members": "member", "repositories": "member", "clients": "application", "passwords": "anonymous"}
 REFUSED = {
     "members": ["plain", "anonymous", "stranger", "application"],
@@ -68,18 +68,18 @@ Handshake = tuple[str, int, str]
 def keys() -> list[dict[str, str]]:
     """Return the table of docs/security.md: for each key of a host whether it opens each internal port of another host."""
     _before, _heading, text = (
-        (ROOT / "docs/security.md").read_text(encoding="utf-8").partition("\n### What a key opens\n")
+        (ROOT / "docs/security.md").read_text(encoding="utf-8").partition("\n### Access by service key\n")
     )
     lines = [line for line in text.partition("\n#")[0].splitlines() if line.startswith("|")]
     head, _rule, *rows = [[cell.strip(" `") for cell in line.strip("|").split("|")] for line in lines]
-    return [dict(zip(head, row, strict=True)) for row in rows]
+    return [dict(zip(map(str.lower, head), row, strict=True)) for row in rows]
 
 
 KEYS = [pytest.param(row, id=row["key"]) for row in keys()]
 
 
 def make_stranger() -> dict[str, str]:
-    """Return a client certificate that looks like the application's, by an authority made up here."""
+    """Return a client certificate that imitates the application's but is signed by an untrusted CA."""
     now = datetime.datetime.now(datetime.UTC)
 
     def issue(
@@ -102,7 +102,7 @@ def make_stranger() -> dict[str, str]:
         )
 
     authority_key, key = (ec.generate_private_key(ec.SECP256R1()) for _key in range(2))
-    certificate = issue("orderapp", key, "Another authority", authority_key, is_ca=False)
+    certificate = issue("orderapp", key, "Untrusted CA", authority_key, is_ca=False)
     return {
         "certificate": certificate.public_bytes(serialization.Encoding.PEM).decode(),
         "key": key.private_bytes(
@@ -155,7 +155,7 @@ def verdicts(lab: Lab) -> dict[tuple[str, int, str], str]:
 @pytest.mark.parametrize(
     ("port", "manner"), [pytest.param(door[0], SERVED[door[3]], id=f"{door[0]}-{door[1]}") for door in DOORS]
 )
-def test_who_may_come_in_is_served(verdicts: dict[Handshake, str], place: str, port: int, manner: str) -> None:
+def test_authorized_client_is_accepted(verdicts: dict[Handshake, str], place: str, port: int, manner: str) -> None:
     assert verdicts[place, port, manner] == "served"
 
 
@@ -168,7 +168,7 @@ def test_who_may_come_in_is_served(verdicts: dict[Handshake, str], place: str, p
         for manner in REFUSED[door[3]]
     ],
 )
-def test_a_stranger_is_refused(verdicts: dict[Handshake, str], place: str, port: int, stranger: str) -> None:
+def test_unauthorized_client_is_rejected(verdicts: dict[Handshake, str], place: str, port: int, stranger: str) -> None:
     verdict = verdicts[place, port, stranger]
     assert verdict != "served"
     assert verdict not in {"NOBODY LISTENS", "NO ANSWER"}
@@ -189,7 +189,7 @@ def opened(lab: Lab) -> dict[tuple[str, int], str]:
 
 
 @pytest.mark.parametrize("row", KEYS)
-def test_a_hosts_keys_open_what_the_table_says(opened: dict[tuple[str, int], str], row: dict[str, str]) -> None:
+def test_host_certificates_grant_the_documented_access(opened: dict[tuple[str, int], str], row: dict[str, str]) -> None:
     ports = [port for port in INTERNAL if str(port) in row]
     verdicts = {port: opened[row["key"], port] for port in ports}
     found = {port: "open" if verdict == "served" else "closed" for port, verdict in verdicts.items()}
@@ -203,7 +203,7 @@ def asks_for_a_repository(lab: Lab, options: str) -> bool:
 
 
 @pytest.mark.parametrize("row", KEYS)
-def test_repositories_know_a_key_by_its_name(lab: Lab, row: dict[str, str]) -> None:
+def test_repositories_authorize_certificates_by_name(lab: Lab, row: dict[str, str]) -> None:
     """pgBackRest greets every member, and refuses by name what it is asked for."""
     holder = lab.backup if row["key"] in ON_BACKUP_HOSTS else lab.hosts["node2"]
     pem, copy, host = holder.file(f"{TLS}/{row['key']}.pem").content_string, "/tmp/key.pem", lab.hosts["node2"]
@@ -213,12 +213,12 @@ def test_repositories_know_a_key_by_its_name(lab: Lab, row: dict[str, str]) -> N
     assert served == (row[str(REPOSITORIES)] == "open")
 
 
-def test_repositories_do_nothing_for_who_shows_no_certificate(lab: Lab) -> None:
+def test_repositories_reject_clients_without_a_certificate(lab: Lab) -> None:
     assert asks_for_a_repository(lab, "")
     assert not asks_for_a_repository(lab, "--reset-repo1-host-cert-file --reset-repo1-host-key-file")
 
 
-def test_the_doors_are_all_there_are(lab: Lab) -> None:
+def test_only_expected_ports_are_open(lab: Lab) -> None:
     known = {port for port, _name, _protocol, _whom in DOORS} | {HEALTH} | (EXPORTERS if lab.monitored else set())
     if os.environ.get("HOLDFAST_LAB_CONNECTION") == "ssh":
         known.add(SSH)

@@ -92,7 +92,7 @@ def test_setting(lab: Lab, node: str, setting: str, value: str) -> None:
     assert lab.sql(f"SHOW {setting}", host=node) == value
 
 
-def test_one_user_cannot_take_all_from_the_others(lab: Lab) -> None:
+def test_resource_limits_apply_to_application_sessions(lab: Lab) -> None:
     names = ("idle_in_transaction_session_timeout", "temp_file_limit")
     with lab.connect(lab.vip, 6432, "orderdb") as connection:
         limits = [connection.execute(f"SHOW {name}").fetchone() for name in names]
@@ -104,7 +104,7 @@ def test_rewind_runs_without_jit(lab: Lab) -> None:
     assert lab.sql("SELECT rolconfig FROM pg_roles WHERE rolname = 'rewinder'") == "{jit=off}"
 
 
-def test_connections_are_reserved_for_the_tier(lab: Lab, node: str) -> None:
+def test_connections_are_reserved_for_internal_users(lab: Lab, node: str) -> None:
     # PostgreSQL 15 (bookworm) has neither the setting nor the role.
     reserves = int(lab.sql("SHOW server_version_num", host=node)) >= 160000
     assert lab.sql("SELECT current_setting('reserved_connections', true)", host=node) == ("5" if reserves else "")
@@ -116,7 +116,7 @@ def test_connections_are_reserved_for_the_tier(lab: Lab, node: str) -> None:
     assert entitled == ("pgbouncer" if reserves else "")
 
 
-def test_patroni_changes_nothing_without_its_password(lab: Lab, node: str) -> None:
+def test_patroni_rejects_changes_without_a_password(lab: Lab, node: str) -> None:
     # 411: Patroni let the request in, and found no content.
     assert lab.hosts[node].check_output("python3 -c %s", EMPTY_CHANGE).split() == ["401", "401", "411"]
 
@@ -132,7 +132,7 @@ def test_patroni_rejects_changes_from_other_addresses(lab: Lab) -> None:
     assert lab.backup.check_output("python3 -c %s", script) == "403"
 
 
-def test_no_other_service_reads_patronis_password(lab: Lab, node: str) -> None:
+def test_other_services_cannot_read_the_patroni_password(lab: Lab, node: str) -> None:
     host = lab.hosts[node]
     search = "grep --recursive --devices=skip --files-with-matches --fixed-strings -e %s /etc /usr/local/lib/holdfast"
     files = host.check_output(search, lab.secret("patroni")).split()
@@ -169,7 +169,7 @@ def test_passwords_are_stored_as_scram(lab: Lab) -> None:
 
 
 @pytest.mark.parametrize("user", ["postgres", "replicator", "rewinder", "dumper"])
-def test_system_users_cannot_come_in_through_the_balancer(lab: Lab, user: str) -> None:
+def test_system_users_cannot_connect_through_the_balancer(lab: Lab, user: str) -> None:
     names = {
         "postgres": "postgresql_superuser",
         "replicator": "postgresql_replication",
@@ -183,7 +183,7 @@ def test_system_users_cannot_come_in_through_the_balancer(lab: Lab, user: str) -
 @pytest.mark.parametrize(
     ("user", "secret"), [("rewinder", "postgresql_rewind"), ("replicator", "postgresql_replication")]
 )
-def test_system_users_need_the_certificate_of_their_name(lab: Lab, user: str, secret: str) -> None:
+def test_system_users_require_a_matching_certificate(lab: Lab, user: str, secret: str) -> None:
     """From a member's address, where clients of its balancer come from as well."""
     kind = "replication=true" if user == "replicator" else "dbname=postgres"
     address = lab.addresses[next(name for name in lab.addresses if name != "node2")]
@@ -215,7 +215,7 @@ def test_password_lookup_hides_privileged_users(lab: Lab) -> None:
     assert lab.sql("SELECT has_table_privilege('pgbouncer', 'pg_authid', 'SELECT')") == "f"
 
 
-def test_pgbouncer_honours_the_expiry_of_passwords(lab: Lab, temporary_user: tuple[str, str]) -> None:
+def test_pgbouncer_honors_password_expiry(lab: Lab, temporary_user: tuple[str, str]) -> None:
     name, password = temporary_user
     lab.sql(f"GRANT orderuser TO {name}")
     lab.sql(f"ALTER ROLE {name} VALID UNTIL '2000-01-01'")
@@ -234,20 +234,20 @@ def test_pgbouncer_honours_the_expiry_of_passwords(lab: Lab, temporary_user: tup
 
 
 @pytest.mark.parametrize("database", ["orderdb", "postgres", "template1"])
-def test_a_user_connects_to_no_database_of_others(lab: Lab, temporary_user: tuple[str, str], database: str) -> None:
+def test_user_cannot_connect_to_other_users_databases(lab: Lab, temporary_user: tuple[str, str], database: str) -> None:
     name, password = temporary_user
     with pytest.raises(psycopg.OperationalError, match="permission denied for database"):
         lab.connect(lab.vip, 5000, database, user=name, password=password)
 
 
-def test_the_user_of_pgbouncer_is_no_superuser(lab: Lab, node: str) -> None:
+def test_pgbouncer_user_is_not_a_superuser(lab: Lab, node: str) -> None:
     host = lab.hosts[node]
     assert set(host.check_output("ps -C pgbouncer -o user:20=").split()) == {"pgbouncer"}
     assert "Peer authentication failed" in host.run("runuser -u pgbouncer -- psql -XU postgres -c ''").stderr
     assert "PgBouncer" in host.check_output("runuser -u pgbouncer -- psql -XAtp 6432 -c 'SHOW VERSION'")
 
 
-def test_the_console_is_for_its_own_user_on_members(lab: Lab) -> None:
+def test_console_is_restricted_to_the_console_user_on_members(lab: Lab) -> None:
     address, pem = lab.addresses["node1"], f"{TLS}/postgresql.pem"
 
     def log_in(user: str) -> int:
@@ -265,7 +265,7 @@ def test_a_wrong_password_is_refused(lab: Lab) -> None:
             lab.connect(lab.vip, port, "orderdb", password="wrong")
 
 
-def test_programs_beside_patroni_run(lab: Lab) -> None:
+def test_patroni_helper_services_are_running(lab: Lab) -> None:
     for host in lab.hosts.values():
         for unit in ("patroni-guard", "patroni-follow", "etcd-leader-away.timer"):
             assert host.service(unit).is_running, unit

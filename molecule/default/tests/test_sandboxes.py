@@ -29,7 +29,7 @@ def test_the_table_names_units() -> None:
 
 
 @pytest.mark.parametrize("unit", TABLE)
-def test_a_unit_is_as_exposed_as_documented(lab: Lab, unit: str) -> None:
+def test_unit_exposure_matches_the_documentation(lab: Lab, unit: str) -> None:
     hosts = [host for host in (*lab.hosts.values(), lab.backup) if present(host, unit)]
     # The lab powers nobody off.
     assert hosts or unit == "patroni-fencing.service"

@@ -122,7 +122,7 @@ def test_instance_is_set_up(lab: Lab, node: str, port: int) -> None:
         assert replication["master_link_status"] == "up"
 
 
-def test_application_may_not_administer(client: valkey.ValkeyCluster) -> None:
+def test_application_cannot_run_admin_commands(client: valkey.ValkeyCluster) -> None:
     refused = [
         ("CONFIG", "GET", "*"),
         ("FLUSHALL",),
@@ -137,14 +137,14 @@ def test_application_may_not_administer(client: valkey.ValkeyCluster) -> None:
 
 
 @pytest.mark.parametrize("command", ["FUNCTION DELETE none", "FUNCTION RESTORE none", "FUNCTION KILL", "SCRIPT KILL"])
-def test_application_may_not_end_the_code_of_others(lab: Lab, command: str) -> None:
+def test_application_cannot_delete_or_kill_functions_and_scripts(lab: Lab, command: str) -> None:
     with lab.valkey_admin("node1", 7001) as connection:
         assert connection.execute_command("ACL", "DRYRUN", "orderapp", "FUNCTION", "LIST") == "OK"
         assert "no permissions" in connection.execute_command("ACL", "DRYRUN", "orderapp", *command.split())
 
 
 @pytest.mark.parametrize(("user", "password"), [("orderapp", "wrong"), ("default", ""), ("nobody", "nothing")])
-def test_nobody_else_gets_in(lab: Lab, user: str, password: str) -> None:
+def test_invalid_credentials_are_rejected(lab: Lab, user: str, password: str) -> None:
     with (
         pytest.raises((valkey.exceptions.AuthenticationError, valkey.exceptions.ResponseError)),
         valkey.Valkey(host=lab.addresses["node1"], port=7001, **lab.valkey_options(user, password)) as connection,

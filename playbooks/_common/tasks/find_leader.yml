@@ -1,7 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# Every member knows the whole cluster, so the first that answers is enough, and a host that is down hides nothing.
-- name: Ask Patroni who leads
+# Every member reports the state of the entire cluster, so the first response is enough.
+- name: Find the Patroni leader
   holdfast.persistence._query:
     module: holdfast.persistence.patroni_cluster_info
     options: >-

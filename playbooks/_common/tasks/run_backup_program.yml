@@ -1,13 +1,13 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# Runs the command __program_command of holdfast-backup with __program_request and the password of `restorer`.
-# A play whose only host fails ends the playbook, and `restorer` would stay. So __program_failure keeps the reason for _common/backup_result.yml.
-- name: Run a command of the backup program
+# Runs the holdfast-backup subcommand __program_command with __program_request and the `restorer` password.
+# Failing here would end the playbook before `restorer` is dropped, so the error is saved in __program_failure for _common/backup_result.yml.
+- name: Run holdfast-backup
   block:
     - name: Run the command
       holdfast.persistence._backup_command:
         arguments: ["{{ __program_command }}"]
-        # Every member that was reached has the password. The first one may be down.
+        # The password is set on every reachable member, but the first member may be down.
         request: >-
           {{ __program_request | combine({'password':
              groups['postgresql'] | map('extract', hostvars) | map(attribute='__restorer_password', default='') | select | first | default('')}) }}
@@ -16,9 +16,9 @@
       register: __program_result
       ignore_unreachable: true
 
-    - name: Fail if the backup host was lost
+    - name: Fail if the backup host became unreachable
       ansible.builtin.fail:
-        msg: "{{ inventory_hostname }} is unreachable, and the command may not have finished; run the playbook again when the host answers"
+        msg: "{{ inventory_hostname }} is unreachable, and the command may not have finished. Rerun the playbook when the host is back online."
       when: __program_result is unreachable
 
     - name: Report the result
@@ -27,9 +27,9 @@
   rescue:
     - name: Record why the command failed
       ansible.builtin.set_fact:
-        __program_failure: "{{ ansible_failed_result.msg | default(__program_result.msg) | default('holdfast-backup gave no reason') }}"
+        __program_failure: "{{ ansible_failed_result.msg | default(__program_result.msg) | default('holdfast-backup failed without an error message.') }}"
 
-    # Removing the user may fail for the same reason, and end the playbook first.
+    # Print the error now, because dropping the user may fail for the same reason and end the playbook early.
     - name: Report why the command failed
       ansible.builtin.debug:
         msg: "{{ __program_failure }}"

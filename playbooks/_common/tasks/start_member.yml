@@ -1,12 +1,12 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-- name: Run Patroni
+- name: Start Patroni
   holdfast.persistence._service:
     units:
       - name: patroni.service
         enabled: true
 
-- name: Wait until the member leads or follows
+- name: Wait for the member to run as leader or replica
   holdfast.persistence.patroni_cluster_info:
     wait: "{{ cluster_plan.patroni.start_timeout }}"
     monitor_password: "{{ lookup('holdfast.persistence._reveal', cluster_plan.postgresql_rewind_password) }}"

@@ -14,7 +14,7 @@
     tasks_from: healthy.yml
   when: "'postgresql' in group_names"
 
-- name: Wait until the balancer serves
+- name: Check that PgBouncer is responding
   holdfast.persistence.pgbouncer_info:
     socket: "{{ cluster_plan.pgbouncer.socket }}"
   when: "'balancer' in group_names"

@@ -1,56 +1,56 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# From the clients' side to the core, so that nothing asks a service that is gone.
-- name: Metrics and alerts
+# Remove client-facing services first so that no service outlives its dependencies.
+- name: Remove monitoring
   ansible.builtin.import_role:
     name: holdfast.persistence.monitoring
     tasks_from: remove.yml
 
-- name: Routing and the virtual address
+- name: Remove HAProxy and the virtual IP
   ansible.builtin.import_role:
     name: holdfast.persistence.haproxy
     tasks_from: remove.yml
   when: "'balancer' in group_names"
 
-- name: Pools
+- name: Remove PgBouncer
   ansible.builtin.import_role:
     name: holdfast.persistence.pgbouncer
     tasks_from: remove.yml
   when: "'balancer' in group_names"
 
-- name: PostgreSQL
+- name: Remove Patroni and PostgreSQL
   ansible.builtin.import_role:
     name: holdfast.persistence.patroni
     tasks_from: remove.yml
   when: "'postgresql' in group_names"
 
-- name: Backup jobs
+- name: Remove the backup jobs
   ansible.builtin.import_role:
     name: holdfast.persistence.backup
     tasks_from: remove.yml
   when: group_names | intersect(['postgresql', 'backup']) | length > 0
 
-- name: Backups
+- name: Remove pgBackRest
   ansible.builtin.import_role:
     name: holdfast.persistence.pgbackrest
     tasks_from: remove.yml
   when: group_names | intersect(['postgresql', 'backup']) | length > 0
 
-- name: The consensus store
+- name: Remove etcd
   ansible.builtin.import_role:
     name: holdfast.persistence.etcd
     tasks_from: remove.yml
   when: "'etcd' in group_names"
 
-- name: Valkey
+- name: Remove Valkey
   ansible.builtin.import_tasks: valkey.yml
 
-- name: Certificates
+- name: Remove the certificates
   ansible.builtin.import_role:
     name: holdfast.persistence.tls
     tasks_from: remove.yml
 
-- name: The host
+- name: Remove the host configuration
   ansible.builtin.import_role:
     name: holdfast.persistence.host
     tasks_from: remove.yml

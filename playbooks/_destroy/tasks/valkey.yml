@@ -1,6 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-- name: Valkey
+- name: Remove Valkey
   ansible.builtin.import_role:
     name: holdfast.persistence.valkey
     tasks_from: remove.yml

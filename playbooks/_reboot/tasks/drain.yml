@@ -19,17 +19,17 @@
   holdfast.persistence._service:
     files:
       - {path: /run/holdfast/reboot, template: reboot.j2}
-    # It would move primaries back to this host. The reboot starts it again.
+    # The timer would move primaries back to this host. It starts again at boot.
     units:
       - {name: valkey-respread.timer, state: stopped, only_if: "{{ 'move_valkey' in __reboot.steps }}"}
 
-- name: Move Valkey's primaries to other hosts
+- name: Move Valkey primaries to other hosts
   ansible.builtin.include_role:
     name: holdfast.persistence.valkey
     tasks_from: leave.yml
   when: "'move_valkey' in __reboot.steps"
 
-- name: Move etcd's leadership to another host
+- name: Transfer etcd leadership to another host
   holdfast.persistence.etcd_member:
     name: "{{ inventory_hostname }}"
     peer_url: "{{ cluster_plan.etcd.peer_url }}"
@@ -39,7 +39,7 @@
     group/holdfast.persistence.etcd: "{{ lookup('holdfast.persistence._reveal', cluster_plan.etcd.connection) }}"
   when: "'move_etcd' in __reboot.steps"
 
-- name: Pause the pools, so that running transactions can finish
+- name: Pause the pools to drain active transactions
   holdfast.persistence.pgbouncer_pool:
     socket: "{{ cluster_plan.pgbouncer.socket }}"
     state: paused
@@ -52,6 +52,6 @@
   ansible.builtin.reboot:
     reboot_command: systemd-run --quiet --collect --unit=holdfast-reboot /bin/sh /run/holdfast/reboot
     reboot_timeout: "{{ __options.reboot_timeout }}"
-    # A container shares the kernel's boot ID with its machine.
+    # Containers share the host kernel's boot ID, so it cannot be used to detect a reboot.
     boot_time_command: systemctl show --property=UserspaceTimestamp --value
     test_command: "{{ cluster_plan.units | map('regex_replace', '^', 'systemctl is-active ') | join(' && ') or 'true' }}"

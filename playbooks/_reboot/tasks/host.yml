@@ -1,14 +1,14 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
 # All hosts run these tasks together, once for each host that reboots.
-- name: Reboot a host, or stop the run
+- name: Reboot one host
   any_errors_fatal: true
   block:
-    - name: Wait for running backup jobs, which a reboot would abort
+    - name: Wait for running backup jobs to finish
       ansible.builtin.command:
         argv: [systemctl, list-units, --plain, --no-legend, --state=activating, holdfast-backup-*.service]
       register: __reboot_result
-      # `list-units` only reads.
+      # `list-units` is read-only.
       changed_when: false
       until: __reboot_result.stdout | length == 0
       retries: "{{ __options.reboot_timeout // 5 }}"
@@ -22,8 +22,8 @@
     - name: Wait until the cluster is healthy
       ansible.builtin.include_tasks: ../../_common/tasks/wait_until_healthy.yml
   rescue:
-    - name: Show how to continue
+    - name: Fail with recovery instructions
       ansible.builtin.fail:
         msg: >-
           Stopped at {{ __rebooting }} ({{ ansible_failed_task.name }}): {{ ansible_failed_result.msg | default('failed') }}
-          The remaining hosts were not rebooted. Fix the cause, then run reboot.yml again to continue.
+          The remaining hosts were not rebooted. Fix the problem, then rerun reboot.yml to resume.

@@ -1,16 +1,15 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-- name: Show whose logins are left
+- name: Warn about leftover application credentials
   ansible.builtin.debug:
     msg: >-
-      WARNING: no longer in the inventory, and brought by applications: {{ cluster_plan.applications.retired | join(', ') }}.
-      Nothing of them was taken away. If these
-      applications are gone, run the playbook again with: -e confirm_retire={{ cluster_plan.name }}. Their users can't log in then, and passwords and
-      certificates are deleted on this machine. If they are not gone, put them back into the inventory.
+      WARNING: The following belong to applications that are no longer in the inventory: {{ cluster_plan.applications.retired | join(', ') }}. Nothing was
+      revoked. To disable their logins and delete their passwords and certificates from the controller, rerun the playbook with
+      -e confirm_retire={{ cluster_plan.name }}. If the applications are still in use, add them back to the inventory.
   run_once: true
   when: not __retire_confirmed
 
-- name: Lock users of applications that are gone
+- name: Disable logins for removed applications
   ansible.builtin.include_role:
     name: holdfast.persistence.patroni
     tasks_from: retire.yml
@@ -20,7 +19,7 @@
     - __retire_confirmed
     - "'postgresql' in group_names and cluster_plan.applications.retired | length > 0"
 
-- name: Delete passwords and certificates of applications that are gone
+- name: Delete the passwords and certificates of removed applications
   ansible.builtin.include_role:
     name: holdfast.persistence.cluster
     tasks_from: applications_retire.yml
@@ -28,5 +27,5 @@
     - __retire_confirmed
     - cluster_plan.applications.retired_users | length == 0 or __retire_locked | length > 0
   vars:
-    # Where the primary is not part of the run, its users are still there, and the next run takes them.
+    # If this run excludes the primary, the users are still active and are retired by the next run.
     __retire_locked: "{{ ansible_play_hosts | map('extract', hostvars) | selectattr('__patroni_retired.changes', 'defined') }}"

@@ -1,15 +1,15 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# One step. All balancers walk through all steps together; the step's own host acts. No client of PgBouncer loses its connection.
-- name: One balancer
+# Updates __balancer without dropping PgBouncer client connections. All balancers run these tasks in lockstep.
+- name: Update one balancer
   any_errors_fatal: true
   block:
-    - name: Refuse unless the balancer serves
+    - name: Check that PgBouncer is responding before the update
       holdfast.persistence.pgbouncer_info:
         socket: "{{ cluster_plan.pgbouncer.socket }}"
       when: inventory_hostname == __balancer
 
-    - name: Upgrade the packages, the services run on
+    - name: Upgrade the packages without restarting services
       ansible.builtin.apt:
         name: "{{ __balancer_status.newer }}"
         state: latest # noqa: package-latest
@@ -17,15 +17,15 @@
         lock_timeout: 300
       when: inventory_hostname == __balancer and __balancer_status.newer | length > 0
 
-    - name: See which services run an old program now
+    - name: Find services running outdated binaries
       holdfast.persistence._package_status:
         programs: "{{ __balancer_programs }}"
         upgrades: false
       register: __balancer_upgraded
       when: inventory_hostname == __balancer
 
-    # A reload replaces HAProxy's program; the process before continues with the sessions that it has, and no longer checks members.
-    - name: Hand over to a new process of HAProxy
+    # A reload starts the new HAProxy binary. The old process keeps serving existing sessions but stops running health checks.
+    - name: Reload HAProxy
       ansible.builtin.systemd_service:
         name: haproxy.service
         state: reloaded
@@ -41,14 +41,14 @@
       delay: 1
       when: inventory_hostname == __balancer
 
-    - name: Move PgBouncer's released connections to the new process
+    - name: Reconnect PgBouncer through the new HAProxy process
       holdfast.persistence.pgbouncer_pool:
         socket: "{{ cluster_plan.pgbouncer.socket }}"
         state: reconnected
       when: inventory_hostname == __balancer and 'haproxy.service' in __balancer_upgraded.outdated
 
-    # It takes the new connections; the process before ends with its last client (pgbouncer_drain).
-    - name: Hand over to a new process of PgBouncer
+    # The new process accepts new connections. The old one exits when its last client disconnects (pgbouncer_drain).
+    - name: Hand over to a new PgBouncer process
       ansible.builtin.command:
         argv: [/usr/local/lib/holdfast/pgbouncer/pgbouncer-takeover]
       changed_when: true
@@ -58,7 +58,7 @@
       ansible.builtin.include_tasks: keepalived.yml
       when: "'keepalived.service' in hostvars[__balancer].__balancer_upgraded.outdated"
 
-    - name: Check that all services run the new programs
+    - name: Check that all services are running the new binaries
       holdfast.persistence._package_status:
         programs: "{{ __balancer_programs }}"
         upgrades: false
@@ -68,13 +68,13 @@
       delay: 1
       when: inventory_hostname == __balancer
 
-    - name: Check that the balancer serves
+    - name: Check that PgBouncer is responding after the update
       holdfast.persistence.pgbouncer_info:
         socket: "{{ cluster_plan.pgbouncer.socket }}"
       when: inventory_hostname == __balancer
   rescue:
-    - name: Show how to continue
+    - name: Fail with recovery instructions
       ansible.builtin.fail:
         msg: >-
           Stopped at the balancer {{ __balancer }} ({{ ansible_failed_task.name }}): {{ ansible_failed_result.msg | default('failed') }}
-          The next balancers were not touched. Repair this balancer, then run update.yml again: the update continues here.
+          The remaining balancers were not updated. Repair this balancer, then rerun update.yml to resume.

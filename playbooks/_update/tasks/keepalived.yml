@@ -1,11 +1,11 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# The virtual address comes back to the host that had it, so that its clients' connections live on: nobody else may take it meanwhile.
-# A timer on each host brings keepalived back should this playbook be killed here.
-- name: Keep the others from taking the address
+# Client connections survive only if the virtual IP returns to the same host, so no other balancer may claim it during the restart. A timer on each host
+# starts keepalived again if the playbook is interrupted.
+- name: Prevent the other balancers from claiming the virtual IP
   when: inventory_hostname != __balancer and __balancer in __balancer_update.holders
   block:
-    - name: Set a timer that starts keepalived again
+    - name: Schedule an automatic keepalived start
       ansible.builtin.command:
         argv: [systemd-run, --quiet, --collect, --on-active=60, --unit=holdfast-keepalived-back, systemctl, start, keepalived.service]
       changed_when: true
@@ -23,7 +23,7 @@
         name: keepalived.service
         state: restarted
 
-    - name: Wait until the host holds the address again
+    - name: Wait for the host to reacquire the virtual IP
       holdfast.persistence._status:
         query: host
       register: __balancer_addresses
@@ -40,7 +40,7 @@
         name: keepalived.service
         state: started
 
-    - name: Take the timer away
+    - name: Cancel the timer
       ansible.builtin.systemd_service:
         name: holdfast-keepalived-back.timer
         state: stopped

@@ -1,13 +1,13 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-- name: Find the packages of the new version
+- name: Look up the packages for the new version
   holdfast.persistence._host_probe:
     check_packages: true
   vars:
     __postgresql_version: "{{ __upgrade.new.version | string }}"
   register: __new_packages
 
-- name: Require the packages, and compatible versions of Patroni and pgBackRest
+- name: Check package availability and Patroni and pgBackRest compatibility
   ansible.builtin.assert:
     that: (__unavailable + __unmet) | length == 0 and __new_packages.source_error is not defined
     fail_msg: >-

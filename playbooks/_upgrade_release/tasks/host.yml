@@ -1,19 +1,19 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# One step. All hosts walk through all steps together; the step's own host acts. Nothing of the cluster runs while its files are replaced.
-- name: Stop the timer that spreads Valkey's primaries
+# Upgrades __release_host with its cluster services stopped. All hosts run these tasks in lockstep.
+- name: Stop the Valkey primary rebalancing timer
   holdfast.persistence._service:
     units:
       - name: valkey-respread.timer
         state: stopped
   when: "'valkey' in group_names"
 
-- name: One host
+- name: Upgrade one host
   any_errors_fatal: true
   when: inventory_hostname == __release_host
   block:
-    # An interrupted host is away itself; the others were healthy when it left.
-    - name: Begin only while the others serve
+    # Skipped when resuming, because this host is already out of service. The others were healthy when it was stopped.
+    - name: Wait until the cluster is healthy
       ansible.builtin.include_tasks: ../../_common/tasks/wait_until_healthy.yml
       when: not __release.begun
 
@@ -22,17 +22,17 @@
         former: "{{ __release.release }}"
         release: "{{ __options.upgrade_to }}"
 
-    - name: Fetch the packages while the host serves
+    - name: Download the packages before stopping services
       ansible.builtin.include_tasks: download.yml
       when: not __release.begun
 
-    - name: Hand Valkey's shards over to other hosts
+    - name: Move Valkey primaries to other hosts
       ansible.builtin.include_role:
         name: holdfast.persistence.valkey
         tasks_from: leave.yml
       when: "'valkey' in group_names and not __release.begun"
 
-    # Transactions end, and clients wait for the moment until another balancer has the virtual address.
+    # Active transactions finish, and clients are queued until another balancer takes over the virtual IP.
     - name: Pause the pools
       holdfast.persistence.pgbouncer_pool:
         socket: "{{ cluster_plan.pgbouncer.socket }}"
@@ -41,20 +41,20 @@
         pause_timeout: "{{ __options.switchover_pause_timeout }}"
       when: "'balancer' in group_names and not __release.begun"
 
-    - name: Note that the upgrade begins
+    - name: Create the upgrade marker
       holdfast.persistence._service:
         files:
           - path: /etc/holdfast/upgrading
             content: "{{ __options.upgrade_to }}\n"
 
-    # In one breath: between the two this host has the address and refuses connections.
-    - name: Close the pools, and give the virtual address away
+    # Use a single command to minimize the window in which this host has the virtual IP but refuses connections.
+    - name: Stop PgBouncer and release the virtual IP
       ansible.builtin.command:
         argv: [systemd-run, --quiet, --wait, --collect, /bin/sh, -c, systemctl stop pgbouncer.service; systemctl stop keepalived.service]
       changed_when: true
       when: "'balancer' in group_names"
 
-    - name: Stop what runs here
+    - name: Stop the cluster services
       ansible.builtin.systemd_service:
         name: "{{ item }}"
         state: stopped
@@ -64,7 +64,7 @@
       ansible.builtin.apt:
         upgrade: full
         update_cache: "{{ __release.begun }}"
-        # Configuration files that this collection has written stay; new ones come from site.yml.
+        # Keep the configuration files managed by this collection. site.yml updates them later.
         dpkg_options: force-confdef,force-confold
         policy_rc_d: 101
         lock_timeout: 300
@@ -72,40 +72,40 @@
         NEEDRESTART_MODE: l
         APT_LISTCHANGES_FRONTEND: none
 
-    # The interpreter that was found before has none of the new release's modules.
+    # The previously discovered interpreter cannot load the new release's Python modules.
     - name: Use the new release's Python
       ansible.builtin.set_fact:
         ansible_python_interpreter: /usr/bin/python3
 
-    - name: Boot the host
+    - name: Reboot the host
       ansible.builtin.reboot:
         reboot_timeout: "{{ __options.upgrade_reboot_timeout }}"
-        # Not the kernel's boot, which a container shares with its machine.
+        # Containers share the host kernel's boot ID, so it cannot be used to detect a reboot.
         boot_time_command: systemctl show --property=UserspaceTimestamp --value
         msg: Upgraded to the next release
       when: __options.upgrade_reboot
 
-    - name: Start what runs here
+    - name: Start the cluster services
       ansible.builtin.systemd_service:
         name: "{{ item }}"
         state: started
       loop: "{{ __release.units | reverse }}"
 
-    - name: Know the new release
+    - name: Refresh the host facts
       ansible.builtin.include_role:
         name: holdfast.persistence.cluster
         tasks_from: refresh.yml
 
-    - name: Wait until the host serves again
+    - name: Wait until the host is healthy
       ansible.builtin.include_tasks: ../../_common/tasks/wait_until_healthy.yml
 
-    - name: Note that the upgrade is done
+    - name: Remove the upgrade marker
       ansible.builtin.file:
         path: /etc/holdfast/upgrading
         state: absent
   rescue:
-    - name: Show how to continue
+    - name: Fail with recovery instructions
       ansible.builtin.fail:
         msg: >-
           Stopped at {{ __release_host }} ({{ ansible_failed_task.name }}): {{ ansible_failed_result.msg | default('failed') }}
-          The hosts after {{ __release_host }} were not touched. Repair this host, then run upgrade_release.yml again: the upgrade continues here.
+          The hosts after {{ __release_host }} were not upgraded. Repair this host, then rerun upgrade_release.yml to resume.

@@ -1,2 +1,2 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Packages: where they come from and which version is wanted."""
+"""Package sources and versions."""

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Which of the packages that a host needs apt could install, out of what apt prints. No I/O."""
+"""Parse apt output to determine whether the required packages can be installed. No I/O."""
 
 from __future__ import annotations
 
@@ -7,21 +7,21 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 _NONE = "(none)"
-# Lines of apt-get that say what went wrong (apt-get(8) has no format for programs).
+# Prefixes of errors and warnings. apt-get(8) has no machine-readable output.
 _COMPLAINTS = ("E: ", "W: ", "Err:")
 _UNMET = "The following packages have unmet dependencies:"
 
 
 @dataclass(frozen=True)
 class Unavailable:
-    """A package that apt can't install. reason: empty where no source of the host has it, else apt's words."""
+    """A package that cannot be installed. `reason` is apt's error message, or empty if no source provides the package."""
 
     package: str
     reason: str = ""
 
 
 def candidates(policy: str) -> dict[str, str]:
-    """Return the version that apt would install of each package that has one, given the output of `apt-cache policy`."""
+    """Parse `apt-cache policy` output into candidate versions, keyed by package name."""
     found: dict[str, str] = {}
     name = ""
     for line in policy.splitlines():
@@ -34,18 +34,18 @@ def candidates(policy: str) -> dict[str, str]:
 
 
 def conflicts(output: str) -> str:
-    """Return in one line why `apt-get install` refused."""
+    """Summarize an `apt-get install` failure in one line."""
     lines = output.splitlines()
     if _UNMET in lines:
         after = lines[lines.index(_UNMET) + 1 :]
         reported = [" ".join(line.split()) for line in after if line.startswith(" ")]
         if reported:
             return "; ".join(reported)
-    return complaint(output) or "apt-get says no more"
+    return complaint(output) or "apt-get reported no details"
 
 
 def complaint(output: str) -> str:
-    """Return the first line in which apt-get complains, without its mark; nothing where it does not."""
+    """Return the first apt-get error or warning without its prefix, or an empty string."""
     for mark in _COMPLAINTS:
         for line in output.splitlines():
             if line.startswith(mark):
@@ -54,10 +54,10 @@ def complaint(output: str) -> str:
 
 
 def evaluate(lacking: Sequence[str], updated: str, refused: str) -> list[Unavailable]:
-    """Return what can't be installed.
+    """Return the packages that cannot be installed.
 
-    Parameters: lacking, packages without a candidate; updated, what `apt-get update` complained of; refused, why the
-    installation of all that have one was refused. Both are empty where nothing was wrong.
+    `lacking` lists packages without a candidate. `updated` and `refused` are the errors from `apt-get update` and
+    `apt-get install`, and are empty on success.
     """
     if lacking:
         return [Unavailable(name, updated) for name in lacking]

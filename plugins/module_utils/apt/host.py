@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Package sources of the host on which this runs, as files."""
+"""Read the local apt source files."""
 
 from __future__ import annotations
 
@@ -34,10 +34,10 @@ def read_sources(without: str) -> list[Source]:
 def desired_items(
     release: str, suite: str, packages: list[str], *, source: str = SOURCE, preferences: str = PREFERENCES
 ) -> dict[str, str]:
-    """Return the files that add a suite, by path, in the order to write them.
+    """Return the files needed to add a suite, keyed by path, in write order.
 
-    Parameters: release, code name of the host's; suite, the one to add; packages that come from there whatever others have;
-    source and preferences, paths of the files. Raises LookupError where no source serves the release, OSError.
+    `release` is the host's codename, `packages` are pinned to `suite`, and `source` and `preferences` are the destination paths.
+    Raises OSError, or LookupError if no source provides the release.
     """
     found = {preferences: pins(suite, packages)} if packages else {}
     sources = read_sources(without=source)

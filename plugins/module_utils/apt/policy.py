@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""What apt would install, out of `apt-cache policy`, and what runs an older program than the one on disk. No I/O."""
+"""Detect available upgrades and services that are running outdated code. No I/O."""
 
 from __future__ import annotations
 
@@ -8,13 +8,13 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 
 _NONE = "(none)"
-# Files of a program that its interpreter has read: the process tells only the interpreter.
+# For a script, /proc/PID/exe points to the interpreter and does not reveal whether the script was replaced.
 INTERPRETER = re.compile(r"^(python|perl|ruby)[0-9.]*$")
 
 
 @dataclass(frozen=True)
 class Package:
-    """An installed package. candidate is what apt would install, empty where it knows none."""
+    """An installed package. `candidate` is the version apt would install, if any."""
 
     name: str
     installed: str
@@ -22,13 +22,13 @@ class Package:
 
     @property
     def is_newer(self) -> bool:
-        """Whether apt has another version than the one that is installed."""
+        """Whether the candidate differs from the installed version."""
         return bool(self.candidate) and self.candidate != self.installed
 
 
 @dataclass(frozen=True)
 class Process:
-    """A running program. path is where its program was, replaced whether it is no longer there; started in seconds since 1970."""
+    """A running process: its executable path, whether that file was replaced, and its start time in seconds since the epoch."""
 
     path: str
     replaced: bool
@@ -37,7 +37,7 @@ class Process:
 
 @dataclass(frozen=True)
 class Program:
-    """A service and the packages it consists of. process is None while it does not run."""
+    """A service and its packages. `process` is None if the service is not running."""
 
     name: str
     packages: tuple[str, ...] = ()
@@ -46,7 +46,7 @@ class Program:
 
 
 def parse_policy(text: str) -> list[Package]:
-    """Return the installed packages in the output of `apt-cache policy`, in its order."""
+    """Parse the installed packages from `apt-cache policy` output, preserving their order."""
     packages: list[Package] = []
     name, installed = "", ""
     for line in text.splitlines():
@@ -61,40 +61,40 @@ def parse_policy(text: str) -> list[Package]:
 
 
 def newer(packages: Iterable[Package]) -> list[str]:
-    """Return what would be upgraded, one line each."""
+    """Return one line per available upgrade."""
     return [f"{package.name} {package.installed} -> {package.candidate}" for package in packages if package.is_newer]
 
 
 def outdated(program: Program) -> list[str]:
-    """Return why a running program is not the one on disk, one line each; nothing where it is, or does not run."""
+    """Return the reasons a service is outdated, or an empty list if it is current or stopped."""
     process = program.process
     if process is None:
         return []
     if process.replaced:
-        return [f"{program.name} runs a program that was replaced on disk"]
+        return [f"{program.name} is running an executable that was replaced on disk"]
     if not INTERPRETER.match(process.path.rpartition("/")[2]):
         return []
     return [
-        f"{program.name} runs since before {package} was unpacked"
+        f"{program.name} was started before {package} was unpacked"
         for package in program.packages
         if program.unpacked.get(package, 0.0) > process.started
     ]
 
 
 def parse_process(stat: str, boot_time: float, ticks: int) -> float:
-    """Return when a process started, in seconds since 1970, from /proc/PID/stat (proc(5): starttime is field 22).
+    """Return the process start time in seconds since the epoch, from field 22 of /proc/PID/stat (proc(5)).
 
-    Raises ValueError for other text.
+    Raises ValueError for malformed input.
     """
     fields: Sequence[str] = stat.rpartition(")")[2].split()
     if len(fields) < 20:
-        raise ValueError(f"not a /proc/PID/stat: {stat[:80]!r}")
+        raise ValueError(f"Cannot parse /proc/PID/stat: {stat[:80]!r}.")
     return boot_time + int(fields[19]) / ticks
 
 
 def parse_boot_time(stat: str) -> float:
-    """Return when the kernel started, in seconds since 1970, from /proc/stat. Raises ValueError where it does not say."""
+    """Return the boot time from /proc/stat in seconds since the epoch. Raises ValueError if it is missing."""
     for line in stat.splitlines():
         if line.startswith("btime "):
             return float(line.split()[1])
-    raise ValueError("/proc/stat has no line btime")
+    raise ValueError("/proc/stat has no btime line.")

@@ -19,7 +19,7 @@ LISTS = "/var/lib/apt/lists"
 
 
 def inspect(packages: list[str], release: str, suite: str, suite_packages: list[str], source: str) -> dict[str, Any]:
-    """Return the results `unavailable`, `candidates` and `source_error` of the module host_probe.
+    """Return the `unavailable`, `candidates` and `source_error` results for the _host_probe module.
 
     suite, unless empty, is added to the sources of the release, and suite_packages are pinned to it. source is the content of
     host.PACKAGE_SOURCE. Raises OSError, and LookupError if no source serves the release.
@@ -28,7 +28,7 @@ def inspect(packages: list[str], release: str, suite: str, suite_packages: list[
     stack = [*versions.PACKAGES.values(), *(f"postgresql-{major}" for major in versions.POSTGRESQL_MAJORS)]
     with tempfile.TemporaryDirectory(prefix="holdfast-apt-") as directory:
         _prepare(directory, {**additional, host.PACKAGE_SOURCE: source})
-        # If a signature is wrong, apt keeps the lists that it has, which another key may have verified.
+        # If signature verification fails, apt keeps its existing lists, which may have been verified with a different key.
         for path in _source_lists(directory) if source else ():
             os.unlink(path)
         updated = _apt(directory, "apt-get", "update", "-qq")
@@ -56,7 +56,7 @@ def _source_lists(directory: str) -> list[str]:
 
 
 def unpack(package: str, root: str) -> None:
-    """Extract a package and the dependencies that the host lacks into a directory. Raises OSError."""
+    """Extract a package and its missing dependencies into a directory. Raises OSError."""
     with tempfile.TemporaryDirectory(prefix="holdfast-apt-") as directory:
         _prepare(directory, {})
         updated = _apt(directory, "apt-get", "update", "-qq")
@@ -70,7 +70,7 @@ def unpack(package: str, root: str) -> None:
 def _prepare(directory: str, additional: Mapping[str, str]) -> None:
     for name in ("sources.list.d", "preferences.d", "lists/partial", "cache/archives/partial"):
         os.makedirs(f"{directory}/{name}")
-    # With the host's lists and their time stamps, apt downloads only what is out of date. It would index any descriptions that it finds.
+    # Copy the host's lists with their timestamps so that apt downloads only updates. Skip translations, which apt would index.
     for source in (f"{host.APT}/sources.list.d", f"{host.APT}/preferences.d", LISTS):
         for path in Path(source).glob("*"):
             if path.is_file() and path.name != "lock" and "_i18n_" not in path.name:
@@ -87,9 +87,9 @@ def _apt(directory: str, program: str, *arguments: str) -> CompletedProcess[str]
         "Dir::Etc::SourceParts": f"{directory}/sources.list.d",
         "Dir::Etc::PreferencesParts": f"{directory}/preferences.d",
         "Acquire::Languages": "none",
-        # apt's own user cannot write to the temporary directory.
+        # The apt sandbox user cannot write to the temporary directory.
         "APT::Sandbox::User": "root",
-        # The host's hooks are meant for its own lists.
+        # The host's hooks must not run for temporary lists.
         "APT::Update::Post-Invoke": "",
         "APT::Update::Post-Invoke-Success": "",
     }

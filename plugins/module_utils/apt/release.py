@@ -2,7 +2,7 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Package sources that are pointed to another Debian release, in both of apt's formats (sources.list(5)). No I/O."""
+"""Switch one-line and deb822 package sources to another Debian release (sources.list(5)). No I/O."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ import re
 from collections.abc import Callable
 from dataclasses import dataclass
 
-# Suites that Debian has for each release, by what follows its code name.
+# Codename suffixes of the official Debian suites.
 _OWN = ("", "-updates", "-security", "-backports", "-proposed-updates", "/updates")
 _LINE = re.compile(r"^(\s*deb(?:-src)?\s+(?:\[[^\]]*\]\s*)?\S+\s+)(\S+)")
 _FIELD = re.compile(r"^([A-Za-z-]+):(.*)$")
@@ -18,17 +18,17 @@ _FIELD = re.compile(r"^([A-Za-z-]+):(.*)$")
 
 @dataclass(frozen=True)
 class Moved:
-    """A file of package sources after the move. foreign: suites that carry the old code name and are not Debian's."""
+    """A rewritten source file. `foreign` lists third-party suites that contain the old codename."""
 
     text: str
     foreign: tuple[str, ...] = ()
 
 
 def move(text: str, name: str, former: str, release: str) -> Moved:
-    """Return the file with each of Debian's suites of the release `former` replaced by that of `release`.
+    """Replace the Debian suites of `former` with those of `release` in a source file.
 
-    Parameters: text and name of the file, whose end says the format; former and release, code names such as "bookworm". Sources that are
-    commented out or disabled stay as they are.
+    Both are codenames such as "bookworm". The extension of `name` determines the format. Disabled and commented-out sources
+    are left unchanged.
     """
     foreign: list[str] = []
 
@@ -50,7 +50,7 @@ def _lines(text: str, suite: Callable[[str], str]) -> str:
 
 
 def _stanzas(text: str, suite: Callable[[str], str]) -> str:
-    """Stanzas are parted by empty lines; each is taken whole, as its field Enabled may come last."""
+    """Process one complete stanza at a time, because the Enabled field may come last."""
     return "".join(
         part if re.search(r"(?im)^enabled:\s*(no|false)\s*$", part) else _stanza(part, suite)
         for part in re.split(r"(\n[ \t]*\n)", text)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Package sources of apt, in both of its formats (sources.list(5)). No I/O."""
+"""Parse and render apt sources in the one-line and deb822 formats (sources.list(5)). No I/O."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 
 @dataclass(frozen=True)
 class Source:
-    """One source. options: the ones a mirror needs (signed-by, trusted), by lower-case name."""
+    """A package source. `options` contains the mirror options (signed-by, trusted), keyed by lowercase name."""
 
     uris: tuple[str, ...]
     suites: tuple[str, ...]
@@ -76,25 +76,25 @@ def _keep(options: dict[str, str]) -> dict[str, str]:
 
 
 def has_suite(sources: Iterable[Source], suite: str) -> bool:
-    """Return whether one of the sources serves the suite."""
+    """Return whether any source provides the suite."""
     return any(suite in source.suites for source in sources)
 
 
 def suite_beside(sources: Iterable[Source], release: str, suite: str) -> Source:
-    """Return the source of a suite that lives beside the release's own main source, on the same mirror.
+    """Build a source for a suite, using the same mirror as the release's main source.
 
-    Raises LookupError where no source serves the release.
+    Raises LookupError if no source provides the release.
     """
     for source in sources:
         if release in source.suites:
             return Source(source.uris, (suite,), ("main",), source.options)
-    raise LookupError(f"no package source of this host serves {release}")
+    raise LookupError(f"No package source on this host provides {release}")
 
 
 def pins(suite: str, packages: Sequence[str]) -> str:
-    """Return preferences (apt_preferences(5)) that let these packages alone come from a suite.
+    """Return preferences (apt_preferences(5)) that pin only the given packages to a suite.
 
-    Everything else there has less than what is installed (100), and is taken only where it is needed and nowhere else.
+    Other packages in the suite rank below installed ones (priority 100), so they are used only if required and unavailable elsewhere.
     """
     return (
         "# Written by Ansible (holdfast.persistence._apt_backports).\n"
@@ -113,6 +113,6 @@ def render(source: Source) -> str:
     ]
     names = {"signed-by": "Signed-By", "trusted": "Trusted"}
     for option, value in sorted(source.options.items()):
-        # A key may be embedded: its further lines are continuation lines.
+        # An embedded key spans several lines, which must be indented as continuation lines.
         lines.append(f"{names[option]}: " + value.replace("\n", "\n "))
     return "\n".join(lines) + "\n"

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""The versions of the stack's components, and the features that follow from them. No I/O.
+"""Component versions and version-dependent features. No I/O.
 
 Sources: the release notes of Patroni and pgBackRest.
 """

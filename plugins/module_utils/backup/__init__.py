@@ -1,2 +1,2 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Backups of every engine: what was made, what is proven, what is kept, and when the next one is due."""
+"""Backup creation, verification, retention and scheduling for all engines."""

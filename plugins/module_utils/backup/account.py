@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Who works on backups: root gives a user the places that jobs write to, and becomes that user.
+"""Transfer the backup directories to the backup user and drop root privileges.
 
-That happens at every start, so backups of an earlier release, of a kept disk, or copied in by hand are the user's, too.
-backup_dir itself stays root's, and nothing in it is touched but the names here.
+This runs at every start, so it also covers backups from an earlier release, a reused disk or a manual copy.
+backup_dir itself remains owned by root, and only the entries listed here are modified.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from . import context as contexts
 from . import manifest, proofs, store
 from .context import Context
 
-# pgBackRest and restored servers run what database hosts sent, so they get neither dumps nor the keys of copies off site.
+# pgBackRest and restored servers process input from the database hosts, so they must not have access to dumps or off-site keys.
 POSTGRES = "postgres"
 RUN_DIR = "/run/holdfast/backup"
 FOLDERS = (*manifest.ENGINES, proofs.FOLDER, "restore", "scratch")
@@ -30,7 +30,7 @@ METRICS = "metrics.prom"
 
 
 def become(context: Context) -> None:
-    """Continue as the host's user of backups for good, if the settings name one. Raises Refusal, OSError."""
+    """Switch permanently to the backup user, if one is configured. Raises Refusal, OSError."""
     if context.user:
         _prepare(context)
         os.chdir("/")
@@ -39,9 +39,9 @@ def become(context: Context) -> None:
 
 @contextlib.contextmanager
 def working_in(backup_dir: str, check: bool = False) -> Iterator[None]:
-    """Let a module work as the user of backups in the block, if the folder is that of this host's jobs.
+    """Run the block as the backup user if backup_dir is this host's configured backup directory.
 
-    Parameters: check, the module only reads, and nothing is given away. Raises Refusal, OSError.
+    With check, neither the user nor file ownership changes. Raises Refusal, OSError.
     """
     context = contexts.load() if not check and os.geteuid() == 0 and os.path.exists(contexts.CONFIG) else Context({})
     with contextlib.ExitStack() as rights:
@@ -52,13 +52,13 @@ def working_in(backup_dir: str, check: bool = False) -> Iterator[None]:
 
 
 def metrics_path(context: Context) -> str:
-    """Return the file that jobs write metrics to, empty for none. The user can't write to the exporter's folder, which gets a link."""
+    """Return the metrics file path, or "". The backup user cannot write to the exporter's directory, so a symlink is placed there."""
     declared = context.config.get("metrics_file", "")
     return os.path.join(context.state_dir, METRICS) if declared and context.user else declared
 
 
 def make_server_folder(folder: str, user: str) -> None:
-    """Make the folder of a temporary server. Its parent admits that server's user and the user of backups alone. Raises OSError."""
+    """Create a temporary server's directory. Only the server user and the backup user can access its parent. Raises OSError."""
     if os.geteuid() == 0:
         make_folders(os.path.dirname(folder))
         give(os.path.realpath(os.path.dirname(folder)), mode=0o750, uid=pwd.getpwnam(user).pw_uid)
@@ -71,25 +71,25 @@ def _account(name: str) -> pwd.struct_passwd:
     try:
         return pwd.getpwnam(name)
     except KeyError:
-        raise Refusal(f"this host has no user {name}", "Run site.yml") from None
+        raise Refusal(f"User {name} does not exist on this host", "Run site.yml") from None
 
 
 def _prepare(context: Context) -> None:
     user = _account(context.user)
     make_folders(contexts.LOCKS)
-    # Whoever came first since the boot made that folder, with root's umask.
+    # The first process to use this directory after boot created it with root's umask.
     give(os.path.dirname(RUN_DIR), mode=0o755)
     for name in LOCKS:
         _file(os.path.join(contexts.LOCKS, f"{name}.lock"), user)
     _folder(RUN_DIR, user.pw_uid, user.pw_gid)
     make_folders(context.state_dir)
     hand_over(context.state_dir, user.pw_uid, user.pw_gid)
-    # A full or lost disk stops only the jobs that need it, and those record why.
+    # A full or missing disk should fail only the jobs that need it. Those jobs record their own errors.
     for step in (_link_metrics, _give_store):
         try:
             step(context, user)
         except OSError as error:
-            sys.stderr.write(f"holdfast-backup: {context.user} can't be given a place to work in: {error}\n")
+            sys.stderr.write(f"holdfast-backup: Cannot prepare the directories for user {context.user}: {error}\n")
 
 
 def _give_store(context: Context, user: pwd.struct_passwd) -> None:
@@ -106,7 +106,7 @@ def _link_metrics(context: Context, user: pwd.struct_passwd) -> None:
     link, path = context.config.get("metrics_file", ""), metrics_path(context)
     if not link or os.path.realpath(link) == os.path.realpath(path):
         return
-    # The exporter reports a link that leads nowhere as an error.
+    # The exporter reports a dangling symlink as an error.
     with rights_of_user(user.pw_name):
         _file(path, user, 0o644)
     make_folders(os.path.dirname(link))
@@ -116,7 +116,7 @@ def _link_metrics(context: Context, user: pwd.struct_passwd) -> None:
 
 
 def _folder(path: str, uid: int, gid: int) -> str:
-    """Give away a folder whose parent is root's, where a link is the operator's way to another disk. Returns the real path."""
+    """Set a directory's owner and return its real path. Root owns the parent, so a symlink to another disk is safe to follow."""
     with contextlib.suppress(FileExistsError):
         os.mkdir(path, 0o700)
     real = os.path.realpath(path)

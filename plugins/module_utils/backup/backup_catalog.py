@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""One list of the backups of all engines and repositories, read from the stores themselves. No I/O."""
+"""A unified catalog of the backups of all engines and repositories. No I/O."""
 
 from __future__ import annotations
 
@@ -19,12 +19,12 @@ POSTGRESQL = "postgresql"
 
 @dataclass(frozen=True)
 class Entry:
-    """One backup in one place.
+    """One backup in one repository.
 
-    series: what it is a backup of, beyond its engine: its kind, for a dump also the database. repository: name of the place;
-    location: where in it. start and end in seconds since 1970. good: whole and usable; problem says why not. proved and drill:
-    when a drill restored it and which; failed: when a drill could not. needs: labels it can't be restored without.
-    rehearsal: the last upgrade that was tried on it, with the verdict.
+    series identifies the backup type and, for a dump, the database. location is the path within the repository. start and end are Unix
+    times. good is true if the backup is complete and usable; otherwise, problem gives the reason. `proved` or `failed` is the time of
+    the last restore drill, and drill is its name. needs lists the labels of the backups that this one depends on. rehearsal describes
+    the last upgrade rehearsal and its result.
     """
 
     engine: str
@@ -53,7 +53,7 @@ class Entry:
 
 @dataclass(frozen=True)
 class Limits:
-    """How old an engine's last good and last proved backup may be, in seconds; 0 where nothing is demanded."""
+    """Maximum ages in seconds of an engine's last valid backup and last verification. 0 disables a limit."""
 
     good: float = 0.0
     proved: float = 0.0
@@ -62,15 +62,15 @@ class Limits:
 def from_stanza(
     stanza: Stanza, names: Mapping[int, str], paths: Mapping[int, str], days: Mapping[int, int] | None = None
 ) -> list[Entry]:
-    """Return the entries of pgBackRest's backups.
+    """Return catalog entries for pgBackRest backups.
 
-    Parameters: names and paths of the repositories by number; days that a repository keeps full backups where age is its rule.
+    names, paths and days are keyed by repository number. days is the retention period of repositories with time-based retention.
     """
     ends = {(item.repository, item.label): item.stop for item in stanza.backups}
     result = []
     for item in stanza.backups:
         keeps = (days or {}).get(item.repository)
-        # An incremental backup goes with the full one it rests on.
+        # An incremental backup expires with the full backup it is based on.
         first = ends.get((item.repository, item.label.split("_")[0]), item.stop)
         name = names.get(item.repository, f"repo{item.repository}")
         result.append(
@@ -92,7 +92,7 @@ def from_stanza(
                 },
                 expiry=first + keeps * 86_400.0 if keeps else None,
                 good=not item.faulty,
-                problem="pgBackRest found errors in it (checksums of pages)" if item.faulty else "",
+                problem="pgBackRest found page checksum errors" if item.faulty else "",
                 needs=(item.prior,) if item.prior else (),
             )
         )
@@ -102,10 +102,10 @@ def from_stanza(
 def from_manifest(
     manifest: Manifest, repository: str, location: str, *, sha256: str, problems: Sequence[str] = (), days: int = 0
 ) -> Entry:
-    """Return the entry of a backup that is a folder of files.
+    """Return the catalog entry for a file-based backup.
 
-    Parameters: sha256 of the manifest, which holds that of every file; problems found with the files; days it is kept where
-    age is the only rule.
+    sha256 is the checksum of the manifest, which lists the checksums of all files. problems lists validation errors. days is the
+    retention period if retention is purely time-based.
     """
     end = seconds(manifest.end)
     return Entry(
@@ -129,19 +129,19 @@ def from_manifest(
 
 
 def series_of(manifest: Manifest) -> str:
-    """Return what a backup supersedes older ones of: those of the same engine, kind and, for a dump, database, for an archive name."""
+    """Return a backup's retention series: its engine, its kind, and its database or archive name, if any."""
     database, archive = manifest.extras.get("database"), manifest.extras.get("archive")
     named = [database, archive.get("name") if isinstance(archive, dict) else None]
     return "/".join([manifest.engine, manifest.kind, *(text for text in named if isinstance(text, str) and text)])
 
 
 def broken(engine: str, label: str, repository: str, location: str, *, moment: float, problem: str) -> Entry:
-    """Return the entry of a folder whose manifest is missing or can't be read. moment: of its label, in seconds since 1970."""
+    """Return the entry for a backup with a missing or unreadable manifest. moment is the Unix time in its label."""
     return Entry(engine, "unknown", label, repository, location, moment, moment, 0, good=False, problem=problem)
 
 
 def with_proofs(entries: Iterable[Entry], found: Iterable[Proof]) -> list[Entry]:
-    """Return the entries with what drills said of them, the newest first. A copy of a set elsewhere has its own proof."""
+    """Return the entries with their drill results, newest first. Each copy of a backup has a separate result."""
     ordered = sorted(found, key=lambda proof: seconds(proof.proved))
     result = [_with_newest(entry, [proof for proof in ordered if _is_of(proof, entry)]) for entry in entries]
     tried = {(POSTGRESQL, one.label): f"{one.drill}: {one.verdict}" for one in ordered if one.engine == UPGRADE}
@@ -155,7 +155,7 @@ def _is_of(proof: Proof, entry: Entry) -> bool:
 
 
 def _with_newest(entry: Entry, ordered: Sequence[Proof]) -> Entry:
-    """Return the entry with what the last of its proofs says."""
+    """Return the entry updated with its latest drill result."""
     if not ordered:
         return entry
     proof = ordered[-1]
@@ -170,7 +170,7 @@ def _with_newest(entry: Entry, ordered: Sequence[Proof]) -> Entry:
 
 
 def items(entries: Iterable[Entry]) -> list[retention.Item]:
-    """Return entries of files as retention sees them."""
+    """Convert catalog entries to retention items."""
     return [
         retention.Item(
             label=entry.label,
@@ -185,20 +185,20 @@ def items(entries: Iterable[Entry]) -> list[retention.Item]:
 
 
 def last_good(entries: Iterable[Entry], engine: str) -> Entry | None:
-    """Return the newest good backup of an engine."""
+    """Return an engine's newest valid backup."""
     return max(
         (item for item in entries if item.engine == engine and item.good), key=lambda item: item.end, default=None
     )
 
 
 def last_proved(entries: Iterable[Entry], engine: str) -> Entry | None:
-    """Return the newest backup of an engine that a drill proved."""
+    """Return an engine's newest verified backup."""
     proved = [item for item in entries if item.engine == engine and item.good and item.proved is not None]
     return max(proved, key=lambda item: item.end, default=None)
 
 
 def evaluate(entries: Sequence[Entry], limits: Mapping[str, Limits], now: float) -> list[Finding]:
-    """Return what is not as it should be, for each engine that limits names."""
+    """Return the findings for each engine in limits."""
     return [finding for engine in sorted(limits) for finding in _evaluate_engine(entries, engine, limits[engine], now)]
 
 
@@ -211,9 +211,9 @@ def _evaluate_engine(entries: Sequence[Entry], engine: str, limit: Limits, now: 
                 "backup_overdue",
                 "critical",
                 engine,
-                f"the last good backup is {age(now - good.end)} old ({good.label})" if good else "no good backup",
-                f"one in the last {age(limit.good)}",
-                "Find out with status.yml why its job did not run or failed, then run backup.yml.",
+                f"the last valid backup is {age(now - good.end)} old ({good.label})" if good else "no valid backup",
+                f"a backup within the last {age(limit.good)}",
+                "Run status.yml to see why the job failed or did not run, then run backup.yml.",
             )
         )
     if limit.proved and (proved is None or proved.proved is None or now - proved.proved > limit.proved):
@@ -222,11 +222,11 @@ def _evaluate_engine(entries: Sequence[Entry], engine: str, limit: Limits, now: 
                 "backup_unproved",
                 "critical",
                 engine,
-                f"the last proof is {age(now - (proved.proved or 0))} old ({proved.label})"
+                f"the last successful restore drill was {age(now - (proved.proved or 0))} ago ({proved.label})"
                 if proved
-                else "no backup was ever proved by a restore",
-                f"a proof in the last {age(limit.proved)}",
-                "Run restore_drill.yml and read its verdict.",
+                else "no backup has been verified by a restore drill",
+                f"a successful restore drill within the last {age(limit.proved)}",
+                "Run restore_drill.yml and review the result.",
             )
         )
     for item in entries:
@@ -237,8 +237,8 @@ def _evaluate_engine(entries: Sequence[Entry], engine: str, limit: Limits, now: 
                     "critical",
                     engine,
                     f"a drill could not restore {item.label} from {item.repository}",
-                    "every drill proves its backup",
-                    "Read the drill's verdict, make a new backup, and prove that one.",
+                    "a successful restore drill",
+                    "Review the drill result, then take a new backup and verify it.",
                 )
             )
             break
@@ -249,16 +249,16 @@ def _evaluate_engine(entries: Sequence[Entry], engine: str, limit: Limits, now: 
                 "backup_broken",
                 "warning",
                 engine,
-                f"{len(bad)} of its backups are not good; {bad[0].label} in {bad[0].repository}: {bad[0].problem}",
-                "none",
-                "Keep it until a newer one is good; retention removes it then.",
+                f"{len(bad)} invalid backup(s), including {bad[0].label} in {bad[0].repository}: {bad[0].problem}",
+                "no invalid backups",
+                "Leave the backup in place. It is pruned automatically once a newer valid backup exists.",
             )
         )
     return findings
 
 
 def age(span: float) -> str:
-    """Return a span of time for people: 40 s, 12 min, 30 h, 9 days."""
+    """Format a duration for display: 40 s, 12 min, 30 h, 9 days."""
     for unit, name, below in ((1, "s", 120), (60, "min", 7_200), (3_600, "h", 172_800)):
         if span < below:
             return f"{span / unit:.0f} {name}"
@@ -266,7 +266,7 @@ def age(span: float) -> str:
 
 
 def to_dict(entry: Entry) -> dict[str, Any]:
-    """Return an entry as plain data; times as ISO 8601, None where there is none."""
+    """Return an entry as a dictionary. Times are ISO 8601 strings, or None if unset."""
     content = asdict(entry)
     for name in ("start", "end", "expiry", "proved", "failed"):
         moment = content[name]

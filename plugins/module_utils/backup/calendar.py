@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Calendar expressions of systemd.time(7), checked without systemd. No I/O.
+"""Validate systemd.time(7) calendar expressions without systemd. No I/O.
 
-It refuses what no systemd accepts and says which part is wrong. `systemd-analyze calendar` on the host has the last word.
+Only expressions that no systemd version accepts are rejected. `systemd-analyze calendar` on the host performs the final check.
 """
 
 from __future__ import annotations
@@ -55,7 +55,7 @@ _LIMITS = {
 
 
 def check(expression: str) -> str:
-    """Return a calendar expression with single spaces. Raises Refusal."""
+    """Validate a calendar expression and return it with normalized whitespace. Raises Refusal."""
     words = expression.split()
     if not words or not expression.isascii() or not expression.isprintable():
         raise Refusal(f"{expression!r} is not a calendar expression, such as 'daily', '03:30' or 'Sun *-*-* 01:00'")
@@ -79,9 +79,7 @@ def _check_words(words: list[str]) -> None:
     if words and ":" in words[0]:
         _check_time(words.pop(0))
     if words:
-        raise Refusal(
-            f"{words[0]!r} has no place there; the order is weekdays, date (*-*-*), time (HH:MM:SS), time zone"
-        )
+        raise Refusal(f"unexpected {words[0]!r}; the order is weekdays, date (*-*-*), time (HH:MM:SS), time zone")
 
 
 def _is_date(word: str) -> bool:
@@ -95,7 +93,7 @@ def _check_weekdays(word: str) -> None:
             if end not in _DAYS:
                 raise Refusal(f"{end!r} is not a day of the week (Mon to Sun)")
         if len(ends) > 2 or _DAYS[ends[-1]] < _DAYS[ends[0]]:
-            raise Refusal(f"{part!r} is not a range of days: it goes from Mon to Sun, such as Mon..Fri")
+            raise Refusal(f"{part!r} is not a range of days in Mon to Sun order, such as Mon..Fri")
 
 
 def _check_date(word: str) -> None:
@@ -103,7 +101,7 @@ def _check_date(word: str) -> None:
     parts = [*head.split("-"), tail] if tilde else word.split("-")
     names = ["year", "month", "day from the end" if tilde else "day"]
     if len(parts) not in (2, 3):
-        raise Refusal(f"{word!r} is not a date: year-month-day or month-day, each may be *")
+        raise Refusal(f"{word!r} is not a date in year-month-day or month-day format (any field may be *)")
     for name, part in zip(names[-len(parts) :], parts, strict=True):
         _check_component(name, part)
 
@@ -111,7 +109,7 @@ def _check_date(word: str) -> None:
 def _check_time(word: str) -> None:
     parts = word.split(":")
     if len(parts) not in (2, 3):
-        raise Refusal(f"{word!r} is not a time: HH:MM or HH:MM:SS")
+        raise Refusal(f"{word!r} is not a time in HH:MM or HH:MM:SS format")
     for name, part in zip(("hour", "minute", "second"), parts, strict=False):
         _check_component(name, part)
 
@@ -123,15 +121,15 @@ def _check_component(name: str, text: str) -> None:
         value, slash, step = part.partition("/")
         low, high = _LIMITS[name]
         if slash and not _is_step(step, name):
-            raise Refusal(f"the step {step!r} of the {name} is not a number above 0")
+            raise Refusal(f"the {name} step {step!r} is not a positive number")
         ends = value.split("..")
         numbers = [_number(end, name) for end in ends]
         if len(numbers) > 2 or not all(low <= number <= high for number in numbers):
             raise Refusal(f"the {name} {value!r} is not in {low}..{high}")
         if numbers[-1] < numbers[0]:
-            raise Refusal(f"the range {value!r} of the {name} runs backwards")
+            raise Refusal(f"the {name} range {value!r} ends before it starts")
         if slash and len(numbers) == 1 and numbers[0] + float(step) > high:
-            raise Refusal(f"the step {step!r} of the {name} leads beyond {high}")
+            raise Refusal(f"the {name} step {step!r} produces a value above {high}")
 
 
 def _is_step(text: str, name: str) -> bool:
@@ -142,9 +140,9 @@ def _is_step(text: str, name: str) -> bool:
 def _number(text: str, name: str) -> float:
     pattern = r"\d{1,2}(\.\d+)?" if name == "second" else r"\d{1,4}"
     if not re.fullmatch(pattern, text):
-        raise Refusal(f"{text!r} is no {name}")
+        raise Refusal(f"{text!r} is not a valid {name}")
     number = float(text)
-    # systemd reads two digits as a year of this or the last century.
+    # systemd maps two-digit years to 1970-2069.
     if name == "year" and number < 100:
         return number + (2000 if number < 70 else 1900)
     return number

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""The time by which backups are named and dated."""
+"""The clock used for backup labels and timestamps."""
 
 from __future__ import annotations
 
@@ -9,10 +9,10 @@ from .manifest import iso
 
 
 def now() -> datetime.datetime:
-    """Return the time, in UTC."""
+    """Return the current time in UTC."""
     return datetime.datetime.now(datetime.UTC)
 
 
 def stamp() -> str:
-    """Return the time as manifests tell it."""
+    """Return the current time in manifest format."""
     return iso(now())

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""The catalogue of a host: read from its stores each time, so that it can't drift from them."""
+"""Build a host's backup catalog. The repositories are read on every call, so the catalog cannot become stale."""
 
 from __future__ import annotations
 
@@ -28,16 +28,16 @@ from .proofs import Proof
 
 LOCAL = "local"
 TIMER_SECONDS = 15
-# A run may begin this much after its time: the random delay of a job, and one that waits for another one.
+# Grace period for a scheduled run. It covers the job's random delay and time spent waiting for another job.
 LATE_SECONDS = 2 * 3600.0
-# Segments are archived in parallel, and a history file just after the promotion, so a listing can miss files that are on their way.
+# Segments are archived in parallel, and a history file just after the promotion, so a listing can miss files that are in transit.
 CONFIRM_SECONDS = 3
 _TRANSIENT = ("backup_archive_gap", "backup_history_missing", "backup_foreign_timeline")
 
 
 @dataclass(frozen=True)
 class Collected:
-    """What all stores hold, and by name why one could not be read. problems and window describe what PostgreSQL can be restored to."""
+    """All backups, and the read error of each repository by name. problems and window describe PostgreSQL's recoverability."""
 
     entries: Sequence[Entry]
     repositories: Mapping[str, str]
@@ -47,7 +47,7 @@ class Collected:
 
 
 def collect(context: Context, deep: bool = False) -> Collected:
-    """Return the backups of all engines in all places. deep: contents of local files are compared with their digests."""
+    """Return the backups of all engines in all repositories. With deep, verify the checksums of local files."""
     base = pgbackrest(context) if context.config.get("pgbackrest") else Collected([], {})
     entries, repositories = list(base.entries), dict(base.repositories)
     proofs: list[Proof] = []
@@ -109,7 +109,7 @@ def _remote(target: offsite.Target) -> list[Entry]:
 
 
 def remote_entries(target: offsite.Target, engine: str) -> list[Entry]:
-    """Return the copies of an engine's backups in a place off site. Raises Refusal."""
+    """Return an engine's backups in an off-site target. Raises Refusal."""
     return [_entry(found, target.name, 0) for found in target.read(engine)]
 
 
@@ -131,7 +131,7 @@ def _entry(found: store.Found, repository: str, days: int) -> Entry:
 
 
 def plan_retention(context: Context, engine: str) -> list[retention.Decision]:
-    """Return what becomes of an engine's local backups. Raises Refusal for a rule that is none."""
+    """Return the retention decisions for an engine's local backups. Raises Refusal if the rule is invalid."""
     entry = (context.config.get("retention") or {}).get(engine)
     if not entry:
         return []
@@ -140,7 +140,7 @@ def plan_retention(context: Context, engine: str) -> list[retention.Decision]:
 
 
 def plan_items(entries: Sequence[Entry], context: Context, rule: retention.Rule) -> list[retention.Decision]:
-    """Return what a rule makes of backups, with what drills said of them."""
+    """Return the retention decisions for the entries, taking drill results into account."""
     proofs, _faults = store.read_proofs(context.backup_dir)
     return retention.plan(
         backup_catalog.items(backup_catalog.with_proofs(entries, proofs)), rule, clock.now().timestamp()
@@ -148,7 +148,7 @@ def plan_items(entries: Sequence[Entry], context: Context, rule: retention.Rule)
 
 
 def limits(context: Context) -> dict[str, Limits]:
-    """Return how old each engine's backups may be."""
+    """Return the backup age limits by engine."""
     return {
         engine: Limits(float(entry.get("good", 0)), float(entry.get("proved", 0)))
         for engine, entry in (context.config.get("limits") or {}).items()
@@ -175,19 +175,19 @@ def jobs(context: Context, path: str = contexts.JOBS) -> list[dict[str, Any]]:
 
 
 def first_run(calendar: str, since: float) -> float | None:
-    """Return when a calendar elapses first after a time, both in seconds since 1970; None for never. Raises Refusal.
+    """Return the first Unix time after `since` that matches a calendar expression, or None. Raises Refusal.
 
-    A timer that has never run makes up for nothing: without its stamp systemd 257 begins with the next time, even where the machine was off
-    at the one before (systemd.timer(5), Persistent=).
+    A timer that has never fired does not catch up on missed runs. Without a stamp file, systemd 257 waits for the next scheduled time,
+    even if the host was down at the previous one (systemd.timer(5), Persistent=).
     """
     command = ["systemd-analyze", "calendar", f"--base-time=@{int(since)}", "--", calendar]
     return parse_elapse(run_program(command, environment={"LC_ALL": "C"}, seconds=TIMER_SECONDS))
 
 
 def parse_elapse(text: str) -> float | None:
-    """Return the next time in what `systemd-analyze calendar` printed, None for never.
+    """Return the next trigger time from the output of `systemd-analyze calendar`, or None if there is none.
 
-    Calendars without a zone are of the host's, as its timers are. Where that is not UTC, systemd 257 adds a line in UTC.
+    Like timers, expressions without a time zone use the host's zone. If that is not UTC, systemd 257 prints an extra line in UTC.
     """
     match = re.search(r"(?:\(in UTC\)|Next elapse): \w+ (\d+-\d+-\d+ \d+:\d+:\d+) UTC", text)
     if match is None:
@@ -196,13 +196,13 @@ def parse_elapse(text: str) -> float | None:
 
 
 def next_runs() -> dict[str, float | None]:
-    """Return when each timer that runs elapses next, in seconds since 1970. Raises Refusal."""
+    """Return the next trigger time of each active timer as a Unix time. Raises Refusal."""
     command = ["systemctl", "list-timers", "--output=json", "--no-pager", f"{PREFIX}*.timer"]
     text = run_program(command, seconds=TIMER_SECONDS)
     try:
         return {entry["unit"]: entry["next"] / 1e6 if entry["next"] else None for entry in json.loads(text or "[]")}
     except (ValueError, KeyError, TypeError) as error:
-        raise Refusal(f"systemctl list-timers can't be understood: {text[:200]!r}") from error
+        raise Refusal(f"Cannot parse the output of systemctl list-timers: {text[:200]!r}") from error
 
 
 def declared_jobs(path: str = contexts.JOBS) -> dict[str, dict[str, Any]]:
@@ -213,11 +213,11 @@ def declared_jobs(path: str = contexts.JOBS) -> dict[str, dict[str, Any]]:
     except FileNotFoundError:
         return {}
     except (OSError, ValueError, KeyError) as error:
-        raise Refusal(f"{path}: {error}. Run site.yml.") from error
+        raise Refusal(f"Cannot read {path}: {error}. Run site.yml") from error
 
 
 def last_result(context: Context, name: str) -> dict[str, Any] | None:
-    """Return what a job's last run left; a run whose process is gone was interrupted."""
+    """Return the result of a job's last run. A run whose process no longer exists is reported as interrupted."""
     try:
         with open(contexts.state_path(context, name), encoding="utf-8") as file:
             found = json.load(file)
@@ -226,7 +226,7 @@ def last_result(context: Context, name: str) -> dict[str, Any] | None:
     except (OSError, ValueError) as error:
         return {"state": "unreadable", "ok": False, "message": str(error)}
     if found.get("state") == "running" and not _is_alive(found):
-        return {**found, "state": "interrupted", "ok": False, "message": "the run was ended from outside"}
+        return {**found, "state": "interrupted", "ok": False, "message": "the job was interrupted"}
     return found
 
 
@@ -235,7 +235,7 @@ def _is_alive(state: Mapping[str, Any]) -> bool:
 
 
 def process_start(pid: int) -> str:
-    """Return what tells a process from another one of the same number, empty where there is none."""
+    """Return a process's boot ID and start time to detect PID reuse, or an empty string if it does not exist."""
     try:
         with open("/proc/sys/kernel/random/boot_id", encoding="ascii") as file:
             boot = file.read().strip()
@@ -246,7 +246,7 @@ def process_start(pid: int) -> str:
 
 
 def findings(context: Context, collected: Collected, found_jobs: Sequence[Mapping[str, Any]]) -> list[Finding]:
-    """Return what is not as it should be with this host's backups, repositories and jobs."""
+    """Return the findings for this host's backups, repositories and jobs."""
     moment = clock.now().timestamp()
     since = min((job["since"] for job in found_jobs), default=moment)
     result = [
@@ -261,27 +261,38 @@ def findings(context: Context, collected: Collected, found_jobs: Sequence[Mappin
                     "critical",
                     name,
                     " ".join(problem.split())[:400],
-                    "a repository that answers",
-                    "Check that it is up and reachable, and that the key is right.",
+                    "a readable repository",
+                    "Check that the repository is reachable and that its key is correct.",
                 )
             )
     for fault in collected.faults:
         result.append(
-            Finding("backup_proof_unreadable", "warning", fault, "no verdict", "JSON", "Run restore_drill.yml.")
+            Finding(
+                "backup_proof_unreadable",
+                "warning",
+                fault,
+                "an unreadable drill result",
+                "valid JSON",
+                "Run restore_drill.yml.",
+            )
         )
     running = any(
         job.get("kind") == "pgbackrest" and (job["last"] or {}).get("state") == "running" for job in found_jobs
     )
     for finding in collected.problems:
         pending = running and finding.rule == "backup_missing"
-        result.append(replace(finding, severity="warning", remedy="A backup is running.") if pending else finding)
+        result.append(
+            replace(finding, severity="warning", remedy="Wait for the running backup to finish.")
+            if pending
+            else finding
+        )
     for job in found_jobs:
         result += _evaluate_job(job, moment)
     return result
 
 
 def _young(finding: Finding, wanted: Mapping[str, Limits], span: float) -> Finding:
-    """A schedule that is younger than its limit can't be late yet; what is missing is reported anyway."""
+    """Downgrade a finding to info if the schedule was created too recently to be overdue."""
     limit = wanted[finding.where]
     allowed = {"backup_overdue": limit.good, "backup_unproved": limit.proved}.get(finding.rule, 0)
     if span >= allowed:
@@ -293,13 +304,15 @@ def _evaluate_job(job: Mapping[str, Any], moment: float) -> list[Finding]:
     last = job["last"]
     if not job["scheduled"]:
         return [
-            Finding("backup_job_off", "critical", job["name"], "its timer is not active", "active", "Run site.yml.")
+            Finding(
+                "backup_job_off", "critical", job["name"], "the timer is not active", "an active timer", "Run site.yml."
+            )
         ]
     due = job.get("due")
     if not last and due is not None and moment > due + LATE_SECONDS:
         when = datetime.datetime.fromtimestamp(due, datetime.UTC).isoformat(timespec="minutes")
-        found = f"it has never run, and was to run first at {when}"
-        remedy = f"Run it now: systemctl start holdfast-backup-{job['name']}.service. A timer that never ran makes up for nothing."
+        found = f"the job has never run, although it was first due at {when}"
+        remedy = f"Run `systemctl start holdfast-backup-{job['name']}.service`, because systemd does not retry a missed first run."
         return [Finding("backup_job_never_ran", "warning", job["name"], found, "a first run on schedule", remedy)]
     if last and not last.get("ok") and last.get("state") != "running":
         return [
@@ -308,15 +321,15 @@ def _evaluate_job(job: Mapping[str, Any], moment: float) -> list[Finding]:
                 "warning",
                 job["name"],
                 " ".join(str(last.get("message", "")).split())[:400],
-                "a last run that succeeded",
-                f"Remove the cause, then run: systemctl start holdfast-backup-{job['name']}.service.",
+                "a successful run",
+                f"Fix the cause, then run `systemctl start holdfast-backup-{job['name']}.service`.",
             )
         ]
     return []
 
 
 def metrics(context: Context, collected: Collected, found_jobs: Sequence[Mapping[str, Any]]) -> str:
-    """Return what Prometheus reads."""
+    """Return the metrics in Prometheus text format."""
     ended = [
         {"name": job["name"], "ok": job["last"]["ok"], "end": manifests.seconds(job["last"]["end"])}
         for job in found_jobs

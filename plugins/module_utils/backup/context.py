@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""What a backup job needs of the host it runs on: configuration, locks, other programs, and who leads the cluster now."""
+"""Runtime context of a backup job: host configuration, locks and the current Patroni topology."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ PATRONI_SECONDS = 5
 
 @dataclass(frozen=True)
 class Result:
-    """What a job did. labels: backups it made, by engine; skipped: why it did nothing."""
+    """The result of a job. labels lists the new backups by engine. If skipped is true, message gives the reason."""
 
     message: str
     labels: Mapping[str, Sequence[str]]
@@ -38,7 +38,7 @@ class Result:
 
 @dataclass(frozen=True)
 class Context:
-    """The configuration of a host, as the role wrote it. set: id that backups of this run share, or empty."""
+    """The host configuration written by the role. set is the optional backup set ID of this run."""
 
     config: Mapping[str, Any]
     set: str = ""
@@ -50,24 +50,24 @@ class Context:
 
     @property
     def backup_dir(self) -> str:
-        """Folder of the backups that are files; empty on hosts that keep none."""
+        """Directory for file-based backups, or an empty string if this host stores none."""
         return self.config["backup_dir"]
 
     @property
     def state_dir(self) -> str:
-        """Folder of the jobs' last results."""
+        """Directory that stores the last result of each job."""
         return self.config["state_dir"]
 
     @property
     def user(self) -> str:
-        """Who does the work; empty for whoever started it."""
+        """User that runs the jobs, or an empty string for the calling user."""
         return self.config.get("user", "")
 
     def section(self, name: str) -> Mapping[str, Any]:
-        """Return a part of the configuration. Raises Refusal where this host has none."""
+        """Return a configuration section. Raises Refusal if it is missing."""
         found = self.config.get(name)
         if not found:
-            raise Refusal(f"this host's {CONFIG} has no {name}: such a job can't run here. Run site.yml.")
+            raise Refusal(f"This job cannot run on this host because {CONFIG} has no {name} section. Run site.yml")
         return found
 
 
@@ -77,12 +77,12 @@ def load(path: str = CONFIG) -> Context:
         with open(path, encoding="utf-8") as file:
             return Context(json.load(file))
     except (OSError, ValueError) as error:
-        raise Refusal(f"{path}: {error}. Run site.yml.") from error
+        raise Refusal(f"Cannot read {path}: {error}. Run site.yml") from error
 
 
 @contextlib.contextmanager
 def lock(name: str, seconds: float, who: str, shared: bool = False) -> Iterator[None]:
-    """Hold a lock of this host in the block; the kernel lets it go with the process. Raises Refusal after seconds."""
+    """Hold a host-wide lock during the block. The kernel releases it if the process exits. Raises Refusal on timeout."""
     make_folders(LOCKS)
     path = os.path.join(LOCKS, f"{name}.lock")
     descriptor = os.open(path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
@@ -90,7 +90,7 @@ def lock(name: str, seconds: float, who: str, shared: bool = False) -> Iterator[
         if not locked(descriptor, seconds, shared=shared):
             holder = os.pread(descriptor, 200, 0).decode(errors="replace").strip() or "another job"
             raise Refusal(
-                f"{name} is in use by {holder}, for more than {seconds:.0f} s now; run again when that is done"
+                f"The {name} lock is still held by {holder} after {seconds:.0f} s. Retry when it has finished"
             )
         if not shared:
             os.ftruncate(descriptor, 0)
@@ -101,7 +101,7 @@ def lock(name: str, seconds: float, who: str, shared: bool = False) -> Iterator[
 
 
 def inspect(context: Context) -> Cluster:
-    """Return what Patroni says of the cluster now: who leads and who follows. Raises Refusal where no member answers."""
+    """Return the current Patroni topology. Raises Refusal if no member responds."""
     patroni = context.section("patroni")
     errors = []
     for url in patroni["urls"]:
@@ -110,29 +110,29 @@ def inspect(context: Context) -> Cluster:
             return parse_cluster(client.get("/cluster"))
         except (PatroniError, Refusal) as error:
             errors.append(str(error))
-    raise Refusal(f"no member of Patroni's cluster answers: {'; '.join(errors)}")
+    raise Refusal(f"No Patroni member is reachable: {'; '.join(errors)}")
 
 
 def wait_for_leader(context: Context, seconds: float) -> Cluster:
-    """Return the cluster once it has a leader that works. Raises Refusal after seconds."""
+    """Wait for a healthy leader and return the cluster. Raises Refusal on timeout."""
     deadline = time.monotonic() + seconds
     while True:
         try:
             found = inspect(context)
             if any(member.is_leader and member.is_healthy for member in found.members):
                 return found
-            problem = "the cluster has no leader that works"
+            problem = "The cluster has no healthy leader"
         except Refusal as error:
             problem = str(error)
         if time.monotonic() >= deadline:
-            raise Refusal(f"{problem}, for {seconds:.0f} s now")
+            raise Refusal(f"Timed out after {seconds:.0f} s. {problem}")
         time.sleep(1)
 
 
 def sources(cluster: Cluster, prefer: str = "replica") -> list[Member]:
-    """Return the members a dump may be taken from, the best first.
+    """Return the members to dump from, in order of preference.
 
-    Parameters: prefer, `replica` or `primary`. Replicas come by how little they lag, then by name.
+    prefer is `replica` or `primary`. Replicas are sorted by lag, then by name.
     """
     healthy = [member for member in cluster.members if member.is_healthy]
     replicas = sorted(
@@ -144,19 +144,19 @@ def sources(cluster: Cluster, prefer: str = "replica") -> list[Member]:
 
 
 def reason_to_skip(cluster: Cluster, member: str, where: str) -> str:
-    """Return why a job is not this member's now, or an empty string. where: `primary` or `replica`."""
+    """Return the reason to skip a job on this member, or an empty string. `where` is `primary` or `replica`."""
     healthy = [item for item in cluster.members if item.is_healthy]
     leaders = [item.name for item in healthy if item.is_leader]
     replicas = sorted(item.name for item in healthy if not item.is_leader)
-    # Where there is no replica, its work is the primary's.
+    # Fall back to the primary if there is no replica.
     chosen = leaders[:1] if where == "primary" or not replicas else replicas[:1]
     if not chosen:
-        raise Refusal("Patroni's cluster has no member that works")
-    return "" if chosen[0] == member else f"{chosen[0]} is the {where} that does it now"
+        raise Refusal("The Patroni cluster has no healthy member that can run this job")
+    return "" if chosen[0] == member else f"{where} jobs currently run on {chosen[0]}"
 
 
 def require_space(path: str, needed: int, why: str) -> None:
-    """Raise Refusal where a folder can't be written or has less room than needed, in bytes."""
+    """Raise Refusal if a directory is not writable or has fewer than `needed` bytes free."""
     try:
         make_folders(path, 0o750)
         with tempfile.TemporaryFile(dir=path) as file:
@@ -166,12 +166,12 @@ def require_space(path: str, needed: int, why: str) -> None:
         free = shutil.disk_usage(path).free
     except OSError as error:
         raise Refusal(
-            f"{path} can't be written: {error.strerror}. Nothing was begun; free space or mount it, or set backup_dir."
+            f"Cannot write to {path}: {error.strerror}. Nothing was started. Check the mount and its free space, or change backup_dir"
         ) from error
     if free < needed:
         raise Refusal(
-            f"{path} has {free >> 20} MiB free, {why} needs about {needed >> 20} MiB. Nothing was begun; "
-            "free space (holdfast-backup prune), or set backup_dir to a larger disk."
+            f"{path} has {free >> 20} MiB free, but {why} needs about {needed >> 20} MiB. Nothing was started. "
+            "Free disk space (holdfast-backup prune), or move backup_dir to a larger disk"
         )
 
 
@@ -181,7 +181,7 @@ def state_path(context: Context, name: str) -> str:
 
 
 def write_state(context: Context, name: str, content: Mapping[str, Any]) -> None:
-    """Write a job's state so that a reader sees the old or the new one, whole."""
+    """Write a job's state atomically."""
     make_folders(context.state_dir)
     text = json.dumps({"host": socket.gethostname(), **content}, indent=1)
     replace_file(state_path(context, name), f"{text}\n", mode=0o644)

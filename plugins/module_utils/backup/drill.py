@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""The job that restores the newest backup of each engine, looks whether it is good, and writes down what was found.
+"""Restore drills: restore the newest backup of each engine, verify it and record the result.
 
-Nothing of the cluster is touched. Each engine's drill stands beside what makes its backups.
+Drills do not modify the cluster. Each engine implements its drill alongside its backup code.
 """
 
 from __future__ import annotations
@@ -15,13 +15,13 @@ from .context import Context, Result
 from .jobs import Job
 from .proofs import Check, Proof
 
-# What a host's configuration calls what an engine's drill needs.
+# The configuration section required by each engine's drill.
 SECTIONS = {"postgresql": "pgbackrest", "valkey": "valkey", "events": "postgresql"}
 
 
 @dataclass(frozen=True)
 class Seen:
-    """What a drill saw of one backup."""
+    """The drill result for one backup."""
 
     engine: str
     label: str
@@ -31,24 +31,24 @@ class Seen:
     rpo: float | None
 
 
-# What drills the newest backup of one engine. Raises Refusal where there is none.
+# Verifies the newest backup of one engine. Raises Refusal if there is no backup.
 Drill = Callable[[Context, Job], list[Seen]]
 
 
 def run(drills: Mapping[str, Drill], context: Context, job: Job) -> Result:
-    """Drill the newest backup of each engine. Raises Refusal where one is not proved; the verdicts are written then, too."""
+    """Verify the newest backup of each engine. Raises Refusal if any drill fails, after recording all results."""
     engines = job.options.get("engines") or [name for name in drills if context.config.get(SECTIONS[name])]
     if not engines:
         raise Refusal(
-            "nothing to restore: this host makes no backups that a drill could prove",
-            "See backup_jobs and the group backup",
+            "There is nothing to restore because this host takes no backups that a drill can verify",
+            "Check backup_jobs and the backup inventory group",
         )
     seen: list[Seen] = []
     missing: list[str] = []
     for engine in engines:
         try:
             found = drills[engine](context, job)
-            # Not every cluster has archives of events, so they are missed only if the job names them.
+            # Event archives are optional, so their absence is an error only if the job requests them explicitly.
             if not found and (engine != "events" or job.options.get("engines")):
                 raise Refusal("nothing was restored")
             seen += found
@@ -60,15 +60,15 @@ def run(drills: Mapping[str, Drill], context: Context, job: Job) -> Result:
         store.write_proof(context.backup_dir, proof_of(item, job.name, clock.stamp()))
     failed = [f"{item.engine} {item.label}: {_failures(item)}" for item in seen if not _passed(item)]
     if failed or missing:
-        raise Refusal("not proved: " + "; ".join([*failed, *missing]))
+        raise Refusal("Verification failed: " + "; ".join(text.rstrip(".") for text in (*failed, *missing)))
     labels: dict[str, list[str]] = {}
     for item in seen:
         labels.setdefault(item.engine, []).append(item.label)
-    return Result("proved " + ", ".join(_reported(item) for item in seen), labels)
+    return Result("verified " + ", ".join(_reported(item) for item in seen), labels)
 
 
 def proof_of(seen: Seen, drill: str, moment: str) -> Proof:
-    """Return the verdict over what was seen."""
+    """Build the verification record for a drill result."""
     return Proof(
         engine=seen.engine,
         label=seen.label,
@@ -91,4 +91,4 @@ def _failures(seen: Seen) -> str:
 
 
 def _reported(seen: Seen) -> str:
-    return f"{seen.engine} {seen.label} from {seen.repository} (served after {seen.rto or 0:.1f} s)"
+    return f"{seen.engine} {seen.label} from {seen.repository} (restored in {seen.rto or 0:.1f} s)"

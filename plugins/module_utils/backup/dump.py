@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""What a dump of PostgreSQL holds, and the SQL that makes its database and its roles anew. No I/O."""
+"""Parse PostgreSQL dump listings and generate the SQL that recreates a database and its roles. No I/O."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from typing import Any
 from .. import own_users
 from ..postgresql.sql import identifier, literal, unquoted
 
-# Settings whose value is a list that is stored quoted already (pg_dump's variable_is_guc_list_quote).
+# List-valued settings that are stored already quoted (pg_dump's variable_is_guc_list_quote).
 _LIST_SETTINGS = frozenset(
     {
         "local_preload_libraries",
@@ -30,7 +30,7 @@ _GRANT_TO = re.compile(r'^GRANT ([A-Z ]+ ON PARAMETER \S+|"(?:[^"]|"")+"|\S+) TO
 
 @dataclass(frozen=True)
 class Toc:
-    """What a dump holds: tables as schema.table, roles that own something."""
+    """A dump's table of contents: schema-qualified table names and object owners."""
 
     tables: tuple[str, ...]
     owners: frozenset[str]
@@ -38,7 +38,7 @@ class Toc:
 
 @dataclass(frozen=True)
 class Dump:
-    """A dump in the directory format: folder, what the database is beside its content, and what is in it."""
+    """A directory-format dump: its path, database properties and table of contents."""
 
     folder: str
     properties: Mapping[str, Any]
@@ -48,7 +48,7 @@ class Dump:
 
 
 def parse_toc(text: str) -> Toc:
-    """Return what `pg_restore --list` printed."""
+    """Parse the output of `pg_restore --list`."""
     tables, owners = [], set()
     for line in text.splitlines():
         match = _TOC.match(line)
@@ -62,7 +62,7 @@ def parse_toc(text: str) -> Toc:
 
 @dataclass(frozen=True)
 class Passes:
-    """The lines of `pg_restore --list`, divided by when they are restored."""
+    """The lines of `pg_restore --list`, grouped by restore pass."""
 
     # Schemas, extensions, and PostGIS's coordinate systems, which a column definition can refer to.
     extensions: list[str] = field(default_factory=list)
@@ -74,7 +74,7 @@ class Passes:
 
 
 def passes(text: str) -> Passes:
-    """Divide the output of `pg_restore --list`. Each entry is in one pass, and keeps its order there."""
+    """Assign each entry of `pg_restore --list` to one pass, preserving their order."""
     found = Passes()
     entries = [(match[0], match[1]) for match in re.finditer(r"^\d+; \d+ \d+ (.*)$", text, re.MULTILINE)]
     has_cron = any(entry.startswith("EXTENSION - pg_cron ") for _line, entry in entries)
@@ -91,13 +91,13 @@ def passes(text: str) -> Passes:
 
 
 def data_tables(text: str) -> list[str]:
-    """Return the tables whose rows `pg_restore --list` printed."""
+    """Return the tables that have data in the output of `pg_restore --list`."""
     matches = [_TOC.match(line) for line in text.splitlines()]
     return [f"{match['schema']}.{match['rest']}" for match in matches if match and match["kind"] == "TABLE DATA"]
 
 
 def create_statement(name: str, properties: Mapping[str, Any]) -> str:
-    """Return the SQL that makes a database like the one that was dumped."""
+    """Return a CREATE DATABASE statement that matches the dumped database."""
     parts = [f"CREATE DATABASE {identifier(name)} TEMPLATE template0"]
     if properties.get("owner"):
         parts.append(f"OWNER {identifier(properties['owner'])}")
@@ -120,7 +120,7 @@ def required_roles(dump: Dump) -> set[str]:
 
 
 def property_statements(name: str, properties: Mapping[str, Any]) -> list[str]:
-    """Return the SQL that gives a database the settings and the rights of the one that was dumped."""
+    """Return the SQL that restores the settings and privileges of the dumped database."""
     statements = []
     database = f"DATABASE {identifier(name)}"
     settings = [(database, setting) for setting in properties.get("settings") or []]
@@ -146,10 +146,10 @@ def property_statements(name: str, properties: Mapping[str, Any]) -> list[str]:
 
 
 def role_statements(text: str, known: set[str]) -> tuple[list[str], list[str]]:
-    """Return the statements of a dump of roles that a cluster needs, and the roles it lacks.
+    """Return the statements to apply from a globals dump, and the names of the missing roles.
 
-    Roles that exist get password, attributes and memberships of the dump. The cluster's own users are left as they are, and so are
-    tablespaces: their folders belong to the hosts.
+    Existing roles receive the password, attributes and memberships from the dump. The cluster's internal users are skipped, as are
+    tablespaces, whose directories are host-specific.
     """
     statements, made = [], []
     for line in text.splitlines():
@@ -161,7 +161,7 @@ def role_statements(text: str, known: set[str]) -> tuple[list[str], list[str]]:
         if match[1] == "GRANT":
             if not grant:
                 continue
-            # Memberships of the cluster's own users are its own affair.
+            # Filter by grantee so that the memberships of internal users remain unchanged.
             names = {unquoted(grant[2])}
         if names & own_users.POSTGRESQL:
             continue

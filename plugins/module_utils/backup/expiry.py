@@ -25,7 +25,7 @@ class Expiry:
 
 
 def plan(backups: Sequence[Backup], number: int, *, count: int, days: int, now: float) -> Expiry:
-    """Return the expiry of the backups in one repository, which keeps full backups for some days or, if that is 0, by count."""
+    """Plan the expiry for one repository. Full backups are retained for `days` days, or by count if days is 0."""
     ordered = sorted(backups, key=lambda backup: (backup.stop, backup.label))
     fulls = [backup for backup in ordered if backup.kind == "full"]
     # Retention by time keeps one backup from before the period, so that all of the period can be restored.

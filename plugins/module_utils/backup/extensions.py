@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Reads data of every extension in a restored database.
+"""Verify that the data of every extension in a restored database is readable.
 
 Recovery, pg_amcheck and pg_checksums all succeed without an extension's files. Reading a value of its types does not.
 """
@@ -31,7 +31,7 @@ SELECT json_agg(json_build_object(
 FROM pg_extension e WHERE extname <> 'plpgsql'
 """
 _REMEDY = (
-    "Declare it in patroni_databases, or add its package to host_packages_extra of the backup host, and run site.yml"
+    "Declare it in patroni_databases, or add its package to host_packages_extra on the backup host, and run site.yml"
 )
 
 

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""PostgreSQL of a physical backup, for a while: restored into a folder of its own, on a socket that nobody else sees.
+"""A temporary PostgreSQL instance, restored from a physical backup into a private directory with a private socket.
 
-It neither archives nor listens on the network, so that it can't be taken for a member of the cluster.
+It neither archives WAL nor listens on the network, so it cannot be mistaken for a cluster member.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ from .context import Context
 USER = "postgres"
 PGBACKREST_CONFIG = "/etc/pgbackrest.conf"
 STOP_SECONDS = 60
-# What of a host's configuration belongs to its place in the cluster, not to the repositories.
+# Options that relate to the host's role in the cluster rather than to the repositories.
 _LEFT_OUT = re.compile(r"^(tls-server-|pg\d|lock-path|log-path|log-level-file|spool-path|archive-async|backup-standby)")
 _SETTINGS = """
 listen_addresses = ''
@@ -52,7 +52,7 @@ shared_preload_libraries = '{libraries}'
 
 @dataclass(frozen=True)
 class Instance:
-    """A running PostgreSQL: folder that holds its socket, data and log; port; seconds that restoring and starting took."""
+    """A running instance. `folder` contains its socket, data and log."""
 
     folder: str
     data_dir: str
@@ -62,7 +62,7 @@ class Instance:
     start_seconds: float
 
     def query(self, sql: str, database: str = "postgres", seconds: float = 600) -> str:
-        """Return what a query prints, fields by |, rows by lines. Raises Refusal."""
+        """Return the output of a query, one row per line with |-separated fields. Raises Refusal."""
         return run_program(
             [
                 f"{self.bin_dir}/psql",
@@ -75,12 +75,12 @@ class Instance:
             user=USER,
             seconds=seconds,
             given=sql,
-            what="a query on the restored server",
+            what="A query on the restored server",
         ).strip()
 
 
 def configuration(text: str, stanza: str, data_dir: str, folder: str) -> str:
-    """Return pgBackRest's configuration for a restore beside the cluster, from that of this host."""
+    """Derive the pgBackRest configuration for a temporary instance from the host's configuration."""
     kept: list[str] = []
     section = ""
     for line in text.splitlines():
@@ -112,16 +112,16 @@ def restored(
     timeout: float = 3600,
     promote: bool = True,
 ) -> Iterator[Instance]:
-    """Give a running server of a physical backup in the block, and remove every trace of it afterwards.
+    """Yield a running server restored from a physical backup, and delete it afterward.
 
-    Parameters: arguments of `pgbackrest restore`: which backup and target; parent, folder in which it is made, on a disk with room;
-    timeout, seconds that recovery may take; promote, whether recovery ends in a server that can be written.
+    arguments select the backup and the target for `pgbackrest restore`. The instance is created under parent, which needs enough free
+    space. timeout limits recovery, in seconds. With promote, the server becomes writable after recovery.
     Raises Refusal.
     """
     folder = os.path.join(parent, f"holdfast-instance-{port}")
     bin_dir = context.section("postgresql")["bin_dir"]
     data_dir = os.path.join(folder, "data")
-    # A folder of this name is what a killed run left: its server is ended, its data belongs to nobody.
+    # Clean up any instance left behind by an interrupted run.
     remove(folder, bin_dir)
     account.make_server_folder(folder, USER)
     with rights_of_user(USER):
@@ -157,7 +157,7 @@ def _restore(context: Context, arguments: Sequence[str], folder: str, data_dir: 
         ],
         user=USER,
         what="pgbackrest restore",
-        progress="Restoring a backup beside the cluster",
+        progress="Restoring a backup to a temporary instance",
     )
 
 
@@ -167,7 +167,7 @@ def _write(path: str, text: str) -> None:
 
 
 def _configure(folder: str, data_dir: str, bin_dir: str, port: int, hot_standby: bool) -> None:
-    # Recovery refuses less of these than the server had that wrote the WAL.
+    # Recovery fails if these settings are lower than on the server that wrote the WAL.
     reported = run_program([f"{bin_dir}/pg_controldata", data_dir], user=USER)
     control = dict(line.split(":", 1) for line in reported.splitlines() if ":" in line)
     values = {
@@ -201,23 +201,23 @@ def _start(folder: str, data_dir: str, bin_dir: str, timeout: float) -> None:
     try:
         run_program([*command, f"--timeout={timeout:.0f}", "start"], user=USER, seconds=timeout + STOP_SECONDS)
     except Refusal as error:
-        raise Refusal(f"the restored server did not come up in {timeout:.0f} s: {_tail(folder)}") from error
+        raise Refusal(f"The restored server did not start within {timeout:.0f} s: {_tail(folder)}") from error
 
 
 def _wait(instance: Instance, promote: bool, timeout: float) -> None:
-    """Wait until the server answers, with promote until recovery has ended. Raises Refusal with the end of its log."""
+    """Wait until the server accepts queries and, with promote, has finished recovery. Raises Refusal with the end of its log."""
     deadline = time.monotonic() + timeout
     while True:
         try:
             if instance.query("SELECT pg_is_in_recovery()") == "f" or not promote:
                 return
-            problem = "recovery continues"
+            problem = "still in recovery"
         except Refusal as error:
             problem = str(error)
         if not _runs(instance):
-            raise Refusal(f"the restored server ended: {_tail(instance.folder)}")
+            raise Refusal(f"The restored server exited: {_tail(instance.folder)}")
         if time.monotonic() >= deadline:
-            raise Refusal(f"recovery did not end in {timeout:.0f} s ({problem}): {_tail(instance.folder)}")
+            raise Refusal(f"Recovery did not finish within {timeout:.0f} s ({problem}): {_tail(instance.folder)}")
         time.sleep(0.25)
 
 
@@ -234,14 +234,14 @@ def _tail(folder: str) -> str:
         with rights_of_user(USER), open(f"{folder}/log", encoding="utf-8", errors="replace") as file:
             return " ".join(file.read().splitlines()[-8:])
     except FileNotFoundError:
-        return "it left no log"
+        return "no log was written"
 
 
 def remove(folder: str, bin_dir: str, user: str = USER) -> None:
-    """Stop the temporary server of a folder, if one runs, and delete the folder. Raises OSError."""
+    """Stop the temporary server if it is running, and delete its directory. Raises OSError."""
     if not os.path.exists(folder):
         return
-    # pg_ctl fails if no server runs.
+    # pg_ctl fails if no server is running.
     with contextlib.suppress(Refusal):
         stop = [f"{bin_dir}/pg_ctl", f"--pgdata={folder}/data", "--mode=immediate", "--wait", "stop"]
         run_program(stop, user=user, seconds=STOP_SECONDS)
@@ -250,7 +250,7 @@ def remove(folder: str, bin_dir: str, user: str = USER) -> None:
 
 
 def probes(instance: Instance, queries: Sequence[Mapping[str, str]]) -> list[tuple[str, bool, str]]:
-    """Return name, verdict and detail of queries that must each return one true value."""
+    """Run queries that must each return true, and return (name, passed, detail) for each."""
     found = []
     for probe in queries:
         try:

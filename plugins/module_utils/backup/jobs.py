@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Jobs that a schedule is made of, and the systemd units that run them. No I/O."""
+"""Backup job definitions and their systemd units. No I/O."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ KINDS = ("pgbackrest", "logical", "valkey", "events", "prune", "upload", "drill"
 PLACES = ("here", "primary", "replica")
 IO_CLASSES = ("best-effort", "idle", "realtime", "none")
 SECTIONS = ("full", "schema", "data", "globals")
-# What no job needs. PostgreSQL of a drill makes code at run time; programs run as other users, and are ended.
+# Jobs must be able to run commands as other users and kill them. PostgreSQL uses JIT compilation during drills.
 SANDBOX = (
     "CapabilityBoundingSet=CAP_SETUID CAP_SETGID CAP_KILL CAP_CHOWN CAP_FOWNER CAP_DAC_OVERRIDE",
     "RestrictAddressFamilies=AF_INET AF_INET6 AF_UNIX AF_NETLINK",
@@ -43,7 +43,7 @@ SANDBOX = (
     "SystemCallFilter=@system-service",
     "SystemCallErrorNumber=EPERM",
 )
-# What each kind can be told; where a kind is not here its own code judges.
+# Supported options by job kind. Kinds that are not listed validate their own options.
 _OPTIONS: dict[str, dict[str, Any]] = {
     "pgbackrest": {"type": ("full", "diff", "incr"), "repositories": list},
     "logical": {"sections": SECTIONS, "databases": list, "parallel": int, "source": ("replica", "primary")},
@@ -77,12 +77,12 @@ _DAY = 86_400
 
 @dataclass(frozen=True)
 class Job:
-    """One job.
+    """A scheduled job.
 
-    calendar: when, as systemd.time(7) says it. where: `here`, or only while this host's PostgreSQL is the primary or the replica
-    that Patroni names first. delay: longest random delay of a run, in seconds. persistent: whether a missed run is made up for.
-    nice, io_class, io_priority: how much it yields to others. rate: bytes a second it may write, 0 for any. timeout: seconds
-    after which it is ended. wait: seconds it waits for another job of the same resource. options: what its kind understands.
+    calendar is a systemd.time(7) expression. `where` is `here`, or restricts the job to the current primary or first replica. delay is
+    the maximum random delay. persistent enables catching up on missed runs. nice, io_class and io_priority set the scheduling priority.
+    rate limits writes in bytes per second (0 is unlimited). timeout limits the run time, and wait limits the time spent waiting for a
+    lock. All durations are in seconds. options depend on the kind.
     """
 
     name: str
@@ -110,27 +110,29 @@ _NUMBERS = {
 
 
 def parse(entries: Iterable[Mapping[str, Any]]) -> list[Job]:
-    """Return the jobs that an operator declared. Raises Refusal for the first one that can't be used."""
+    """Parse the declared jobs. Raises Refusal for the first invalid one."""
     jobs: list[Job] = []
     for index, entry in enumerate(entries):
         job = parse_one(entry, f"job {index + 1}")
         if job.name in {other.name for other in jobs}:
-            raise Refusal(f"two jobs are called {job.name}: give each a name of its own")
+            raise Refusal(f"duplicate job name {job.name}; job names must be unique")
         jobs.append(job)
     return jobs
 
 
 def parse_one(entry: Mapping[str, Any], where: str = "job") -> Job:
-    """Return one job. Raises Refusal."""
+    """Parse one job. Raises Refusal."""
     if not isinstance(entry, Mapping):
         raise Refusal(f"{where}: {entry!r} is not a dictionary")
     name = entry.get("name")
     if not isinstance(name, str) or not _NAME.match(name):
-        raise Refusal(f"{where}: name {name!r}; allowed are up to 41 lower case letters, digits, - and _")
+        raise Refusal(
+            f"{where}: invalid name {name!r}; expected up to 41 lowercase letters, digits, hyphens or underscores"
+        )
     where = f"job {name}"
     unknown = sorted(set(entry) - set(Job.__dataclass_fields__))
     if unknown:
-        raise Refusal(f"{where}: {', '.join(unknown)} is unknown; allowed are {', '.join(Job.__dataclass_fields__)}")
+        raise Refusal(f"{where}: unknown key {', '.join(unknown)}; choose from {', '.join(Job.__dataclass_fields__)}")
     values = {key: value for key, value in entry.items() if value is not None}
     _choice(where, values, "kind", KINDS, required=True)
     _choice(where, values, "where", PLACES)
@@ -138,7 +140,7 @@ def parse_one(entry: Mapping[str, Any], where: str = "job") -> Job:
     for key, (low, high) in _NUMBERS.items():
         _number(where, values, key, low, high)
     if not isinstance(values.get("persistent", True), bool):
-        raise Refusal(f"{where}: persistent is {values['persistent']!r}; allowed are true and false")
+        raise Refusal(f"{where}: persistent is {values['persistent']!r}; expected true or false")
     values["calendar"] = _calendar(where, values.get("calendar"))
     values["rate"] = parse_rate(where, values.get("rate", 0))
     values["options"] = _options(where, values["kind"], values.get("options") or {})
@@ -147,18 +149,18 @@ def parse_one(entry: Mapping[str, Any], where: str = "job") -> Job:
 
 def _choice(where: str, values: Mapping[str, Any], key: str, allowed: Sequence[str], required: bool = False) -> None:
     if (required or key in values) and values.get(key) not in allowed:
-        raise Refusal(f"{where}: {key} is {values.get(key)!r}; allowed are {', '.join(allowed)}")
+        raise Refusal(f"{where}: {key} is {values.get(key)!r}; expected one of {', '.join(allowed)}")
 
 
 def _number(where: str, values: Mapping[str, Any], key: str, low: int, high: int) -> None:
     value = values.get(key, low)
     if isinstance(value, bool) or not isinstance(value, int) or not low <= value <= high:
-        raise Refusal(f"{where}: {key} is {value!r}; allowed is a whole number from {low} to {high}")
+        raise Refusal(f"{where}: {key} is {value!r}; expected an integer from {low} to {high}")
 
 
 def _calendar(where: str, expression: object) -> str:
     if not isinstance(expression, str):
-        raise Refusal(f"{where}: calendar is {expression!r}; it needs an expression such as 'Sun 01:30'")
+        raise Refusal(f"{where}: calendar is {expression!r}; expected an expression such as 'Sun 01:30'")
     try:
         return calendar.check(expression)
     except Refusal as error:
@@ -166,28 +168,28 @@ def _calendar(where: str, expression: object) -> str:
 
 
 def parse_rate(where: str, value: object) -> int:
-    """Return bytes a second from a number, or a text such as 20M. Raises Refusal."""
+    """Convert a number or a string such as 20M to bytes per second. Raises Refusal."""
     match = _RATE.match(str(value)) if not isinstance(value, bool) else None
     if not match:
-        raise Refusal(f"{where}: rate is {value!r}; allowed are bytes a second such as 500K or 20M, 0 for no limit")
+        raise Refusal(f"{where}: rate is {value!r}; expected bytes per second, such as 500K or 20M, or 0 for no limit")
     return int(match[1]) * _FACTORS[match[2]]
 
 
 def _options(where: str, kind: str, options: object) -> dict[str, Any]:
     if not isinstance(options, Mapping):
-        raise Refusal(f"{where}: options are {options!r}; allowed is a dictionary")
+        raise Refusal(f"{where}: options is {options!r}; expected a dictionary")
     allowed = _OPTIONS.get(kind)
     if allowed is None:
         return dict(options)
     unknown = sorted(set(options) - set(allowed))
     if unknown:
         raise Refusal(
-            f"{where}: options {', '.join(unknown)} are unknown to {kind}; allowed are {', '.join(allowed) or 'none'}"
+            f"{where}: unknown {kind} option {', '.join(unknown)} (supported options: {', '.join(allowed) or 'none'})"
         )
     if kind == "events" and "database" not in options:
-        raise Refusal(f"{where}: options need database: the one that holds the event store")
+        raise Refusal(f"{where}: options.database is required and must name the event store's database")
     if kind == "pgbackrest" and "type" not in options:
-        raise Refusal(f"{where}: options need type: full, diff or incr")
+        raise Refusal(f"{where}: options.type is required and must be full, diff or incr")
     for key, value in options.items():
         _option(f"{where}: options.{key}", value, allowed[key], (kind, key) in _LISTS)
     return dict(options)
@@ -196,36 +198,36 @@ def _options(where: str, kind: str, options: object) -> dict[str, Any]:
 def _option(where: str, value: object, wanted: Any, many: bool) -> None:
     if wanted is list or many:
         if not isinstance(value, list) or not value or not all(isinstance(item, str) for item in value):
-            raise Refusal(f"{where} is {value!r}; allowed is a list of texts")
+            raise Refusal(f"{where} is {value!r}; expected a list of strings")
         wrong = [item for item in value if many and item not in wanted]
         if wrong:
-            raise Refusal(f"{where} has {wrong[0]!r}; allowed are {', '.join(wanted)}")
+            raise Refusal(f"{where} contains {wrong[0]!r}; choose from {', '.join(wanted)}")
     elif wanted is dict:
         if not isinstance(value, list) or not all(isinstance(item, Mapping) and item.get("query") for item in value):
-            raise Refusal(f"{where} is {value!r}; allowed is a list of dictionaries, each with a query")
+            raise Refusal(f"{where} is {value!r}; expected a list of dictionaries, each with a query")
     elif wanted is str:
         if not isinstance(value, str) or not value:
-            raise Refusal(f"{where} is {value!r}; allowed is a text")
+            raise Refusal(f"{where} is {value!r}; expected a non-empty string")
     elif wanted is int:
         if isinstance(value, bool) or not isinstance(value, int) or not 1 <= value <= 64:
-            raise Refusal(f"{where} is {value!r}; allowed is a whole number from 1 to 64")
+            raise Refusal(f"{where} is {value!r}; expected an integer from 1 to 64")
     elif value not in wanted:
-        raise Refusal(f"{where} is {value!r}; allowed are {', '.join(wanted)}")
+        raise Refusal(f"{where} is {value!r}; expected one of {', '.join(wanted)}")
 
 
 def as_dict(job: Job) -> dict[str, Any]:
-    """Return a job as the program reads it."""
+    """Return a job in the format of the jobs file."""
     return {name: getattr(job, name) for name in Job.__dataclass_fields__} | {"options": dict(job.options)}
 
 
 def dump(jobs: Iterable[Job], since: Mapping[str, float]) -> str:
-    """Return the file of jobs for the program. since: when each was first declared, in seconds since 1970."""
+    """Render the jobs file. since maps each job to the Unix time at which it was first declared."""
     content = {job.name: {**as_dict(job), "since": since[job.name]} for job in jobs}
     return json.dumps({"jobs": content}, indent=1, sort_keys=True) + "\n"
 
 
 def service(job: Job, program: str, writable: str) -> str:
-    """Return the text of the service that runs a job. writable: folder that `rate` is about."""
+    """Render a job's service unit. writable is the directory to which `rate` applies."""
     lines = [
         MARK,
         "[Unit]",
@@ -237,13 +239,13 @@ def service(job: Job, program: str, writable: str) -> str:
         "Type=oneshot",
         f"ExecStart={' '.join(START)} {program} run {job.name}",
         f"TimeoutStartSec={job.timeout}",
-        # What a job started ends with it.
+        # Stop child processes together with the job.
         "KillMode=control-group",
         f"Nice={job.nice}",
     ]
     if job.io_class != "none":
         lines += [f"IOSchedulingClass={job.io_class}"]
-        # The class idle has no priorities.
+        # The idle class has no priority levels.
         lines += [f"IOSchedulingPriority={job.io_priority}"] if job.io_class != "idle" else []
     if job.rate and writable:
         lines += [f"IOWriteBandwidthMax={writable} {job.rate}"]
@@ -251,7 +253,7 @@ def service(job: Job, program: str, writable: str) -> str:
 
 
 def timer(job: Job) -> str:
-    """Return the text of the timer that starts a job."""
+    """Render a job's timer unit."""
     return "\n".join(
         [
             MARK,
@@ -272,7 +274,7 @@ def timer(job: Job) -> str:
 
 
 def units(jobs: Iterable[Job], program: str, writable: str) -> dict[str, str]:
-    """Return the text of every unit file by its path."""
+    """Return the contents of all unit files, keyed by path."""
     found = {}
     for job in jobs:
         found[f"{UNIT_DIR}/{PREFIX}{job.name}.service"] = service(job, program, writable)

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""A dump's way into the cluster: as a database, as single tables, as rows, as roles.
+"""Load a dump into the cluster: a database, individual tables, table data or roles.
 
-A database is filled under another name and takes its place only when it is whole; what was there is kept beside it.
+A database is restored under a temporary name and swapped in only when it is complete. The previous database is renamed and kept.
 """
 
 from __future__ import annotations
@@ -36,19 +36,19 @@ SWAP_SECONDS = 60
 
 @dataclass(frozen=True)
 class Server:
-    """The primary, where a restore goes to. Without a password only what anybody may see can be asked."""
+    """The primary to restore to. Without a password, only unprivileged queries are possible."""
 
     context: Context
     host: str
     password: str
 
     def run(self, program: str, *options: str, what: str = "", given: str | None = None) -> str:
-        """Run one of PostgreSQL's programs against it as the role that restores. Raises Refusal."""
+        """Run a PostgreSQL client against the primary as the restore role. Raises Refusal."""
         port = self.context.section("postgresql")["port"]
         user = RESTORER if self.password else self.context.section("postgresql")["user"]
         reach = [f"--host={self.host}", f"--port={port}", f"--username={user}", "--no-password"]
-        # What it makes belongs to the superuser, so that nothing hangs on a user that goes.
-        # A large index needs more room than a session may usually take.
+        # Create objects as the superuser so that none depends on the temporary restore role.
+        # Building a large index can exceed the usual temp_file_limit.
         # Statements that restore roles contain verifiers.
         settings = "-c temp_file_limit=-1 -c log_min_duration_statement=-1 -c role=postgres"
         role = {"PGOPTIONS": settings} if self.password else {}
@@ -60,12 +60,12 @@ class Server:
         )
 
     def query(self, sql: str, database: str = "postgres") -> str:
-        """Return what SQL prints, fields by |, rows by lines. Raises Refusal."""
+        """Return the output of a query, one row per line with |-separated fields. Raises Refusal."""
         options = [*PSQL_OPTIONS, f"--dbname={conninfo(database)}"]
         return self.run("psql", *options, given=sql, what=f"SQL on {self.host}").strip()
 
     def do(self, sql: str, database: str = "postgres") -> None:
-        """Run one statement that can't be part of a transaction. Raises Refusal."""
+        """Run a statement that cannot run inside a transaction. Raises Refusal."""
         options = [*PSQL_OPTIONS, f"--dbname={conninfo(database)}", "--command", sql]
         self.run("psql", *options, what=f"SQL on {self.host}")
 
@@ -73,9 +73,9 @@ class Server:
 def load(
     server: Server, desired: DesiredState, folder: str, properties: Mapping[str, Any], check: bool
 ) -> dict[str, Any]:
-    """Bring a dump in the directory format into the cluster; return what was done. check: only see that it can be.
+    """Load a directory-format dump and return a summary. With check, only validate the request.
 
-    properties: what the database is beside its content. Raises Refusal before anything changes, or with all as it was.
+    properties are the database-level properties. Raises Refusal, leaving the existing data unchanged.
     """
     into = desired.into or desired.database
     exists = bool(server.query(f"SELECT 1 FROM pg_database WHERE datname = {literal(into)}"))
@@ -91,14 +91,14 @@ def load(
     used = exists and bool(server.query(USER_RELATIONS, into))
     if used and not desired.replace:
         raise Refusal(
-            f"the database {into} exists and is not empty; nothing was changed. Restore into another one (restore_into), or "
-            "set restore_replace: true: it is then kept under another name"
+            f"Database {into} exists and is not empty. Nothing was changed. Restore into another database (restore_into), or "
+            "set restore_replace: true to replace it and keep the original under another name"
         )
     if slots := server.query(
         f"SELECT string_agg(slot_name, ', ') FROM pg_replication_slots WHERE database = {literal(into)}"
     ):
         raise Refusal(
-            f"the logical slots {slots} would stay with the replaced database {into}; nothing was changed",
+            f"The logical slots {slots} would remain attached to the replaced database {into}. Nothing was changed",
             "Set restore_into, or first drop them with `state: absent` in patroni_logical_slots",
         )
     if check:
@@ -125,16 +125,16 @@ def _require_roles(server: Server, dump: Dump) -> None:
     missing = sorted(required_roles(dump) - known)
     if missing:
         raise Refusal(
-            f"the cluster has no role {', '.join(missing)}, which the dump refers to; nothing was changed. Restore the roles first "
+            f"The dump refers to roles that do not exist: {', '.join(missing)}. Nothing was changed. Restore the roles first "
             "(restore_kind: globals), or declare them in patroni_users"
         )
 
 
 @contextlib.contextmanager
 def _filled(server: Server, desired: DesiredState, dump: Dump, into: str) -> Iterator[str]:
-    """Give the name of a database that holds the dump; what was not renamed in the block is dropped again."""
+    """Restore the dump into a temporary database and yield its name. The database is dropped unless the block renames it."""
     name = f"{into}_restoring"
-    # Only a killed run leaves one: the name is taken by nothing else.
+    # A database with this name can only be left over from an interrupted run.
     server.do(f"DROP DATABASE IF EXISTS {identifier(name)} WITH (FORCE)")
     server.do(create_statement(name, dump.properties))
     try:
@@ -142,7 +142,7 @@ def _filled(server: Server, desired: DesiredState, dump: Dump, into: str) -> Ite
         found = int(server.query(_COUNT_TABLES, name))
         if found < len(dump.toc.tables):
             raise Refusal(
-                f"{len(dump.toc.tables)} tables are in the dump, {found} were restored; {into} was not touched"
+                f"The dump contains {len(dump.toc.tables)} tables, but only {found} were restored. {into} was not changed"
             )
         server.do("ANALYZE", name)
         for statement in property_statements(name, dump.properties):
@@ -181,12 +181,15 @@ def _start_jobs(server: Server, dump: Dump, database: str) -> list[str]:
         server.do("SELECT _timescaledb_functions.start_background_workers()", database)
     entries = passes(dump.listing).cron
     if entries and server.query("SELECT current_setting('cron.database_name', true)") != database:
-        return [f"pg_cron and its jobs were not restored, because {database} is not the database in cron.database_name"]
+        return [
+            f"pg_cron and its jobs were not restored, because {database} is not the database in cron.database_name."
+        ]
     try:
         _restore_entries(server, dump, database, entries, "--single-transaction")
     except Refusal as error:
         raise Refusal(
-            f"{database} was restored, but pg_cron and its jobs were not: {error}", "Correct that and restore it again"
+            f"{database} was restored, but pg_cron and its jobs were not: {error}",
+            "Fix the error and repeat the restore",
         ) from error
     return []
 
@@ -198,7 +201,7 @@ WHERE c.relkind IN ('r', 'p') AND n.nspname NOT LIKE 'pg\\_%' AND n.nspname <> '
 
 
 def _swap(server: Server, name: str, into: str, exists: bool) -> str:
-    """Give a database its name; the one that had it is kept. Both happen, or none."""
+    """Atomically swap in the restored database. Return the new name of the previous database, if any."""
     kept = f"{into}_before_{clock.now():%Y%m%dT%H%M%S}" if exists else ""
     renames = [f"ALTER DATABASE {identifier(into)} RENAME TO {identifier(kept)}"] if exists else []
     renames.append(f"ALTER DATABASE {identifier(name)} RENAME TO {identifier(into)}")
@@ -212,21 +215,25 @@ def _swap(server: Server, name: str, into: str, exists: bool) -> str:
         except Refusal as error:
             if "being accessed by other users" not in str(error) or time.monotonic() >= deadline:
                 raise
-            # A client came back faster than the rename, and is ended by the next try; no lock on a database holds it off.
+            # A client reconnected before the rename. No database lock prevents that, so terminate it on the next attempt.
             time.sleep(0.2)
 
 
 def _load_data(server: Server, dump: Dump, into: str, exists: bool, check: bool) -> dict[str, Any]:
     if not exists:
-        raise Refusal(f"there is no database {into} whose tables the data could fill; restore a schema first")
+        raise Refusal(
+            f"Cannot load the data because database {into} does not exist. Nothing was changed. Restore the schema first"
+        )
     listed = data_tables(dump.listing)
     present = set(server.query(_TABLE_NAMES, into).splitlines())
     missing = [table for table in listed if table not in present]
     if missing:
-        raise Refusal(f"{into} has no table {missing[0]}, whose data is in the dump; restore a schema first")
+        raise Refusal(
+            f"The dump contains data for table {missing[0]}, which does not exist in {into}. Restore the schema first"
+        )
     used = [table for table in listed if server.query(f"SELECT 1 FROM {qualified(table)} LIMIT 1", into)]
     if used:
-        raise Refusal(f"the table {used[0]} of {into} is not empty; nothing was changed. Restore into empty tables")
+        raise Refusal(f"Table {used[0]} in {into} is not empty. Nothing was changed. Restore into empty tables")
     if not check:
         options = ["--data-only", "--disable-triggers", "--single-transaction", f"--dbname={conninfo(into)}"]
         server.run("pg_restore", *options, dump.folder)
@@ -243,15 +250,15 @@ def _load_tables(server: Server, desired: DesiredState, dump: Dump, exists: bool
     into = desired.into or desired.database
     missing = [table for table in desired.tables if table not in dump.toc.tables]
     if missing:
-        raise Refusal(f"the dump has no table {missing[0]}; it has {', '.join(dump.toc.tables[:20])}")
+        raise Refusal(f"The dump has no table {missing[0]}. Its tables include {', '.join(dump.toc.tables[:20])}")
     if not exists:
-        raise Refusal(f"there is no database {into} for the tables; create it, or restore the whole database")
+        raise Refusal(f"Database {into} does not exist. Nothing was changed. Create it, or restore the entire database")
     present = set(server.query(_TABLE_NAMES, into).splitlines())
     there = [table for table in desired.tables if table in present]
     if there and not desired.replace:
         raise Refusal(
-            f"{into} has a table {there[0]} already; nothing was changed. Restore into another database (restore_into), or set "
-            "restore_replace: true: it is then moved into a schema of its own"
+            f"Table {there[0]} already exists in {into}. Nothing was changed. Restore into another database (restore_into), or set "
+            "restore_replace: true to move the existing table to a separate schema"
         )
     _refuse_dependents(server, into, there)
     if check:
@@ -276,7 +283,7 @@ def _load_tables(server: Server, desired: DesiredState, dump: Dump, exists: bool
             "--single-transaction",
             f"--dbname={conninfo(into)}",
         ]
-        server.run("psql", *options, given=";\n".join(before) + ";\n" + text, what=f"tables into {into}")
+        server.run("psql", *options, given=";\n".join(before) + ";\n" + text, what=f"Loading tables into {into}")
     return {"database": into, "replaces": bool(there), "kept": kept, "tables": len(desired.tables)}
 
 
@@ -304,13 +311,13 @@ def _schema_owner(server: Server, database: str, schema: str) -> str:
 
 
 def _refuse_dependents(server: Server, into: str, tables: Sequence[str]) -> None:
-    """Views and foreign keys would continue with the table that was moved away, unseen."""
+    """Reject tables with dependent views or foreign keys, which would silently keep referencing the old table."""
     for table in tables:
         found = server.query(_DEPENDENTS.format(table=literal(qualified(table))), into)
         if found:
             raise Refusal(
-                f"{', '.join(found.splitlines())} of {into} depend on {table} and would stay with the old one; nothing was changed. "
-                "Restore it into another database (restore_into) and copy what you need, or drop them first"
+                f"Cannot replace {table} in {into}: {', '.join(found.splitlines())} would still reference the old table. "
+                "Nothing was changed. Restore into another database (restore_into) and copy the rows, or drop the dependent objects first"
             )
 
 
@@ -324,7 +331,7 @@ WHERE d.refobjid = {table}::regclass AND d.classid = 'pg_rewrite'::regclass AND 
 
 
 def load_roles(server: Server, path: str, check: bool) -> dict[str, Any]:
-    """Make the roles of a dump of roles; return those that were missing. Raises Refusal."""
+    """Restore the roles in a globals dump and return those that were missing. Raises Refusal."""
     with open(path, encoding="utf-8") as file:
         text = file.read()
     known = set(server.query("SELECT rolname FROM pg_roles").splitlines())

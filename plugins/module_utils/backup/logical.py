@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Dumps of PostgreSQL's databases and roles, made by pg_dump as backups that are folders of files."""
+"""Logical backups of PostgreSQL databases and roles, taken with pg_dump and pg_dumpall."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ GLOBALS = "globals.sql"
 SECTION_OPTIONS: dict[str, list[str]] = {"full": [], "schema": ["--schema-only"], "data": ["--data-only"]}
 QUERY_SECONDS = 60
 _ZSTD_SINCE = 16
-# What a first dump is refused below; later ones are measured by the one before.
+# Minimum free space for a first dump. Later dumps are estimated from the size of the previous one.
 _LEAST_SPACE = 64 << 20
 _POSITION = """
 SELECT CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_lsn() END
@@ -35,7 +35,7 @@ SELECT CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_curre
 
 
 def run(context: Context, job: Job) -> Result:
-    """Dump what the job names, from the member that suits it best. Raises Refusal."""
+    """Run a logical backup job against the most suitable member. Raises Refusal."""
     return dump(
         context,
         sections=job.options.get("sections") or ["full", "globals"],
@@ -46,7 +46,7 @@ def run(context: Context, job: Job) -> Result:
 
 
 def dump(context: Context, *, sections: Sequence[str], databases: Sequence[str], parallel: int, prefer: str) -> Result:
-    """Make one backup of each section of each database; none named means all. Raises Refusal."""
+    """Create one backup per section and database. An empty list selects all databases. Raises Refusal."""
     removed = store.sweep(context.backup_dir, ENGINE)
     known = store.read(context.backup_dir, ENGINE)
     candidates = contexts.sources(contexts.wait_for_leader(context, 60), prefer)
@@ -68,7 +68,7 @@ def dump(context: Context, *, sections: Sequence[str], databases: Sequence[str],
         size += made.bytes
     if errors:
         raise Refusal("; ".join(errors) + (f" (created: {', '.join(labels)})" if labels else ""))
-    swept = f"; removed {len(removed)} unfinished" if removed else ""
+    swept = f"; removed {len(removed)} unfinished dump(s)" if removed else ""
     return Result(f"{len(labels)} dumps of {len(names)} databases{swept}", {ENGINE: labels}, size)
 
 
@@ -96,13 +96,13 @@ def _databases(context: Context, candidates: Sequence[Member], wanted: Sequence[
         found = text.splitlines()
         missing = [name for name in wanted if name not in found]
         if missing:
-            raise Refusal(f"there is no database {', '.join(missing)}; there are {', '.join(found)}")
+            raise Refusal(f"Unknown database {', '.join(missing)}. Choose from {', '.join(found)}")
         return list(wanted) or found
-    raise Refusal(f"no member can be asked for its databases: {'; '.join(errors) or 'none is healthy'}")
+    raise Refusal(f"Cannot list the databases on any member: {'; '.join(errors) or 'no member is healthy'}")
 
 
 def _from_any(context: Context, candidates: Sequence[Member], section: str, name: str, parallel: int) -> Manifest:
-    """Dump from the first member that can: a replica may cancel a long dump, or fall over."""
+    """Try each member in turn, because a replica may cancel a long dump or crash."""
     errors = []
     for member in candidates:
         try:
@@ -113,7 +113,7 @@ def _from_any(context: Context, candidates: Sequence[Member], section: str, name
                 break
     free = shutil.disk_usage(context.backup_dir).free >> 20
     raise Refusal(
-        f"the {section} dump of {name or 'roles'} failed on every member ({free} MiB are free in {context.backup_dir}): "
+        f"The {section} dump of {name or 'roles'} failed on every member ({free} MiB free in {context.backup_dir}): "
         f"{'; '.join(errors)}"
     )
 
@@ -177,7 +177,7 @@ FROM pg_database d WHERE datname = '{name}'
 
 
 def read_properties(ask: Callable[[str], str], name: str) -> dict[str, Any]:
-    """Return what a database is beside its content: owner, locale, settings, rights. ask runs SQL. Raises Refusal."""
+    """Return a database's owner, locale, settings and privileges. `ask` runs a query. Raises Refusal."""
     return json.loads(ask(_PROPERTIES.format(name=name.replace("'", "''"))))
 
 
@@ -213,18 +213,18 @@ def _dump_database(context: Context, member: Member, folder: str, name: str, opt
 
 
 def program(context: Context, name: str) -> str:
-    """Return the path of one of PostgreSQL's programs."""
+    """Return the path of a PostgreSQL executable."""
     return os.path.join(context.section("postgresql")["bin_dir"], name)
 
 
 def reach(context: Context, host: str) -> list[str]:
-    """Return the options by which PostgreSQL's programs reach a member."""
+    """Return the command-line options for connecting to a member."""
     postgresql = context.section("postgresql")
     return [f"--host={host}", f"--port={postgresql['port']}", f"--username={postgresql['user']}"]
 
 
 def environment(context: Context, password: str = "") -> dict[str, str]:
-    """Return the environment by which libpq trusts a member and is trusted."""
+    """Return the libpq environment variables for TLS and authentication."""
     postgresql: Mapping[str, Any] = context.section("postgresql")
     return {
         "PGPASSWORD": password or postgresql["password"],
@@ -238,7 +238,7 @@ def environment(context: Context, password: str = "") -> dict[str, str]:
 
 
 def query(context: Context, host: str, sql: str, database: str = "postgres") -> str:
-    """Return what a query prints, fields by spaces, rows by lines. Raises Refusal."""
+    """Return the output of a query, one row per line with space-separated fields. Raises Refusal."""
     return run_program(
         [
             program(context, "psql"),

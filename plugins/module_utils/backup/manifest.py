@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""A backup that is a folder of files, and the manifest that makes it one.
+"""Manifests of file-based backups. No I/O.
 
-A backup lies in `<backup_dir>/<engine>/<label>/`. While it is made, and while it is deleted, its folder is called
-`<label>.partial`: only a folder without that ending, with a manifest whose files are all there, is a backup. No I/O.
+A backup is stored in `<backup_dir>/<engine>/<label>/`. The directory is named `<label>.partial` while it is being created or deleted.
+A backup is valid only if its directory has no such suffix and contains a manifest and every file listed in it.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ _KEYS = frozenset({"format", *_TEXTS, "bytes", "position", "versions", "files"})
 
 @dataclass(frozen=True)
 class File:
-    """One file of a backup: path below its folder, with slashes; size; digest."""
+    """A file in a backup. path is a POSIX path relative to the backup directory."""
 
     path: str
     bytes: int
@@ -40,11 +40,11 @@ class File:
 
 @dataclass(frozen=True)
 class Manifest:
-    """What a backup is.
+    """The metadata of a backup.
 
-    set: id that backups of all engines made by one run share, or empty. start and end: ISO 8601, UTC. bytes: of all files.
-    position: where in the engine's history the backup lies (LSN and timeline, slot map and offsets). extras: what else the
-    engine has to say, by names that are none of the manifest's own.
+    set is the optional ID shared by all backups from one run. start and end are ISO 8601 times in UTC. position locates the backup in
+    the engine's history (LSN and timeline, or slot map and offsets). extras contains engine-specific fields, whose names must not
+    collide with the standard ones.
     """
 
     engine: str
@@ -61,18 +61,18 @@ class Manifest:
 
     @property
     def bytes(self) -> int:
-        """Size of all files."""
+        """Total size of all files."""
         return sum(file.bytes for file in self.files)
 
 
 def new_label(moment: datetime.datetime, kind: str = "", taken: Collection[str] = ()) -> str:
     """Return a label for a backup that starts now.
 
-    Parameters: moment, with its time zone; kind, told in the label where one run makes several; taken, names of folders that are
-    there, with or without `.partial`: the label is one second later for each that it would clash with.
+    moment must have a time zone. kind is an optional suffix for runs that create several backups. taken lists the existing directory
+    names, with or without `.partial`. The timestamp is advanced one second at a time until the label is unique.
     """
     if moment.tzinfo is None:
-        raise ValueError("a label needs a time with its zone")
+        raise ValueError("a label requires a timestamp with a time zone")
     known = {name.removesuffix(PARTIAL) for name in taken}
     suffix = f"-{kind}" if kind else ""
     moment = moment.astimezone(datetime.UTC)
@@ -82,12 +82,12 @@ def new_label(moment: datetime.datetime, kind: str = "", taken: Collection[str] 
             break
         moment += datetime.timedelta(seconds=1)
     if not is_label(label):
-        raise ValueError(f"{kind!r} can't be part of a label: lower case letters, digits, - and _")
+        raise ValueError(f"{kind!r} cannot be part of a label; use lowercase letters, digits, hyphens or underscores")
     return label
 
 
 def is_label(name: str) -> bool:
-    """Whether a name is that of a whole backup: 20261126T041243Z, 20261126T041243Z-full."""
+    """Return whether a name is a backup label, such as 20261126T041243Z or 20261126T041243Z-full."""
     match = _LABEL.match(name)
     if not match:
         return False
@@ -99,31 +99,31 @@ def is_label(name: str) -> bool:
 
 
 def is_partial(name: str) -> bool:
-    """Whether a folder holds a backup that is not whole: being made, being deleted, or left so."""
+    """Return whether a directory name marks a partially created or partially deleted backup."""
     return name.endswith(PARTIAL) and is_label(name.removesuffix(PARTIAL))
 
 
 def iso(moment: datetime.datetime) -> str:
-    """Return a time as manifests tell it."""
+    """Format a time for a manifest."""
     return moment.astimezone(datetime.UTC).isoformat(timespec="milliseconds").replace("+00:00", "Z")
 
 
 def seconds(text: str) -> float:
-    """Return a time of a manifest in seconds since 1970. Raises Refusal."""
+    """Convert a manifest timestamp to a Unix time. Raises Refusal."""
     try:
         moment = datetime.datetime.fromisoformat(re.sub(r"[zZ]$", "+00:00", text))
     except ValueError as error:
-        raise Refusal(f"{text!r} is not a time such as 2026-01-31T12:00:00Z") from error
+        raise Refusal(f"{text!r} is not a timestamp such as 2026-01-31T12:00:00Z") from error
     if moment.tzinfo is None:
-        raise Refusal(f"{text!r} has no offset from UTC")
+        raise Refusal(f"{text!r} has no UTC offset")
     return moment.timestamp()
 
 
 def dump(manifest: Manifest) -> str:
-    """Return the text of a manifest. Raises Refusal where parse would."""
+    """Serialize a manifest. Raises Refusal if it is invalid."""
     shared = _KEYS & set(manifest.extras)
     if shared:
-        raise Refusal(f"extras may not be called {', '.join(sorted(shared))}")
+        raise Refusal(f"extras contains reserved keys: {', '.join(sorted(shared))}")
     content = {
         "format": FORMAT,
         **{name: getattr(manifest, name) for name in _TEXTS},
@@ -139,27 +139,27 @@ def dump(manifest: Manifest) -> str:
 
 
 def parse(text: str, label: str = "") -> Manifest:
-    """Return the manifest in a text; with a label, it must be that backup's. Raises Refusal."""
+    """Parse a manifest and check that it matches label, if given. Raises Refusal."""
     try:
         content = json.loads(text)
     except ValueError as error:
-        raise Refusal(f"it is not JSON: {error}") from error
+        raise Refusal(f"invalid JSON: {error}") from error
     if not isinstance(content, dict):
-        raise Refusal("it is not a JSON object")
+        raise Refusal("not a JSON object")
     if content.get("format") != FORMAT:
-        raise Refusal(f"format {content.get('format')!r} is unknown, this program knows {FORMAT}")
+        raise Refusal(f"unsupported format {content.get('format')!r}, expected {FORMAT}")
     for name in _TEXTS:
         if not isinstance(content.get(name), str):
-            raise Refusal(f"{name} is not a text: {content.get(name)!r}")
+            raise Refusal(f"{name} is not a string: {content.get(name)!r}")
     for name in ("position", "versions"):
         if not isinstance(content.get(name), dict):
             raise Refusal(f"{name} is not an object: {content.get(name)!r}")
     if not is_label(content["label"]):
-        raise Refusal(f"label {content['label']!r} is none")
+        raise Refusal(f"invalid label {content['label']!r}")
     if label and content["label"] != label:
-        raise Refusal(f"it is the manifest of {content['label']}")
+        raise Refusal(f"the manifest belongs to backup {content['label']}")
     if seconds(content["end"]) < seconds(content["start"]):
-        raise Refusal(f"it ends ({content['end']}) before it starts ({content['start']})")
+        raise Refusal(f"the backup ends ({content['end']}) before it starts ({content['start']})")
     manifest = Manifest(
         **{name: content[name] for name in _TEXTS},
         position=content["position"],
@@ -168,27 +168,27 @@ def parse(text: str, label: str = "") -> Manifest:
         extras={name: value for name, value in content.items() if name not in _KEYS},
     )
     if content.get("bytes") != manifest.bytes:
-        raise Refusal(f"bytes {content.get('bytes')!r} is not the sum of its files, {manifest.bytes}")
+        raise Refusal(f"bytes is {content.get('bytes')!r}, but the file sizes add up to {manifest.bytes}")
     return manifest
 
 
 def _files(entries: object) -> tuple[File, ...]:
     if not isinstance(entries, list) or not entries:
-        raise Refusal("it lists no files")
+        raise Refusal("the manifest lists no files")
     files = []
     for entry in entries:
         if not isinstance(entry, dict) or set(entry) != {"path", "bytes", "sha256"}:
-            raise Refusal(f"{entry!r} is not a file: path, bytes, sha256")
+            raise Refusal(f"{entry!r} is not a file entry with path, bytes and sha256")
         path, size, digest = entry["path"], entry["bytes"], entry["sha256"]
         if not isinstance(path, str) or not _is_inside(path):
             raise Refusal(f"{path!r} is not a path inside the backup")
         if not isinstance(size, int) or isinstance(size, bool) or size < 0:
-            raise Refusal(f"{path}: {size!r} bytes")
+            raise Refusal(f"{path}: invalid size {size!r}")
         if not isinstance(digest, str) or not _SHA256.match(digest):
-            raise Refusal(f"{path}: {digest!r} is not a SHA-256")
+            raise Refusal(f"{path}: {digest!r} is not a SHA-256 checksum")
         files.append(File(path, size, digest))
     if len({file.path for file in files}) != len(files):
-        raise Refusal("it lists a file twice")
+        raise Refusal("the manifest lists a file twice")
     return tuple(files)
 
 
@@ -205,10 +205,10 @@ def _is_inside(path: str) -> bool:
 def problems(
     manifest: Manifest, sizes: Mapping[str, int], digests: Mapping[str, str] | None = None, limit: int = 5
 ) -> list[str]:
-    """Return what keeps a backup from being good, in words; empty where it is whole.
+    """Return the differences between a manifest and the actual files, or an empty list if the backup is intact.
 
-    Parameters: sizes of the files found, by path below the backup's folder; digests of files found, or None where only
-    presence and size were looked at; limit, how many to tell one by one.
+    sizes and digests are keyed by relative path. If digests is None, only existence and size are checked. limit is the maximum number
+    of problems to list individually.
     """
     found = [text for file in manifest.files if (text := _problem(file, sizes, digests))]
     listed = {file.path for file in manifest.files} | {FILE_NAME}
@@ -222,7 +222,7 @@ def _problem(file: File, sizes: Mapping[str, int], digests: Mapping[str, str] | 
     if sizes[file.path] != file.bytes:
         return f"{file.path} has {sizes[file.path]} bytes, not {file.bytes}"
     if digests is not None and digests.get(file.path) != file.sha256:
-        return f"{file.path} has another content than was written (SHA-256)"
+        return f"{file.path} does not match its SHA-256 checksum"
     return ""
 
 
@@ -231,5 +231,5 @@ def _shortened(found: list[str], limit: int) -> list[str]:
 
 
 def leftovers(names: Iterable[str]) -> list[str]:
-    """Return the names of folders that a killed run left, for the next one to remove."""
+    """Return the names of the partial directories left by interrupted runs."""
     return sorted(name for name in names if is_partial(name))

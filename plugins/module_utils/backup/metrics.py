@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""What Prometheus is told of backups: moments and limits, never ages, which would stand still with whoever writes them. No I/O."""
+"""Prometheus metrics for backups. Timestamps are exported instead of ages, which would freeze if the writer stopped. No I/O."""
 
 from __future__ import annotations
 
@@ -18,11 +18,11 @@ def metrics(
     repositories: Mapping[str, bool],
     jobs: Iterable[Mapping[str, Any]],
 ) -> str:
-    """Return the text of all samples.
+    """Render all samples in Prometheus text format.
 
-    An engine that is to be backed up and has no backup has a sample, too: 0, which is older than any limit.
-    Parameters: limits, by engine; now, in seconds since 1970; repositories, by name whether they answer; jobs, their last results
-    (name, ok, end in seconds since 1970).
+    A configured engine without a backup reports timestamp 0, which exceeds every age limit.
+    limits is keyed by engine. repositories maps each name to its availability. jobs contains the last result of each job (name, ok and
+    end). now and end are Unix times.
     """
     samples = [Sample("holdfast_backup_read_timestamp_seconds", now)]
     for engine in sorted({*limits, *(entry.engine for entry in entries)}):

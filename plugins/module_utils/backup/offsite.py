@@ -1,11 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Copies of file backups in object stores, carried by rclone.
+"""Off-site copies of file-based backups, transferred to object storage with rclone.
 
-A backup's files go first, are verified, and then its manifest: a copy without a manifest is none. So a killed upload is never
-listed, and the next run continues with the files that are missing.
+The files are uploaded and verified first, and the manifest last. A copy without a manifest is ignored, so an interrupted upload is never
+listed and the next run resumes with the missing files.
 
-The encryption of a copy is authenticated. A copy in the clear has an HMAC of its manifest, which holds the digests of all files, by a
-key that never goes off site.
+Encrypted copies use authenticated encryption. Unencrypted copies include an HMAC of the manifest, which lists the checksums of all files.
+The HMAC key is never uploaded.
 """
 
 from __future__ import annotations
@@ -34,17 +34,17 @@ from .jobs import Job
 
 LIST_SECONDS = 300
 KEYED_DIGEST = "manifest.hmac"
-# Longer than a job may run.
+# Longer than the job timeout.
 SIGNATURE_LASTS = datetime.timedelta(days=2)
 _BASE, _CRYPT = "base", "store"
 _SCHEMES = ("http://", "https://")
 
 
 class Target:
-    """One place off site.
+    """An off-site target.
 
-    Parameters: declared, its entry of the configuration: name, type (s3, azure), bucket or container, prefix, credentials;
-    context. A target with crypt_password holds names and contents encrypted on this host; one with digest_key, keyed digests.
+    declared is its configuration entry: name, type (s3 or azure), bucket or container, prefix and credentials. With crypt_password, file
+    names and contents are encrypted on the client. With digest_key, manifests are authenticated with an HMAC.
     """
 
     def __init__(self, context: Context, declared: Mapping[str, Any]) -> None:
@@ -62,12 +62,12 @@ class Target:
         return f"{_BASE}:{root}/{prefix}"
 
     def path(self, *parts: str) -> str:
-        """Return how rclone calls a path of this place."""
+        """Return the rclone path of a location in this target."""
         root = f"{_CRYPT}:" if self.encrypted else f"{self._base()}/"
         return root + "/".join(parts)
 
     def rclone(self, *arguments: str, seconds: float | None = None, given: str | None = None) -> str:
-        """Run rclone, with what is given as its input; return what it printed. Raises Refusal with this place's name."""
+        """Run rclone with `given` as standard input and return its output. Raises Refusal, which names the target."""
         options = ["--retries=3", "--low-level-retries=3", "--contimeout=10s", "--timeout=60s"]
         if self._declared.get("rate"):
             options.append(f"--bwlimit={self._declared['rate']}B")
@@ -77,7 +77,7 @@ class Target:
             environment=self._environment,
             seconds=seconds,
             given=given,
-            what=f"off site {self.name}: rclone {arguments[0]}",
+            what=f"Off-site target {self.name}: rclone {arguments[0]}",
         )
 
     def files(self, engine: str) -> dict[str, dict[str, int]]:
@@ -85,7 +85,7 @@ class Target:
         try:
             text = self.rclone("lsjson", "--recursive", "--files-only", self.path(engine), seconds=LIST_SECONDS)
         except Refusal as error:
-            # An object store has no empty folders.
+            # Object stores have no empty directories.
             if "directory not found" in str(error):
                 return {}
             raise
@@ -98,7 +98,7 @@ class Target:
         return found
 
     def read(self, engine: str) -> list[store.Found]:
-        """Return the copies of an engine's backups that claim to be whole. Raises Refusal."""
+        """Return an engine's off-site copies that have a manifest. Raises Refusal."""
         listed = self.files(engine)
         found = []
         with self._manifests(engine, listed) as folder:
@@ -119,10 +119,10 @@ class Target:
             yield folder
 
     def put(self, engine: str, label: str, folder: str) -> None:
-        """Copy a backup: its files, then the proof that they arrived, then its manifest. Raises Refusal."""
+        """Upload a backup's files, verify them, and then upload its manifest. Raises Refusal."""
         place = self.path(engine, label)
         without = f"--exclude=/{{{manifests.FILE_NAME},{KEYED_DIGEST}}}"
-        # Whatever is there of another backup of this label, or of a killed run, is brought to the same content.
+        # sync overwrites leftovers from an interrupted run or from another backup with the same label.
         self.rclone("sync", without, "--checksum", folder, place)
         self.verify(folder, place, without)
         if self._key:
@@ -130,7 +130,7 @@ class Target:
         self.rclone("copyto", os.path.join(folder, manifests.FILE_NAME), f"{place}/{manifests.FILE_NAME}")
 
     def verify(self, folder: str, place: str, *options: str) -> None:
-        """Compare a copy with the backup by checksum. Raises Refusal where they differ."""
+        """Compare a copy with the local backup by checksum. Raises Refusal if they differ."""
         if self._declared.get("verify") == "content":
             self.rclone("check", *options, "--download", folder, place)
         elif self.encrypted:
@@ -139,14 +139,14 @@ class Target:
             self.rclone("check", *options, folder, place)
 
     def remove(self, engine: str, label: str) -> None:
-        """Delete a copy: its manifest first, so that it is none from then on. Raises Refusal."""
+        """Delete a copy, starting with its manifest so that a partial copy is never listed. Raises Refusal."""
         if not manifests.is_label(label):
             raise ValueError(f"{label!r} is not a label")
         self.rclone("deletefile", f"{self.path(engine, label)}/{manifests.FILE_NAME}")
         self.rclone("purge", self.path(engine, label))
 
     def sweep(self, engine: str, keep: Iterable[str]) -> list[str]:
-        """Delete what has no manifest and is not about to be finished. Raises Refusal."""
+        """Delete the copies that have no manifest, except for those in keep. Raises Refusal."""
         wanted = set(keep)
         found = [
             label
@@ -158,13 +158,13 @@ class Target:
         return found
 
     def get(self, engine: str, label: str, backup_dir: str, *, trust: bool = False) -> str:
-        """Bring a copy back as a backup of this host, verified by its digests; return its path. Raises Refusal.
+        """Download a copy, verify its checksums and return its local path. Raises Refusal.
 
-        Parameters: trust, whether a copy in the clear is taken without the right keyed digest.
+        With trust, an unencrypted copy is accepted even if its HMAC is missing or invalid.
         """
         final = os.path.join(backup_dir, engine, label)
         if os.path.exists(final):
-            raise Refusal(f"{final} exists already")
+            raise Refusal(f"{final} already exists")
         partial = final + manifests.PARTIAL
         make_folders(partial, 0o750)
         self.rclone("copy", "--checksum", self.path(engine, label), partial)
@@ -172,7 +172,7 @@ class Target:
         found = store.inspect_one(partial, engine, label, deep=True)
         if found.problems:
             shutil.rmtree(partial)
-            raise Refusal(f"{label} of {self.name} is not whole: {'; '.join(found.problems)}")
+            raise Refusal(f"Backup {label} in {self.name} is damaged: {'; '.join(found.problems)}")
         if (
             self._key
             and not trust
@@ -180,9 +180,9 @@ class Target:
         ):
             shutil.rmtree(partial)
             raise Refusal(
-                f"{label} of {self.name} has {'a wrong' if keyed else 'no'} {KEYED_DIGEST}: somebody has changed the copy, or it was "
-                f"made without the present secret offsite_{self.name}",
-                "Fetch another copy. If you know where this one comes from, fetch it with --trust",
+                f"Backup {label} in {self.name} has {'an invalid' if keyed else 'no'} {KEYED_DIGEST}. It was either modified or "
+                f"uploaded without the current offsite_{self.name} secret",
+                "Fetch another copy, or use --trust if you are sure that this one is authentic",
             )
         return store.publish(partial)
 
@@ -194,7 +194,7 @@ def _keyed_digest(key: str, engine: str, folder: str) -> str:
 
 
 def _taken_out(path: str) -> bytes:
-    """Return the beginning of a file and delete it; nothing if there is no such file."""
+    """Delete a file and return its first 1024 bytes, or b"" if it does not exist."""
     if not os.path.isfile(path):
         return b""
     with open(path, "rb") as file:
@@ -203,7 +203,7 @@ def _taken_out(path: str) -> bytes:
 
 
 def _settings(declared: Mapping[str, Any], base: str) -> dict[str, str]:
-    """Return the environment that tells rclone of a place. base: the path below which its copies lie."""
+    """Return the rclone environment variables for a target. base is the root path of its copies."""
     values = _s3(declared) if declared["type"] == "s3" else _azure(declared)
     found = {f"RCLONE_CONFIG_{_BASE.upper()}_{key.upper()}": str(value) for key, value in values.items() if value}
     found["RCLONE_CONFIG"] = "/dev/null"
@@ -237,7 +237,7 @@ def _s3(declared: Mapping[str, Any]) -> dict[str, Any]:
 def _azure(declared: Mapping[str, Any]) -> dict[str, Any]:
     endpoint = _url(declared.get("endpoint"), declared.get("port"))
     if endpoint and declared.get("uri_style", "host") == "path":
-        # rclone puts the account before the host name, unless it is given a whole URL with a signature.
+        # rclone prepends the account to the host name unless it is given a full SAS URL.
         query = signature(declared["account"], declared["key"], clock.now() + SIGNATURE_LASTS)
         return {"type": "azureblob", "sas_url": f"{endpoint}/{declared['account']}?{query}"}
     return {
@@ -250,7 +250,7 @@ def _azure(declared: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def signature(account: str, key: str, end: datetime.datetime) -> str:
-    """Return the query that lets a client use a storage account until a time (account SAS, blobs only)."""
+    """Return a blob-only account SAS token that expires at `end`, as a query string."""
     fields = {
         "sp": "rwdlac",
         "ss": "b",
@@ -275,7 +275,7 @@ def _url(endpoint: str | None, port: int | None) -> str:
 
 
 def _obscured(password: str) -> str:
-    """rclone wants passwords in a form of its own; it is no protection."""
+    """Encode a password in the obscured form that rclone requires. This provides no security."""
     return run_program(["rclone", "obscure", "-"], given=password, what="rclone obscure").strip()
 
 
@@ -291,17 +291,17 @@ def _evaluate(engine: str, label: str, location: str, sizes: Mapping[str, int], 
 
 
 def targets(context: Context, wanted: Iterable[str] = ()) -> list[Target]:
-    """Return the places off site, or those named. Raises Refusal for an unknown name."""
+    """Return the named off-site targets, or all of them by default. Raises Refusal for an unknown name."""
     declared = {item["name"]: item for item in context.config.get("offsite") or []}
     names = list(wanted) or list(declared)
     unknown = [name for name in names if name not in declared]
     if unknown:
-        raise Refusal(f"there is no place off site called {unknown[0]}; there are {', '.join(declared) or 'none'}")
+        raise Refusal(f"Unknown off-site target {unknown[0]}. Configured targets: {', '.join(declared) or 'none'}")
     return [Target(context, declared[name]) for name in names]
 
 
 def fetch_newest(context: Context, engine: str) -> tuple[store.Found | None, bool, list[str]]:
-    """Return an engine's newest intact backup on this host, whether it had to be fetched, and what could not be used."""
+    """Return an engine's newest intact backup, whether it had to be downloaded, and the errors for any skipped copies."""
     copies: list[tuple[str, Target | None]] = [(label, None) for label in store.labels(context.backup_dir, engine)]
     problems = []
     for target in targets(context):
@@ -326,14 +326,14 @@ def fetch_newest(context: Context, engine: str) -> tuple[store.Found | None, boo
 
 
 def rule_of(context: Context, target: str, engine: str) -> retention.Rule | None:
-    """Return the rule by which copies of an engine are kept, None where all are."""
+    """Return a target's retention rule for an engine, or None if all copies are kept."""
     declared = next(item for item in context.config.get("offsite") or [] if item["name"] == target)
     entry = (declared.get("retention") or {}).get(engine)
     return retention.parse_rule(entry, f"backup_offsite {target}: retention of {engine}") if entry else None
 
 
 def upload(context: Context, job: Job) -> Result:
-    """Copy every good backup that a place off site lacks and would keep. Raises Refusal after all were tried."""
+    """Upload the valid backups that each target is missing and would retain. Raises Refusal only after trying all targets."""
     engines = job.options.get("engines") or list(manifests.ENGINES)
     done: dict[str, list[str]] = {}
     size, errors = 0, []
@@ -348,7 +348,7 @@ def upload(context: Context, job: Job) -> Result:
             size += carried
     if errors:
         raise Refusal("; ".join(errors))
-    return Result(f"{sum(map(len, done.values()))} copies made", done, size)
+    return Result(f"{sum(map(len, done.values()))} backup(s) uploaded", done, size)
 
 
 def _upload(context: Context, target: Target, engine: str) -> tuple[list[str], int]:
@@ -357,10 +357,10 @@ def _upload(context: Context, target: Target, engine: str) -> tuple[list[str], i
     missing = [found for found in local if found.label not in there]
     labels, size = [], 0
     for found in _worth_copying(context, target, engine, missing, there):
-        # What lies here is read whole before it is carried away: a rotten backup must not replace a good copy.
+        # Verify the checksums first so that a corrupt backup never replaces a valid copy.
         deep = store.inspect(context.backup_dir, engine, found.label, deep=True)
         if deep.problems or deep.manifest is None:
-            raise Refusal(f"{found.path} is not whole, so it was not copied: {'; '.join(deep.problems)}")
+            raise Refusal(f"{found.path} is damaged and was not uploaded: {'; '.join(deep.problems)}")
         target.put(engine, found.label, found.path)
         labels.append(found.label)
         size += deep.manifest.bytes
@@ -370,7 +370,7 @@ def _upload(context: Context, target: Target, engine: str) -> tuple[list[str], i
 def _worth_copying(
     context: Context, target: Target, engine: str, missing: list[store.Found], there: set[str]
 ) -> list[store.Found]:
-    """Return the backups that the place's own rule would not delete at once."""
+    """Return the backups that the target's retention rule would not delete immediately."""
     rule = rule_of(context, target.name, engine)
     if rule is None:
         return missing

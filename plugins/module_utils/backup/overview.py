@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""What a host tells of its backups, without the code that makes them."""
+"""Read-only backup report for a host."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from .context import Context
 
 
 def report(context: Context, deep: bool = False) -> dict[str, Any]:
-    """Return everything there is to know of this host's backups, as plain data."""
+    """Return this host's backups, repositories, jobs and findings as a dictionary."""
     collected = collect.collect(context, deep)
     found_jobs = collect.jobs(context)
     return {
@@ -26,7 +26,7 @@ def report(context: Context, deep: bool = False) -> dict[str, Any]:
 
 
 def summary(context: Context, collected: collect.Collected) -> list[dict[str, Any]]:
-    """Return for each engine its last good and its last proved backup."""
+    """Return the last valid and the last verified backup of each engine."""
     engines = sorted({*collect.limits(context), *(entry.engine for entry in collected.entries)})
     result: list[dict[str, Any]] = []
     for engine in engines:

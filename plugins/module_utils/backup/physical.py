@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Backups of PostgreSQL by pgBackRest: made, and read from its repositories."""
+"""Create and list physical PostgreSQL backups with pgBackRest."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from .context import Context, Result
 from .jobs import Job
 
 INFO_SECONDS = 120
-# What may pass until a failover that came in between is over, and how often a backup begins anew because of one.
+# Time allowed for a failover to complete, and the maximum number of attempts for a backup interrupted by failovers.
 SETTLE_SECONDS = 120
 ATTEMPTS = 3
 
@@ -37,7 +37,7 @@ def run(context: Context, job: Job) -> Result:
     repositories = {item["name"]: item for item in own(context)}
     wanted = job.options.get("repositories") or list(repositories)
     if unknown := set(wanted) - set(repositories):
-        raise Refusal(f"{', '.join(sorted(unknown))}: this host makes no backups in a repository of that name")
+        raise Refusal(f"This host does not back up to a repository named {', '.join(sorted(unknown))}")
     labels, stored, errors = [], 0, []
     protected: list[str] = []
     for name in wanted:
@@ -97,7 +97,7 @@ def _backup(context: Context, repository: Mapping[str, Any], kind: str) -> Backu
             )
             break
         except Refusal:
-            # A failover in between ends a backup. Where the cluster has another leader now, it begins anew there.
+            # A failover aborts the backup, so retry if the leader has changed.
             time.sleep(1)
             if attempt == ATTEMPTS or not _has_moved(context, leader):
                 raise
@@ -113,7 +113,7 @@ def _leader(context: Context) -> tuple[str, int | None]:
 
 
 def _has_moved(context: Context, leader: tuple[str, int | None]) -> bool:
-    """Whether the cluster is led by another member, or on another timeline; waits a moment for a failover under way."""
+    """Return whether the leader or the timeline has changed, waiting briefly for a failover in progress."""
     deadline = time.monotonic() + SETTLE_SECONDS / 2
     while time.monotonic() < deadline:
         cluster = contexts.inspect(context)
@@ -125,7 +125,7 @@ def _has_moved(context: Context, leader: tuple[str, int | None]) -> bool:
 
 
 def command(context: Context, arguments: Sequence[str], seconds: float | None = None, progress: str = "") -> str:
-    """Run pgBackRest as its user; return what it printed. progress: as contexts.run has it. Raises Refusal."""
+    """Run pgBackRest as postgres and return its output. progress is passed to run_program. Raises Refusal."""
     stanza = context.section("pgbackrest")["stanza"]
     whole = ["pgbackrest", f"--stanza={stanza}", *arguments]
     return run_program(whole, user="postgres", seconds=seconds, progress=progress)
@@ -147,7 +147,7 @@ def _reader(context: Context) -> catalog.Run:
 
 
 def primary_timeline(context: Context) -> int:
-    """Return the timeline of the running primary, or 0 if there is none or Patroni does not answer."""
+    """Return the timeline of the running primary, or 0 if there is none or Patroni is unreachable."""
     try:
         members = contexts.inspect(context).members
     except Refusal:
@@ -159,6 +159,6 @@ def plan(context: Context, found: catalog.Catalog, request: recovery.Request, pe
     """Plan a restore on this host, with the running primary as evidence. pending is as in recovery.Member. Raises Refusal."""
     timeline, system = primary_timeline(context), next(iter(found.current.values()), 0)
     members = [recovery.Member("the primary", system, timeline, primary=True, pending=pending)] if timeline else []
-    # Debian installs the programs in /usr/lib/postgresql/VERSION/bin.
+    # Debian installs the executables in /usr/lib/postgresql/VERSION/bin.
     version = os.path.basename(os.path.dirname(context.section("postgresql")["bin_dir"]))
     return recovery.plan(found, request, version=version, now=clock.now().timestamp(), members=members)

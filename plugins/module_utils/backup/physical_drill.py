@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Restores the newest physical backup of PostgreSQL on this host and looks at all of it, on a socket in a folder of its own."""
+"""Restore the newest physical PostgreSQL backup to an isolated local instance and verify it."""
 
 from __future__ import annotations
 
@@ -23,10 +23,10 @@ CHECK_SECONDS = 12 * 3600.0
 
 
 def drill(context: Context, job: Job) -> list[Seen]:
-    """Drill the newest backup in each repository that this host restores from. One that fails does not stop the others."""
+    """Verify the newest backup in each of this host's repositories. A failure in one does not stop the others."""
     repositories, contents = physical.own(context), physical.read(context)
     if not repositories:
-        raise Refusal("this host restores from no repository")
+        raise Refusal("This host has no repository to restore from")
     found = []
     for repository in repositories:
         number, begin = repository["number"], clock.now().timestamp()
@@ -34,7 +34,7 @@ def drill(context: Context, job: Job) -> list[Seen]:
         item = newest(one for one in own.backups if one.system_identifier == contents.current[number])
         try:
             if item is None:
-                raise Refusal(f"repository {repository['name']}: {contents.errors.get(number, 'it has no backup')}")
+                raise Refusal(f"repository {repository['name']}: {contents.errors.get(number, 'no backup found')}")
             plan = physical.plan(context, own, recovery.Request(recovery.Target("latest"), label=item.label))
             checks, rto, rpo = _recovered(context, job, plan.arguments, begin)
         except Refusal as error:
@@ -46,11 +46,11 @@ def drill(context: Context, job: Job) -> list[Seen]:
 def _recovered(
     context: Context, job: Job, arguments: Sequence[str], begin: float
 ) -> tuple[tuple[Check, ...], float, float | None]:
-    """Restore a backup, recover to the end of the archive, look at all of it. Returns checks, RTO and RPO."""
+    """Restore a backup, recover to the end of the archive and verify the data. Returns the checks, the RTO and the RPO."""
     parent = os.path.join(context.backup_dir, account.SERVERS)
     with instance.restored(context, arguments, parent=parent, port=PORT, timeout=RECOVERY_SECONDS) as server:
         checks = [Check("recovery", server.query("SELECT NOT pg_is_in_recovery()") == "t", "to the end of the archive")]
-        # What was committed last, by the clock of the primary. An idle cluster has nothing newer.
+        # Time of the last commit according to the primary's clock. On an idle cluster, this can be old.
         last = server.query("SELECT extract(epoch FROM pg_last_xact_replay_timestamp())")
         for database in server.query("SELECT datname FROM pg_database WHERE datallowconn").splitlines():
             checks += extensions.check(server, database)
@@ -82,14 +82,12 @@ def _program(name: str, server: instance.Instance, options: Sequence[str]) -> Ch
 
 
 def _checksums(server: instance.Instance) -> Check:
-    """Stop the server and compare every page with its checksum."""
+    """Stop the server and verify all page checksums."""
     try:
         stop = [f"{server.bin_dir}/pg_ctl", f"--pgdata={server.data_dir}", "--mode=fast", "--wait", "stop"]
         run_program(stop, user=instance.USER, seconds=CHECK_SECONDS)
         command = [f"{server.bin_dir}/pg_checksums", "--check", "--progress", f"--pgdata={server.data_dir}"]
-        reported = run_program(
-            command, user=instance.USER, seconds=CHECK_SECONDS, progress="Comparing pages with their checksums"
-        )
+        reported = run_program(command, user=instance.USER, seconds=CHECK_SECONDS, progress="Verifying page checksums")
     except Refusal as error:
         return Check("pg_checksums", False, str(error)[:400])
     blocks = [line.strip() for line in reported.splitlines() if "locks scanned" in line]

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Proofs: what a drill found out about one backup. No I/O.
+"""Verification records, which store the result of a restore drill for one backup. No I/O.
 
-A proof lies in `<backup_dir>/proofs/<engine>/<label>.json`. pgBackRest's backups have the engine `postgresql` and pgBackRest's label.
-What a rehearsal of an upgrade found out about one of those has the engine `upgrade`.
+Records are stored in `<backup_dir>/proofs/<engine>/<label>.json`. pgBackRest backups use the engine `postgresql` and their pgBackRest
+label. Upgrade rehearsals on those backups use the engine `upgrade`.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ REHEARSAL_SECONDS = 86_400
 
 @dataclass(frozen=True)
 class Check:
-    """One thing that a drill looked at."""
+    """One check performed by a drill."""
 
     name: str
     ok: bool
@@ -32,10 +32,10 @@ class Check:
 
 @dataclass(frozen=True)
 class Proof:
-    """The verdict of a drill over one backup.
+    """The recorded drill result for one backup.
 
-    proved: when, ISO 8601 in UTC. rto_seconds: how long until the restored engine served. rpo_seconds: how much of the newest
-    history was not in it, None where that was not measured.
+    `proved` is the time of the drill (ISO 8601, UTC). rto_seconds is the time until the restored server was ready. rpo_seconds is the
+    span of recent history missing from the restored data, or None if it was not measured.
     """
 
     engine: str
@@ -50,37 +50,37 @@ class Proof:
 
     @property
     def ok(self) -> bool:
-        """Whether the backup is proved."""
+        """Whether the backup passed verification."""
         return self.verdict == "proved"
 
 
 def dump(proof: Proof) -> str:
-    """Return the text of a proof. Raises Refusal where parse would."""
+    """Serialize a verification record. Raises Refusal if it is invalid."""
     text = json.dumps({"format": FORMAT, **asdict(proof)}, indent=1) + "\n"
     parse(text)
     return text
 
 
 def parse(text: str) -> Proof:
-    """Return the proof in a text. Raises Refusal."""
+    """Parse a verification record. Raises Refusal."""
     try:
         content = json.loads(text)
         if content.pop("format", None) != FORMAT:
-            raise Refusal(f"its format is none this program knows ({FORMAT})")
+            raise Refusal(f"unsupported format, expected {FORMAT}")
         checks = tuple(Check(**check) for check in content.pop("checks", []))
         proof = Proof(**content, checks=checks)
         seconds(proof.proved)
     except (ValueError, TypeError, AttributeError, Refusal) as error:
-        raise Refusal(f"it can't be understood: {error}") from error
+        raise Refusal(f"invalid drill result: {error}") from error
     if proof.verdict not in VERDICTS:
-        raise Refusal(f"verdict {proof.verdict!r} is none of {', '.join(VERDICTS)}")
+        raise Refusal(f"verdict {proof.verdict!r} is not one of {', '.join(VERDICTS)}")
     if proof.ok and not all(check.ok for check in proof.checks):
-        raise Refusal("it says proved although a check failed")
+        raise Refusal("the drill is recorded as successful although a check failed")
     return proof
 
 
 def newest(found: Iterable[Proof]) -> dict[tuple[str, str], Proof]:
-    """Return the newest proof of each backup, by engine and label."""
+    """Return the newest record of each backup, keyed by engine and label."""
     result: dict[tuple[str, str], Proof] = {}
     for proof in sorted(found, key=lambda item: seconds(item.proved)):
         result[proof.engine, proof.label] = proof
@@ -88,19 +88,19 @@ def newest(found: Iterable[Proof]) -> dict[tuple[str, str], Proof]:
 
 
 def rehearsal_name(version: int) -> str:
-    """Return what stands as the drill in the proof of a rehearsal. version: the major version of PostgreSQL that it went to."""
+    """Return the drill name under which an upgrade rehearsal for a PostgreSQL major version is recorded."""
     return f"upgrade to {version}"
 
 
 def unrehearsed(found: Iterable[Proof], version: int, now: float) -> str:
-    """Return why rehearsals do not speak for an upgrade to a major version; empty if the last one does. now: seconds since 1970."""
+    """Return the reason an upgrade needs another rehearsal, or an empty string. now is a Unix time."""
     own = [proof for proof in found if (proof.engine, proof.drill) == (UPGRADE, rehearsal_name(version))]
     if not own:
         return f"the upgrade to PostgreSQL {version} was not rehearsed"
     last = max(own, key=lambda proof: seconds(proof.proved))
     if not last.ok:
         why = "; ".join(check.detail for check in last.checks if not check.ok)
-        return f"the rehearsal of {last.proved} with the backup {last.label} failed: {why}"
+        return f"the rehearsal at {last.proved} with backup {last.label} failed: {why}"
     if now - seconds(last.proved) > REHEARSAL_SECONDS:
-        return f"the last rehearsal is of {last.proved}; allowed is one of the last {REHEARSAL_SECONDS // 3600} hours"
+        return f"the last rehearsal ran at {last.proved}, more than {REHEARSAL_SECONDS // 3600} hours ago"
     return ""

@@ -36,13 +36,20 @@ def check(catalog: Catalog, number: int, name: str, reported: int) -> Iterator[F
     if backups and backups[-1].faulty:
         remedy = "Find the damaged pages with `pgbackrest info --set`, then repair them or restore an earlier state."
         found = f"backup {backups[-1].label} has page checksum errors"
-        yield Finding("backup_checksum_errors", "critical", name, found, "none", remedy)
+        yield Finding("backup_checksum_errors", "critical", name, found, "no checksum errors", remedy)
     lacks_history = timeline not in archive or not archive[timeline].history_archived
     if lacks_history and any(backup.stop_timeline < timeline for backup in backups):
         file = timelines.history_name(timeline)
-        found = f"the archive lacks {file}, so earlier backups cannot be recovered to the primary's timeline"
-        remedy = f"Repair archiving, and add pg_wal/{file} of the primary with `pgbackrest archive-push`. {_BACK_UP}"
-        yield Finding("backup_history_missing", "warning" if routes else "critical", name, found, "archived", remedy)
+        found = f"the archive is missing {file}, so earlier backups cannot be recovered to the primary's timeline"
+        remedy = f"Repair archiving, and push pg_wal/{file} from the primary with `pgbackrest archive-push`. {_BACK_UP}"
+        yield Finding(
+            "backup_history_missing",
+            "warning" if routes else "critical",
+            name,
+            found,
+            "an archived history file",
+            remedy,
+        )
     elif not routes:
         found = f"no backup can be recovered to timeline {timeline}" if backups else "the cluster has no backup"
         yield Finding("backup_missing", "critical", name, found, "a backup that can be restored", _BACK_UP)

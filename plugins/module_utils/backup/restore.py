@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Restores of one database, single tables or the roles: from a dump, or from a physical backup through a temporary server."""
+"""Restore a database, individual tables or roles from a dump, or from a physical backup through a temporary server."""
 
 from __future__ import annotations
 
@@ -26,16 +26,16 @@ _WRITTEN = "SELECT pg_current_wal_lsn() - '0/0'"
 
 
 def run(context: Context, desired: DesiredState, check: bool = False) -> dict[str, Any]:
-    """Restore; return what was done. check: stop before anything changes. Raises Refusal."""
+    """Run a restore and return a summary. With check, only validate the request. Raises Refusal."""
     leader = contexts.wait_for_leader(context, 30).leader
     if leader is None:
-        raise Refusal("the cluster has no leader at this moment; run again")
+        raise Refusal("The cluster currently has no leader. Retry the restore")
     server = Server(context, leader.host, desired.password)
     if desired.source == "physical":
         return _physical(context, desired, server, check)
     found = _find(context, desired)
     if found.manifest is None:
-        raise Refusal(f"{found.path} has no manifest any more; name another one")
+        raise Refusal(f"{found.path} no longer has a manifest. Choose another backup")
     done = {"label": found.label, "from": found.path, "primary": leader.name, "check": check}
     if desired.kind == "globals":
         return {**done, **load_roles(server, os.path.join(found.path, logical.GLOBALS), check)}
@@ -47,7 +47,7 @@ def run(context: Context, desired: DesiredState, check: bool = False) -> dict[st
 
 
 def _find(context: Context, desired: DesiredState) -> store.Found:
-    """Return the dump that is wanted, read whole and compared with its digests."""
+    """Return the requested dump after verifying its checksums."""
     known = [
         item
         for item in store.read(context.backup_dir, logical.ENGINE)
@@ -57,15 +57,15 @@ def _find(context: Context, desired: DesiredState) -> store.Found:
         and item.manifest.extras.get("database", "") == desired.database
     ]
     labels = ", ".join(item.label for item in known[-5:]) or "none"
-    subject = f"{desired.kind} dumps of {desired.database}" if desired.database else "dumps of the roles"
+    subject = f"a {desired.kind} dump of {desired.database}" if desired.database else "a globals dump"
     wanted = [item for item in known if item.label == desired.label] if desired.label else known[-1:]
     if not wanted:
         problem = _problem_of(context, desired.label)
-        missing = f"there is no {desired.label}" if desired.label else "there are none"
-        raise Refusal(f"{subject}: {problem or missing}. Good ones: {labels}. Nothing was changed")
+        missing = f"{desired.label} was not found" if desired.label else "none exists"
+        raise Refusal(f"Cannot restore {subject}: {problem or missing}. Valid dumps: {labels}. Nothing was changed")
     deep = store.inspect(context.backup_dir, logical.ENGINE, wanted[0].label, deep=True)
     if deep.problems:
-        raise Refusal(f"{deep.path} is not what was written: {'; '.join(deep.problems)}. Others: {labels}")
+        raise Refusal(f"{deep.path} is damaged: {'; '.join(deep.problems)}. Recent dumps: {labels}")
     return deep
 
 
@@ -77,7 +77,7 @@ def _problem_of(context: Context, label: str) -> str:
 
 
 def _physical(context: Context, desired: DesiredState, server: Server, check: bool) -> dict[str, Any]:
-    """Restore from a physical backup: into a temporary server, dump what is wanted there, and load that."""
+    """Restore a physical backup to a temporary server, dump the requested database and load it into the cluster."""
     plan = plan_physical(context, desired, server, check)
     done = {"label": plan.backup.label, "from": f"repository {plan.backup.repository}", "check": check}
     parent = os.path.join(context.backup_dir, SCRATCH)
@@ -120,23 +120,23 @@ def _physical(context: Context, desired: DesiredState, server: Server, check: bo
 
 
 def _omissions(desired: DesiredState, unlogged: Sequence[str], source: str) -> list[str]:
-    """Return a warning that names the unlogged tables whose rows the source lacks, if there are any."""
+    """Return a warning if any unlogged tables will be restored empty."""
     tables = ", ".join(table for table in unlogged if not desired.tables or table in desired.tables)
     return (
-        [f"These unlogged tables are restored empty, because {source} cannot hold their rows: {tables}"]
+        [f"These unlogged tables are restored empty, because {source} does not include their rows: {tables}."]
         if tables
         else []
     )
 
 
 def _sweep(parent: str) -> None:
-    """Remove dumps that killed restores left; the lock of restores says that nobody works there."""
+    """Remove dumps left by interrupted restores. The restore lock guarantees that they are not in use."""
     for path in glob.glob(os.path.join(glob.escape(parent), f"{_PREFIX}*")):
         shutil.rmtree(path)
 
 
 def plan_physical(context: Context, desired: DesiredState, server: Server, check: bool) -> recovery.Plan:
-    """Return backup and target. Raises Refusal for a target that can't be reached, and says what can."""
+    """Plan a physical restore. Raises Refusal with the recoverable range if the target is unreachable."""
     target = recovery.parse_target(desired.type, desired.target)
     request = recovery.Request(target, desired.exclusive, desired.label, desired.timeline, desired.system_identifier)
     if check:

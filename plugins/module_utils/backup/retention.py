@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Which backups are kept. No I/O.
+"""Backup retention. No I/O.
 
-A rule keeps; nothing is deleted because it is old, only because no rule wants it any more. Whatever the rule, of each series
-(say, one kind of dump of one database) these stay: the newest good backup, the newest proved one, and all that a kept one needs.
-What is not superseded by a newer good backup stays as well.
+Rules select the backups to keep, and a backup is deleted only if no rule selects it. Regardless of the rules, each series (for example,
+one kind of dump of one database) keeps its newest valid backup, its newest verified backup and the dependencies of all kept backups.
+A backup is also kept until a newer valid one supersedes it.
 """
 
 from __future__ import annotations
@@ -20,10 +20,10 @@ _DAY = 86_400.0
 
 @dataclass(frozen=True)
 class Rule:
-    """What to keep: a backup that any of these wants stays.
+    """A retention rule. A backup is kept if it matches any field.
 
-    count: the newest so many. days: those that ended in the last so many days. daily, weekly, monthly, yearly: the newest one of
-    each of the last so many days, ISO weeks, months and years (UTC) that have one.
+    count keeps the newest N backups, and days keeps those completed in the last N days. daily, weekly, monthly and yearly keep the
+    newest backup from each of the last N days, ISO weeks, months or years (UTC) that have one.
     """
 
     count: int = 0
@@ -36,7 +36,7 @@ class Rule:
 
 @dataclass(frozen=True)
 class Item:
-    """A backup as retention sees it. end is in seconds since 1970; needs names labels of the series it can't be restored without."""
+    """A backup subject to retention. end is a Unix time, and needs lists the labels of the backups it depends on."""
 
     label: str
     series: str
@@ -48,7 +48,7 @@ class Item:
 
 @dataclass(frozen=True)
 class Decision:
-    """What happens to one backup, and why."""
+    """The retention decision for one backup, with its reason."""
 
     label: str
     series: str
@@ -65,27 +65,24 @@ _PERIODS: dict[str, Callable[[datetime.datetime], tuple[int, ...]]] = {
 
 
 def parse_rule(entry: object, where: str = "retention") -> Rule:
-    """Return the rule that an operator declared as a dictionary. Raises Refusal."""
+    """Parse a retention rule from a dictionary. Raises Refusal."""
     names = [field.name for field in fields(Rule)]
     if not isinstance(entry, Mapping):
-        raise Refusal(f"{where}: {entry!r} is not a rule: a dictionary of {', '.join(names)}")
+        raise Refusal(f"{where}: {entry!r} is not a rule; expected a dictionary with any of {', '.join(names)}")
     unknown = [str(name) for name in entry if name not in names]
     if unknown:
-        raise Refusal(f"{where}: {', '.join(sorted(unknown))} is unknown; a rule has {', '.join(names)}")
+        raise Refusal(f"{where}: unknown key {', '.join(sorted(unknown))}; choose from {', '.join(names)}")
     for name, value in entry.items():
         if isinstance(value, bool) or not isinstance(value, int) or not 0 <= value <= _LARGEST:
-            raise Refusal(f"{where}: {name} is {value!r}; allowed is a whole number from 0 to {_LARGEST}")
+            raise Refusal(f"{where}: {name} is {value!r}; expected an integer from 0 to {_LARGEST}")
     rule = Rule(**entry)
     if not any(entry.values()):
-        raise Refusal(f"{where}: the rule keeps nothing; give one of {', '.join(names)} more than 0")
+        raise Refusal(f"{where}: the rule keeps nothing; at least one of {', '.join(names)} must be greater than 0")
     return rule
 
 
 def plan(items: Iterable[Item], rule: Rule, now: float) -> list[Decision]:
-    """Return what happens to each backup, the newest first in each series.
-
-    Parameters: now, in seconds since 1970.
-    """
+    """Return a decision for each backup, newest first within each series. now is a Unix time."""
     series: dict[str, list[Item]] = {}
     for item in items:
         series.setdefault(item.series, []).append(item)
@@ -104,17 +101,17 @@ def _series(items: list[Item], rule: Rule, now: float) -> list[Decision]:
 
 
 def _why_not(item: Item) -> str:
-    return "superseded, and no rule wants it" if item.good else "not good, and superseded by a good one"
+    return "superseded and not retained by any rule" if item.good else "invalid and superseded by a valid backup"
 
 
 def _wanted(good: list[Item], rule: Rule, now: float) -> dict[str, str]:
-    """Return why the rule wants a backup, by label. Backups that are not good count for no rule: they would push good ones out."""
+    """Return the reason for keeping each backup, by label. Invalid backups are excluded so that they cannot displace valid ones."""
     reasons: dict[str, str] = {}
     for place, item in enumerate(good[: rule.count], 1):
         reasons.setdefault(item.label, f"count: {place} of {rule.count}")
     for item in good:
         if rule.days and item.end >= now - rule.days * _DAY:
-            reasons.setdefault(item.label, f"days: ended in the last {rule.days}")
+            reasons.setdefault(item.label, f"days: completed within the last {rule.days} day(s)")
     for name, period_of in _PERIODS.items():
         firsts: dict[tuple[int, ...], Item] = {}
         for item in good:
@@ -127,13 +124,13 @@ def _wanted(good: list[Item], rule: Rule, now: float) -> dict[str, str]:
 def _protect(ordered: list[Item], reasons: dict[str, str]) -> None:
     newest = next((item for item in ordered if item.good), None)
     if newest is not None:
-        reasons.setdefault(newest.label, "the last good one")
+        reasons.setdefault(newest.label, "last valid backup")
     proved = next((item for item in ordered if item.good and item.proved), None)
     if proved is not None:
-        reasons.setdefault(proved.label, "the last proved one")
+        reasons.setdefault(proved.label, "last verified backup")
     for item in ordered:
         if newest is None or item.end > newest.end:
-            reasons.setdefault(item.label, "no newer good one supersedes it")
+            reasons.setdefault(item.label, "not yet superseded by a valid backup")
 
 
 def _hold_needed(ordered: list[Item], reasons: dict[str, str]) -> None:
@@ -143,11 +140,11 @@ def _hold_needed(ordered: list[Item], reasons: dict[str, str]) -> None:
         item = waiting.pop()
         for label in item.needs:
             if label in by_label and label not in reasons:
-                reasons[label] = f"{item.label} needs it"
+                reasons[label] = f"required by {item.label}"
                 waiting.append(by_label[label])
 
 
 def expiry(item: Item, rule: Rule) -> float | None:
-    """Return when a backup may go at the earliest by its age alone, in seconds since 1970; None where age decides nothing."""
+    """Return the earliest Unix time at which a backup can expire, or None unless the rule is purely time-based."""
     periods = (rule.count, rule.daily, rule.weekly, rule.monthly, rule.yearly)
     return item.end + rule.days * _DAY if rule.days and not any(periods) else None

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Runs one job: decides whether it is this host's now, holds its lock, calls its engine, and leaves the result to read."""
+"""Run a backup job: check that it applies to this host, acquire its locks, call its engine and record the result."""
 
 from __future__ import annotations
 
@@ -20,9 +20,9 @@ from . import manifest as manifests
 from .context import Context, Result
 from .jobs import Job
 
-# The code of each kind, which raises Refusal.
+# The implementation of each job kind. Implementations raise Refusal on failure.
 Engines = Mapping[str, Callable[[Context, Job], Result]]
-# What no two jobs use at a time. A drill reads the stores, and nothing may be deleted meanwhile.
+# Exclusive locks by job kind. Drills also hold a shared store lock so that nothing is deleted while they read.
 RESOURCES = {
     "pgbackrest": ["postgresql"],
     "logical": ["logical"],
@@ -31,7 +31,7 @@ RESOURCES = {
     "drill": ["drill"],
 }
 STORE = "store"
-# What the host's own metrics read beside the results of jobs, which end in .json.
+# File read by the host's metrics collector, in addition to the *.json job results.
 FINDINGS = "findings"
 READS_STORE = frozenset({"drill", "upload"})
 
@@ -39,7 +39,7 @@ READS_STORE = frozenset({"drill", "upload"})
 def run(context: Context, job: Job, engines: Engines, force: bool = False) -> Result:
     """Run a job and write its result.
 
-    Parameters: engines, for kinds of jobs that need more than files; force, also where another host's turn is. Raises Refusal.
+    engines implements the job kinds that are not built in. force runs the job even if it is assigned to another host. Raises Refusal.
     """
     try:
         with _reported(context, job) as reported:
@@ -47,11 +47,11 @@ def run(context: Context, job: Job, engines: Engines, force: bool = False) -> Re
             if reason:
                 reported["result"] = Result(reason, {}, skipped=True)
             else:
-                # Engines note their own figures; where one has none, this tells for how long the job runs.
+                # Reports the elapsed time for engines that publish no progress.
                 with Note(f"Job {job.name}"):
                     reported["result"] = _locked(context, job, engines)
     finally:
-        # A failure, too, is to be told at once.
+        # Update the metrics immediately, even after a failure.
         _after(context, job)
     return reported["result"]
 
@@ -61,7 +61,9 @@ def _not_here(context: Context, job: Job) -> str:
         return ""
     member = context.section("patroni").get("member")
     if not member:
-        raise Refusal(f"job {job.name}: where is {job.where}, but this host has no PostgreSQL; use here")
+        raise Refusal(
+            f"Job {job.name} has `where: {job.where}`, but this host does not run PostgreSQL. Use `where: here`"
+        )
     return contexts.reason_to_skip(contexts.inspect(context), member, job.where)
 
 
@@ -79,14 +81,14 @@ def _function(job: Job, engines: Engines) -> Callable[[Context, Job], Result]:
     known = {"prune": prune, "upload": offsite.upload, "metrics": _metrics, **engines}
     if job.kind not in known:
         raise Refusal(
-            f"jobs of the kind {job.kind} can't run here: this program knows {', '.join(sorted(known))}. Run site.yml."
+            f"Job kind {job.kind} is not supported on this host. Supported kinds: {', '.join(sorted(known))}. Run site.yml"
         )
     return known[job.kind]
 
 
 @contextlib.contextmanager
 def _reported(context: Context, job: Job) -> Iterator[dict[str, Result]]:
-    """Write that a job runs, and how it ended, for whoever asks later."""
+    """Record the start and the outcome of a job in its state file."""
     begun: dict[str, Any] = {
         "job": job.name,
         "kind": job.kind,
@@ -95,7 +97,7 @@ def _reported(context: Context, job: Job) -> Iterator[dict[str, Result]]:
         "pid": os.getpid(),
         "process_start": collect.process_start(os.getpid()),
     }
-    contexts.write_state(context, job.name, {**begun, "state": "running", "ok": False, "message": "runs"})
+    contexts.write_state(context, job.name, {**begun, "state": "running", "ok": False, "message": "in progress"})
     reported: dict[str, Result] = {}
     try:
         yield reported
@@ -118,12 +120,12 @@ def _reported(context: Context, job: Job) -> Iterator[dict[str, Result]]:
 
 
 def where(context: Context) -> str:
-    """Return where jobs of this host that are made by hand run: on a PostgreSQL host only where the primary is."""
+    """Return the placement of on-demand jobs. On PostgreSQL hosts, they run only on the primary."""
     return "primary" if (context.config.get("patroni") or {}).get("member") else "here"
 
 
 def jobs_for_now(engines: list[str], kind: str, upload: bool, place: str, expire_protected: bool = False) -> list[Job]:
-    """Return a job for each engine, and one for the copies. Raises Refusal for an unknown engine."""
+    """Return an on-demand job for each engine and, optionally, an upload job. Raises Refusal for an unknown engine."""
     kinds: dict[str, tuple[str, dict[str, Any]]] = {
         "postgresql": ("pgbackrest", {"type": kind, "expire_protected": expire_protected}),
         "logical": ("logical", {}),
@@ -131,7 +133,7 @@ def jobs_for_now(engines: list[str], kind: str, upload: bool, place: str, expire
     }
     unknown = [name for name in engines if name not in kinds]
     if unknown:
-        raise Refusal(f"engine {unknown[0]!r}: allowed are {', '.join(kinds)}")
+        raise Refusal(f"Unknown engine {unknown[0]!r}. Choose from {', '.join(kinds)}")
     wanted = [kinds[name] for name in engines] + ([("upload", {})] if upload else [])
     return [
         Job(f"now-{name}", name, "daily", where=place if name == "pgbackrest" else "here", options=options)
@@ -140,29 +142,29 @@ def jobs_for_now(engines: list[str], kind: str, upload: bool, place: str, expire
 
 
 def end_on_signals() -> None:
-    """Turn a request to end into an error, so that what was begun is put away."""
+    """Convert SIGTERM and SIGINT to exceptions so that cleanup handlers run."""
 
     def end(number: int, _frame: object) -> None:
-        raise Refusal(f"ended by signal {signal.Signals(number).name}")
+        raise Refusal(f"Terminated by signal {signal.Signals(number).name}")
 
     signal.signal(signal.SIGTERM, end)
     signal.signal(signal.SIGINT, end)
 
 
 def _after(context: Context, job: Job) -> None:
-    """Have the metrics tell of the job. Where they can't, that is no verdict on the job."""
+    """Update the metrics after a job. An error here does not fail the job."""
     if job.kind == "metrics" or not context.config.get("metrics_file"):
         return
     try:
         _metrics(context, job)
     except (Refusal, OSError) as error:
-        sys.stderr.write(f"holdfast-backup: the metrics could not be written: {error}\n")
+        sys.stderr.write(f"holdfast-backup: Cannot write the metrics: {error}\n")
 
 
 def _metrics(context: Context, _job: Job) -> Result:
     path = account.metrics_path(context)
     if not path:
-        return Result("no metrics file is declared", {}, skipped=True)
+        return Result("no metrics file is configured", {}, skipped=True)
     collected, found_jobs = collect.collect(context), collect.jobs(context)
     make_folders(os.path.dirname(path))
     replace_file(path, collect.metrics(context, collected, found_jobs), mode=0o644)
@@ -173,7 +175,7 @@ def _metrics(context: Context, _job: Job) -> Result:
 
 
 def prune(context: Context, job: Job) -> Result:
-    """Delete what no rule keeps, here and off site. Raises Refusal."""
+    """Delete expired local and off-site backups. Raises Refusal."""
     gone: dict[str, list[str]] = {}
     size = 0
     for engine in job.options.get("engines") or list(manifests.ENGINES):
@@ -190,12 +192,12 @@ def prune(context: Context, job: Job) -> Result:
 
 
 def doomed(context: Context, engine: str) -> list[tuple[str, str]]:
-    """Return the local backups that no rule keeps, with the reason."""
+    """Return (label, reason) for each expired local backup."""
     return [(item.label, item.reason) for item in collect.plan_retention(context, engine) if not item.keep]
 
 
 def doomed_off_site(context: Context, target: offsite.Target, engine: str) -> list[tuple[str, str]]:
-    """Return the copies that their place's rule does not keep, with the reason."""
+    """Return (label, reason) for each expired copy in an off-site target."""
     rule = offsite.rule_of(context, target.name, engine)
     if rule is None:
         return []
@@ -221,7 +223,7 @@ def _prune_target(context: Context, target: offsite.Target, engine: str) -> list
 
 
 def preview(context: Context, job: Job) -> dict[str, list[dict[str, str]]]:
-    """Return what prune would delete, and touch nothing."""
+    """Return the backups that prune would delete, without deleting them."""
     result: dict[str, list[dict[str, str]]] = {}
     for engine in job.options.get("engines") or list(manifests.ENGINES):
         found = [

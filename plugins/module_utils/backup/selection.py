@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""What an operator wants restored of databases, tables and roles. No I/O."""
+"""Validate requests to restore databases, tables or roles. No I/O."""
 
 from __future__ import annotations
 
@@ -18,12 +18,12 @@ _TABLE = re.compile(r"^[^.]+\.[^.]+$")
 
 @dataclass(frozen=True)
 class DesiredState:
-    """What to restore.
+    """A restore request.
 
-    source: a dump or a physical backup; label: of which, empty for the newest; database: what is restored, empty for the roles;
-    into: the database it becomes; tables: only these (schema.table), empty for all; replace: whether what is there gives way;
-    type, target, timeline and system_identifier: of a physical restore, as for restore_postgresql.yml;
-    password: of the role that restores.
+    source is `logical` or `physical`. label selects the backup and defaults to the newest. database is the source database (empty for
+    roles), and into is the target database. tables optionally limits the restore to these schema-qualified names. replace allows existing
+    objects to be replaced. type, target, timeline and system_identifier apply to physical restores, as in restore_postgresql.yml.
+    password is the restore role's password.
     """
 
     source: str
@@ -44,33 +44,35 @@ class DesiredState:
 
 
 def parse_desired(content: Mapping[str, Any]) -> DesiredState:
-    """Return the wish in plain data. Raises Refusal for what can't be."""
+    """Parse a restore request from a dictionary. Raises Refusal if it is invalid."""
     unknown = sorted(set(content) - set(DesiredState.__dataclass_fields__))
     if unknown:
-        raise Refusal(f"restore: {', '.join(unknown)} is unknown")
+        raise Refusal(f"Unknown restore option {', '.join(unknown)}")
     values = {key: value for key, value in content.items() if value is not None}
     desired = DesiredState(**{**values, "tables": tuple(values.get("tables", ()))})
     if desired.source not in SOURCES:
-        raise Refusal(f"restore_source {desired.source!r}: allowed are {', '.join(SOURCES)}")
+        raise Refusal(f"Unknown restore_source {desired.source!r}. Choose from {', '.join(SOURCES)}")
     if desired.kind not in (*SECTION_OPTIONS, "globals"):
-        raise Refusal(f"restore_kind {desired.kind!r}: allowed are full, schema, data, globals")
+        raise Refusal(f"Unknown restore_kind {desired.kind!r}. Choose from full, schema, data, globals")
     if not desired.database and (desired.source == "physical" or desired.kind != "globals"):
-        raise Refusal("restore_database is missing: name the database to restore")
+        raise Refusal("restore_database is missing. Set it to the name of the database to restore")
     if desired.source == "physical" and desired.kind != "full":
-        raise Refusal("restore_kind is for dumps only: leave it out with restore_source physical")
+        raise Refusal("restore_kind applies only to dumps. Omit it with restore_source=physical")
     if desired.source == "logical" and (desired.type != "latest" or desired.target):
-        raise Refusal("a dump holds one moment: restore_type and restore_target need restore_source physical")
+        raise Refusal(
+            "Dumps do not support point-in-time recovery. restore_type and restore_target require restore_source=physical"
+        )
     if (desired.into or desired.database) in ("postgres", "template0", "template1"):
         raise Refusal(
-            f"{desired.into or desired.database} is the cluster's own: restore into another database (restore_into)"
+            f"{desired.into or desired.database} is a system database. Restore into another database (restore_into)"
         )
     wrong = [name for name in desired.tables if not _TABLE.match(name)]
     if wrong:
-        raise Refusal(f"restore_tables: {wrong[0]!r}; each is schema.table, such as public.orders")
+        raise Refusal(f"Invalid name {wrong[0]!r} in restore_tables. Use schema.table, such as public.orders")
     if desired.tables and desired.kind != "full":
-        raise Refusal("restore_tables needs a full dump: restore_kind is not full")
+        raise Refusal("restore_tables needs a full dump. Set restore_kind=full")
     if len(desired.into or desired.database) > _LONGEST - 24:
         raise Refusal(
-            f"restore_into {desired.into or desired.database!r} is too long: at most {_LONGEST - 24} characters"
+            f"restore_into {desired.into or desired.database!r} is too long. Use at most {_LONGEST - 24} characters"
         )
     return desired

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Backups that are folders, on disk: begin, finish, read, verify, remove. Every step may be interrupted."""
+"""Create, read, verify and delete file-based backups on disk. Every step is safe to interrupt."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ _CHUNK = 1 << 20
 
 @dataclass(frozen=True)
 class Found:
-    """One folder of an engine that claims to be a backup; manifest is None where that can't be used, problems say why."""
+    """A backup directory found on disk. If its manifest is unusable, manifest is None and problems gives the reason."""
 
     engine: str
     label: str
@@ -34,7 +34,7 @@ class Found:
 
 
 def begin(backup_dir: str, engine: str, label: str) -> str:
-    """Make the folder of a backup that is about to be made; return its path, which ends in `.partial`."""
+    """Create the directory for a new backup and return its path, which ends in `.partial`."""
     path = os.path.join(backup_dir, engine, label + manifests.PARTIAL)
     make_folders(os.path.dirname(path), 0o750)
     os.mkdir(path)
@@ -43,9 +43,9 @@ def begin(backup_dir: str, engine: str, label: str) -> str:
 
 
 def finish(partial: str, manifest: Manifest) -> str:
-    """Make a backup of a folder: write its manifest, have all of it on disk, rename it; return the new path.
+    """Write the manifest, publish the backup and return its final path.
 
-    Files are the manifest's; each must have been written already.
+    All files listed in the manifest must already have been written.
     """
     replace_file(os.path.join(partial, manifests.FILE_NAME), manifests.dump(manifest), mode=0o640)
     return publish(partial)
@@ -64,7 +64,7 @@ def publish(partial: str) -> str:
 
 
 def files(folder: str) -> Iterator[str]:
-    """Return the paths of all files of a folder, below it, the manifest left out."""
+    """Yield the relative paths of all files in a directory, excluding the manifest."""
     for path, folders, names in os.walk(folder):
         folders.sort()
         for name in sorted(names):
@@ -83,7 +83,7 @@ def digest(path: str) -> str:
 
 
 def describe(folder: str) -> tuple[File, ...]:
-    """Return all files of a folder with size and digest, as a manifest lists them."""
+    """Return a manifest entry, with size and checksum, for each file in a directory."""
     return tuple(
         File(relative, os.path.getsize(path), digest(path))
         for relative in files(folder)
@@ -92,12 +92,12 @@ def describe(folder: str) -> tuple[File, ...]:
 
 
 def inspect(backup_dir: str, engine: str, label: str, deep: bool = False) -> Found:
-    """Return one backup and what is wrong with it; with deep, contents are compared with their digests."""
+    """Return a backup and its problems. With deep, also verify the checksums."""
     return inspect_one(os.path.join(backup_dir, engine, label), engine, label, deep)
 
 
 def inspect_one(path: str, engine: str, label: str, deep: bool = False) -> Found:
-    """Return the backup of that label in a folder, whatever the folder is called."""
+    """Inspect the backup at path, whose directory name may differ from its label."""
     try:
         with open(os.path.join(path, manifests.FILE_NAME), encoding="utf-8") as file:
             text = file.read()
@@ -108,7 +108,7 @@ def inspect_one(path: str, engine: str, label: str, deep: bool = False) -> Found
         return Found(engine, label, path, None, "", (f"manifest.json: {error}",))
     sha256 = hashlib.sha256(text.encode()).hexdigest()
     if manifest.engine != engine:
-        return Found(engine, label, path, None, sha256, (f"manifest.json: it is of the engine {manifest.engine}",))
+        return Found(engine, label, path, None, sha256, (f"manifest.json: unexpected engine {manifest.engine}",))
     present = list(files(path))
     sizes = {relative: os.path.getsize(os.path.join(path, relative)) for relative in present}
     digests = {relative: digest(os.path.join(path, relative)) for relative in present} if deep else None
@@ -116,12 +116,12 @@ def inspect_one(path: str, engine: str, label: str, deep: bool = False) -> Found
 
 
 def labels(backup_dir: str, engine: str) -> list[str]:
-    """Return the names of an engine's folders that claim to be whole, oldest first."""
+    """Return the labels of an engine's finished backups, oldest first."""
     return sorted(name for name in names(backup_dir, engine) if manifests.is_label(name))
 
 
 def names(backup_dir: str, engine: str) -> list[str]:
-    """Return the names of all folders of an engine, the unfinished ones too."""
+    """Return the names of all of an engine's backup directories, including partial ones."""
     try:
         return sorted(os.listdir(os.path.join(backup_dir, engine)))
     except FileNotFoundError:
@@ -134,7 +134,7 @@ def read(backup_dir: str, engine: str, deep: bool = False) -> list[Found]:
 
 
 def sweep(backup_dir: str, engine: str, skip: str = "") -> list[str]:
-    """Remove what killed runs left of an engine; return the names. Only for who holds the engine's lock."""
+    """Remove an engine's partial backups and return their names. The caller must hold the engine's lock."""
     found = [name for name in manifests.leftovers(names(backup_dir, engine)) if name != skip]
     for name in found:
         shutil.rmtree(os.path.join(backup_dir, engine, name))
@@ -142,7 +142,7 @@ def sweep(backup_dir: str, engine: str, skip: str = "") -> list[str]:
 
 
 def remove(backup_dir: str, engine: str, label: str, reason: str, moment: str) -> None:
-    """Delete a backup: it stops being one at once, and the deletion is recorded first. moment: ISO 8601."""
+    """Log the deletion of a backup, then invalidate it atomically and delete it. moment is an ISO 8601 time."""
     if not manifests.is_label(label):
         raise ValueError(f"{label!r} is not a label")
     path = os.path.join(backup_dir, engine, label)
@@ -154,7 +154,7 @@ def remove(backup_dir: str, engine: str, label: str, reason: str, moment: str) -
 
 
 def record(backup_dir: str, event: dict[str, str]) -> None:
-    """Append to the list of deletions."""
+    """Append an event to the deletion log."""
     path = os.path.join(backup_dir, DELETIONS)
     descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o640)
     try:
@@ -165,10 +165,10 @@ def record(backup_dir: str, event: dict[str, str]) -> None:
 
 
 def write_proof(backup_dir: str, proof: proofs.Proof) -> str:
-    """Write a proof; return its path."""
+    """Write a verification record and return its path."""
     folder = os.path.join(backup_dir, proofs.FOLDER, proof.engine)
     make_folders(folder, 0o750)
-    # An off-site copy has the label of its original, but a result of its own.
+    # An off-site copy has the same label as its original, but a separate result.
     is_copy = proof.engine in manifests.ENGINES and proof.repository not in ("", "local")
     path = os.path.join(folder, f"{proof.label}.{proof.repository}.json" if is_copy else f"{proof.label}.json")
     replace_file(path, proofs.dump(proof), mode=0o640)
@@ -176,7 +176,7 @@ def write_proof(backup_dir: str, proof: proofs.Proof) -> str:
 
 
 def read_proofs(backup_dir: str) -> tuple[list[proofs.Proof], list[str]]:
-    """Return all proofs, and what was wrong with those that can't be understood."""
+    """Return all verification records and the errors for unreadable ones."""
     found, wrong = [], []
     root = os.path.join(backup_dir, proofs.FOLDER)
     for folder, _folders, entries in os.walk(root):
@@ -194,7 +194,7 @@ def read_proofs(backup_dir: str) -> tuple[list[proofs.Proof], list[str]]:
 
 @contextlib.contextmanager
 def unfinished(backup_dir: str, engine: str, label: str) -> Iterator[str]:
-    """Give the folder of a backup that is made in the block; an error there removes it."""
+    """Yield the directory for a new backup, and remove it if the block raises an exception."""
     path = begin(backup_dir, engine, label)
     try:
         yield path

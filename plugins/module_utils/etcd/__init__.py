@@ -1,2 +1,2 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""etcd: its members, users and keys, and the client that asks for them."""
+"""etcd client and management of members, users and keys."""

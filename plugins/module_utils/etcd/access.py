@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Users and roles of etcd: what there is, what is wished, the requests between the two. No I/O."""
+"""Plan the requests that reconcile etcd users and roles. No I/O."""
 
 from __future__ import annotations
 
@@ -9,13 +9,13 @@ from dataclasses import dataclass, field
 
 ROOT = "root"
 CHANGE_PASSWORD = "/v3/auth/user/changepw"
-# etcd api/authpb/auth.proto: Permission.Type; the gateway leaves out READ, the default.
+# Permission.Type in etcd's api/authpb/auth.proto. The gateway omits the default, READ.
 PERMISSIONS = {"read": "READ", "write": "WRITE", "readwrite": "READWRITE"}
 
 
 @dataclass(frozen=True, order=True)
 class Permission:
-    """A right on the keys from key (included) to range_end (not included). kind: READ, WRITE, READWRITE."""
+    """A permission on the key range [key, range_end). kind is READ, WRITE or READWRITE."""
 
     key: str
     range_end: str
@@ -24,7 +24,7 @@ class Permission:
 
 @dataclass(frozen=True)
 class User:
-    """A wished user. Its role has its name and exactly these permissions."""
+    """A desired user, with a role of the same name that grants exactly these permissions."""
 
     name: str
     password: str = field(repr=False)
@@ -33,7 +33,7 @@ class User:
 
 @dataclass(frozen=True)
 class State:
-    """What etcd has. known_passwords: users whose wished password was seen to work; users: roles by name."""
+    """Actual authentication state. users maps names to roles; known_passwords lists users whose desired password works."""
 
     enabled: bool = False
     users: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
@@ -43,7 +43,7 @@ class State:
 
 @dataclass(frozen=True)
 class Step:
-    """One request to the gateway, and what it does in words without secrets."""
+    """A gateway request and its description, which contains no secrets."""
 
     text: str
     path: str
@@ -53,12 +53,12 @@ class Step:
 def prefix(path: str, kind: str) -> Permission:
     """Return the permission on all keys that begin with path (etcd clientv3.GetPrefixRangeEnd).
 
-    Raises ValueError for a kind that is none of PERMISSIONS, and for an empty path.
+    Raises ValueError if kind is not in PERMISSIONS or path is empty.
     """
     if kind not in PERMISSIONS:
-        raise ValueError(f"permission {kind!r} is none of {', '.join(PERMISSIONS)}")
+        raise ValueError(f"Unknown permission {kind!r}. Choose from {', '.join(PERMISSIONS)}.")
     if not path:
-        raise ValueError("the prefix of a permission is empty, which would be all keys")
+        raise ValueError("The permission prefix is empty and would match all keys. Specify a prefix.")
     end = bytearray(path.encode())
     while end and end[-1] == 0xFF:
         end.pop()
@@ -67,7 +67,7 @@ def prefix(path: str, kind: str) -> Permission:
 
 
 def requested_users(options: Iterable[Mapping]) -> list[User]:
-    """Return the users that a module's option `users` wishes. Raises ValueError for a permission that makes no sense."""
+    """Parse the `users` module option. Raises ValueError for an invalid permission."""
     return [
         User(
             element["name"],
@@ -79,12 +79,12 @@ def requested_users(options: Iterable[Mapping]) -> list[User]:
 
 
 def encode(raw: bytes) -> str:
-    """Return bytes as the gateway writes them."""
+    """Base64-encode bytes for the gateway."""
     return base64.b64encode(raw).decode()
 
 
 def parse_permissions(answer: Mapping) -> tuple[Permission, ...]:
-    """Return the permissions in an answer of /v3/auth/role/get."""
+    """Parse the permissions in a /v3/auth/role/get response."""
     found = (
         Permission(item.get("key", ""), item.get("range_end", ""), item.get("permType", "READ"))
         for item in answer.get("perm", [])
@@ -93,9 +93,9 @@ def parse_permissions(answer: Mapping) -> tuple[Permission, ...]:
 
 
 def plan(root_password: str, users: Iterable[User], state: State, absent: Iterable[str] = ()) -> list[Step]:
-    """Return the requests that lead from state to the wish; absent: users to remove.
+    """Return the requests needed to reach the desired state. absent lists the users to remove.
 
-    Authentication is turned on last. The password of root changes at the end, too: with it etcd forgets who asks.
+    Enabling authentication comes last. So does changing the root password, which invalidates the current token.
     """
     requested = [User(ROOT, root_password), *users]
     steps = []
@@ -110,7 +110,7 @@ def plan(root_password: str, users: Iterable[User], state: State, absent: Iterab
     if state.enabled:
         steps.sort(key=lambda step: step.path == CHANGE_PASSWORD and step.body["name"] == ROOT)
     else:
-        steps.append(Step("turn authentication on", "/v3/auth/enable", {}))
+        steps.append(Step("enable authentication", "/v3/auth/enable", {}))
     return steps
 
 
@@ -119,7 +119,7 @@ def _role_steps(user: User, state: State) -> list[Step]:
     if user.name not in state.roles:
         steps.append(Step(f"add role {user.name}", "/v3/auth/role/add", {"name": user.name}))
     if user.name == ROOT:
-        # May do everything, whatever its role says.
+        # root has full access regardless of its role's permissions.
         return steps
     found = set(state.roles.get(user.name, ()))
     for right in sorted(found - set(user.permissions)):

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Client of etcd's JSON gateway (the v3 API over HTTPS), by the standard library only.
+"""Client for the etcd JSON gateway (v3 API over HTTPS), using only the standard library.
 
-Protocol: https://etcd.io/docs/v3.5/dev-guide/api_grpc_gateway/ . Keys and values are base64, 64-bit numbers are text,
-fields with their default value are left out.
+Protocol: https://etcd.io/docs/v3.5/dev-guide/api_grpc_gateway/ . Keys and values are base64-encoded, 64-bit numbers are strings,
+and fields with default values are omitted.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from typing import TypeVar
 
 Answer = TypeVar("Answer")
 
-# Messages of api/v3rpc/rpctypes/error.go.
+# Error messages from api/v3rpc/rpctypes/error.go.
 OLD_TOKEN = ("etcdserver: revision of auth store is old", "etcdserver: invalid auth token")
 PASSING = (
     "etcdserver: leader changed",
@@ -38,7 +38,7 @@ PAUSE_SECONDS = 0.5
 
 
 class EtcdError(Exception):
-    """etcd could not do what it was asked. endpoint: who was asked; message: what it or the network said."""
+    """A request to an etcd endpoint failed. message is the server or network error."""
 
     def __init__(self, endpoint: str, message: str) -> None:
         super().__init__(f"{endpoint}: {message}")
@@ -47,12 +47,12 @@ class EtcdError(Exception):
 
 
 class UnreachableError(EtcdError):
-    """No answer came: refused, timed out, or no TLS between the two."""
+    """The connection was refused, timed out, or failed the TLS handshake."""
 
 
 @dataclass(frozen=True)
 class Connection:
-    """Where and how to ask. timeout: seconds for one request."""
+    """Connection parameters. timeout is in seconds per request."""
 
     endpoints: tuple[str, ...]
     ca_cert: str
@@ -75,7 +75,7 @@ def argument_spec() -> dict[str, dict]:
 
 
 def from_params(params: dict) -> Connection:
-    """Return the connection that a module's parameters describe."""
+    """Build a Connection from module parameters."""
     return Connection(
         endpoints=tuple(endpoint.rstrip("/") for endpoint in params["endpoints"]),
         ca_cert=params["ca_cert"],
@@ -87,12 +87,12 @@ def from_params(params: dict) -> Connection:
 
 
 class Client:
-    """Asks the members in turn until one answers, and renews its token when etcd wants a new one."""
+    """An etcd client that tries each endpoint in turn and renews expired tokens."""
 
     def __init__(self, connection: Connection) -> None:
         self._connection = connection
         self._token = ""
-        # Who answered last is asked first: a dead member costs its timeout once.
+        # Try the last working endpoint first, so a dead member causes only one timeout.
         self._answered = ""
         try:
             context = ssl.create_default_context(cafile=connection.ca_cert)
@@ -104,7 +104,7 @@ class Client:
         self._opener = urllib.request.build_opener(*handlers)
 
     def log_in(self) -> bool:
-        """Get a token for the connection's user. Returns whether authentication is on. Raises EtcdError."""
+        """Authenticate as the connection's user and return whether authentication is enabled. Raises EtcdError."""
         try:
             self._token = self.token_of(self._connection.username or "", self._connection.password or "")
         except EtcdError as error:
@@ -119,7 +119,7 @@ class Client:
         return answer["token"]
 
     def knows(self, name: str, password: str) -> bool:
-        """Return whether this is the user's password. Raises EtcdError for anything else than a wrong one."""
+        """Return whether the user's password is correct. Raises EtcdError on any other failure."""
         try:
             self.token_of(name, password)
         except EtcdError as error:
@@ -129,7 +129,7 @@ class Client:
         return True
 
     def ask(self, path: str, body: dict | None = None) -> dict:
-        """Ask whichever member answers. Raises EtcdError."""
+        """Send a request to the first reachable member. Raises EtcdError."""
         try:
             return self._ask_any(path, body or {}, with_token=True)
         except EtcdError as error:
@@ -139,14 +139,14 @@ class Client:
         return self._ask_any(path, body or {}, with_token=True)
 
     def ask_one(self, endpoint: str, path: str, body: dict | None = None) -> dict:
-        """Ask this member and no other. Raises EtcdError."""
+        """Send a request to a specific member. Raises EtcdError."""
         return self._request(endpoint, path, body or {}, with_token=True)
 
     @contextlib.contextmanager
     def stream(self, path: str, body: dict, idle: float) -> Iterator[Iterator[dict]]:
-        """Give the results of a request that does not end, from the member that answered last or the first one that answers.
+        """Yield an iterator over a streaming response from the last working endpoint, or by default the first endpoint.
 
-        The iterator ends when nothing came for `idle` seconds, or the member ended the stream. Raises EtcdError.
+        Iteration stops after `idle` seconds without data, or when the member closes the stream. Raises EtcdError.
         """
         endpoint = self._answered or self._connection.endpoints[0]
         with reported_by(endpoint):
@@ -176,7 +176,7 @@ class Client:
 
 @contextlib.contextmanager
 def reported_by(endpoint: str) -> Iterator[None]:
-    """Raise what goes wrong in the block as EtcdError of that member."""
+    """Convert request errors raised in the block to EtcdError for this endpoint."""
     try:
         yield
     except urllib.error.HTTPError as error:
@@ -186,14 +186,14 @@ def reported_by(endpoint: str) -> Iterator[None]:
 
 
 def results_of(lines: Iterable[bytes]) -> Iterator[dict]:
-    """Give the result on each line of a stream, until the connection says nothing any more or ends."""
+    """Yield the result from each line of a stream until the connection times out or closes."""
     with contextlib.suppress(TimeoutError, http.client.HTTPException, OSError):
         for line in lines:
             yield json.loads(line).get("result", {})
 
 
 def message_of(body: bytes, code: int) -> str:
-    """Return the message in an error answer of the gateway."""
+    """Extract the message from a gateway error response."""
     try:
         data = json.loads(body)
     except ValueError:
@@ -203,9 +203,9 @@ def message_of(body: bytes, code: int) -> str:
 
 
 def first_answer(endpoints: Sequence[str], ask: Callable[[str], dict]) -> dict:
-    """Return the first answer, going on to the next endpoint only where one is unreachable.
+    """Return the first response, skipping unreachable endpoints.
 
-    Raises UnreachableError with what every endpoint said if none answers, EtcdError as the first that answers says.
+    Raises UnreachableError with all errors if no endpoint responds. Any other EtcdError propagates immediately.
     """
     failures = []
     for endpoint in endpoints:
@@ -219,9 +219,9 @@ def first_answer(endpoints: Sequence[str], ask: Callable[[str], dict]) -> dict:
 
 
 def patiently(act: Callable[[], Answer], seconds: float) -> Answer:
-    """Return what act returns, repeating it for some seconds while the cluster only has no leader at the moment.
+    """Call act and return its result, retrying transient errors such as a missing leader for up to `seconds`.
 
-    Raises EtcdError at the end of the time, or at once for any other error.
+    Raises EtcdError on timeout, or immediately if the error is not transient.
     """
     deadline = time.monotonic() + seconds
     while True:

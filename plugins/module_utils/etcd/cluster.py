@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""What an etcd cluster is like, and what is wrong with it. No I/O."""
+"""etcd cluster state and health checks. No I/O."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from dataclasses import asdict, dataclass
 
 from ..findings import Finding
 
-# A member that applies entries this much later than the first one is not keeping up.
+# A member is lagging if its applied index trails the highest one by more than this.
 LAG_ENTRIES = 1000
 QUOTA_SHARE = 0.8
 DEFAULT_QUOTA = 2 * 1024**3
@@ -17,7 +17,7 @@ DEFAULT_QUOTA = 2 * 1024**3
 
 @dataclass(frozen=True)
 class Status:
-    """One member's answer to a status request. Sizes in bytes, ids as the gateway's decimal text."""
+    """A member's status response. Sizes are in bytes and IDs are decimal strings."""
 
     version: str
     leader: str
@@ -32,7 +32,7 @@ class Status:
 
 @dataclass(frozen=True)
 class Member:
-    """One member of the cluster. status is None where it did not answer, error says why."""
+    """A cluster member. If it did not respond, status is None and error contains the reason."""
 
     member_id: str
     name: str
@@ -44,7 +44,7 @@ class Member:
 
     @property
     def label(self) -> str:
-        """The member's name, or what is known of a member that never started."""
+        """The member's name, or its peer URLs or ID if it has never started."""
         return self.name or ", ".join(self.peer_urls) or self.member_id
 
 
@@ -58,7 +58,7 @@ class Alarm:
 
 @dataclass(frozen=True)
 class Cluster:
-    """A cluster as its members tell it. auth_enabled is None where it could not be asked."""
+    """Cluster state as reported by the members. auth_enabled is None if unknown."""
 
     members: tuple[Member, ...]
     alarms: tuple[Alarm, ...] = ()
@@ -66,22 +66,22 @@ class Cluster:
 
     @property
     def voters(self) -> tuple[Member, ...]:
-        """The members that count for the quorum."""
+        """The members that count toward quorum."""
         return tuple(member for member in self.members if not member.is_learner)
 
     @property
     def quorum(self) -> int:
-        """Voters that must agree."""
+        """The number of voters required for a majority."""
         return len(self.voters) // 2 + 1
 
     @property
     def margin(self) -> int:
-        """Voters that may still be lost before the cluster stops. Negative: it has stopped."""
+        """The number of additional voter failures the cluster can tolerate. Negative if quorum is lost."""
         return sum(1 for member in self.voters if member.status is not None) - self.quorum
 
     @property
     def leader(self) -> Member | None:
-        """The member that most members follow."""
+        """The leader reported by the most members."""
         votes = Counter(member.status.leader for member in self.members if member.status and member.status.leader)
         if not votes:
             return None
@@ -90,7 +90,7 @@ class Cluster:
 
 
 def parse_members(answer: Mapping) -> list[Member]:
-    """Return the members in an answer of /v3/cluster/member/list."""
+    """Parse a /v3/cluster/member/list response."""
     return [
         Member(
             member_id=str(item["ID"]),
@@ -104,7 +104,7 @@ def parse_members(answer: Mapping) -> list[Member]:
 
 
 def parse_status(answer: Mapping) -> Status:
-    """Return an answer of /v3/maintenance/status."""
+    """Parse a /v3/maintenance/status response."""
     leader = str(answer.get("leader", "0"))
     return Status(
         version=answer.get("version", ""),
@@ -120,15 +120,14 @@ def parse_status(answer: Mapping) -> Status:
 
 
 def parse_alarms(answer: Mapping) -> tuple[Alarm, ...]:
-    """Return the alarms in an answer of /v3/maintenance/alarm."""
+    """Parse a /v3/maintenance/alarm response."""
     return tuple(Alarm(str(item.get("memberID", "0")), item.get("alarm", "NONE")) for item in answer.get("alarms", []))
 
 
 def evaluate(cluster: Cluster, quota: int = DEFAULT_QUOTA, declared: Sequence[str] = ()) -> list[Finding]:
-    """Return every broken rule.
+    """Return a finding for each failed check.
 
-    Parameters: quota, the members' limit of the database's size, in bytes; declared, the names that the members should
-    have, or nothing to leave that unjudged.
+    quota is the database size limit in bytes. declared lists the expected member names; if empty, membership is not checked.
     """
     findings = [
         *_evaluate_membership(cluster, declared),
@@ -145,23 +144,23 @@ def evaluate(cluster: Cluster, quota: int = DEFAULT_QUOTA, declared: Sequence[st
                 "etcd_auth_off",
                 "warning",
                 "etcd",
-                "authentication is off",
-                "on",
-                "Run site.yml, which declares the users and turns it on.",
+                "authentication is disabled",
+                "authentication is enabled",
+                "Run site.yml to create the users and enable authentication.",
             )
         )
     return findings
 
 
 def no_answer(error: Exception) -> Finding:
-    """Return the finding of a cluster that gives no answer at all."""
+    """Return the finding for an unresponsive cluster."""
     return Finding(
         "etcd_quorum",
         "critical",
         "etcd",
         str(error),
-        "an answer",
-        "Look at the unit etcd.service on the members: without a quorum none of them answers.",
+        "a response",
+        "Check etcd.service on all members. No member responds without quorum.",
     )
 
 
@@ -169,8 +168,8 @@ def _evaluate_membership(cluster: Cluster, declared: Sequence[str]) -> Iterable[
     names = sorted(member.label for member in cluster.members)
     if declared and names != sorted(declared):
         remedy = (
-            "Members that formed clusters of their own hold no common data: stop the ones outside of this cluster, "
-            "move their data directories aside and run again. Add or remove members of a running cluster one by one."
+            "If members have formed separate clusters, which share no data, stop those outside this cluster, move their data "
+            "directories aside and rerun the playbook. Add or remove members of a running cluster one at a time."
         )
         yield Finding("etcd_members", "critical", "etcd", ", ".join(names), ", ".join(sorted(declared)), remedy)
 
@@ -183,32 +182,34 @@ def _evaluate_members(cluster: Cluster) -> Iterable[Finding]:
                 "warning",
                 member.label,
                 member.error or "never started",
-                "answers",
-                "Look at the unit etcd.service on this host, and at the network between the members.",
+                "a response",
+                "Check etcd.service on this host and the network between the members.",
             )
         elif member.is_learner:
             yield Finding(
                 "etcd_learner",
                 "warning",
                 member.label,
-                "learner, does not vote",
+                "non-voting learner",
                 "voting member",
-                "Promote it once it has caught up, or remove it.",
+                "Promote the learner once it has caught up, or remove it.",
             )
 
 
 def _evaluate_quorum(cluster: Cluster) -> Iterable[Finding]:
     voters = len(cluster.voters)
     up = sum(1 for member in cluster.voters if member.status is not None)
-    found = f"{up} of {voters} voters answer, {cluster.quorum} are the quorum"
+    found = f"{up} of {voters} voters are responding (quorum is {cluster.quorum})"
     if cluster.margin < 0:
-        remedy = "Bring members back; PostgreSQL's primary is demoted, or runs in failsafe mode, until then."
+        remedy = "Recover the failed members. Until then, the PostgreSQL primary is demoted or runs in failsafe mode."
         yield Finding("etcd_quorum", "critical", "etcd", found, f"at least {cluster.quorum}", remedy)
     elif cluster.margin == 0 and voters > 1:
-        remedy = "Bring the missing members back: the next loss stops the cluster."
+        remedy = "Recover the failed members. One more failure will cause a loss of quorum."
         yield Finding("etcd_quorum_margin", "warning", "etcd", found, f"at least {cluster.quorum + 1}", remedy)
     if voters % 2 == 0:
-        remedy = "Add or remove one member: an even number survives no more losses than one less."
+        remedy = (
+            "Add or remove one member. An even-sized cluster tolerates no more failures than the next smaller odd size."
+        )
         yield Finding("etcd_even_members", "warning", "etcd", f"{voters} voters", "an odd number", remedy)
 
 
@@ -218,28 +219,28 @@ def _evaluate_leader(cluster: Cluster) -> Iterable[Finding]:
     followers = [label for label, leader in leaders.items() if not leader]
     if len(known) > 1:
         found = ", ".join(f"{label} follows {leader}" for label, leader in sorted(leaders.items()))
-        remedy = "Ask again; if it stays, look for a cut network between the members."
+        remedy = "Rerun the check. If the problem persists, look for a network partition between the members."
         yield Finding("etcd_leader", "critical", "etcd", found, "one leader", remedy)
     elif leaders and not known:
-        remedy = "Bring enough members back for a quorum."
-        yield Finding("etcd_leader", "critical", "etcd", "no member knows a leader", "one leader", remedy)
+        remedy = "Recover enough members to restore quorum."
+        yield Finding("etcd_leader", "critical", "etcd", "no member reports a leader", "one leader", remedy)
     else:
         for label in followers:
-            remedy = "Look for a cut network between this member and the others."
-            yield Finding("etcd_leader", "warning", label, "knows no leader", "the cluster's leader", remedy)
+            remedy = "Check for a network partition between this member and the others."
+            yield Finding("etcd_leader", "warning", label, "no leader reported", "the current cluster leader", remedy)
 
 
-ALARM_MEANINGS = {"NOSPACE": "NOSPACE: etcd takes no writes, and no failover is possible meanwhile"}
+ALARM_MEANINGS = {"NOSPACE": "NOSPACE: etcd is rejecting writes, so failover is not possible"}
 ALARM_REMEDIES = {
-    "NOSPACE": "Leave Patroni alone, a restart of it now ends in no leader at all, and run reclaim_etcd.yml.",
-    "CORRUPT": "Replace this member: its data differs from the others'.",
+    "NOSPACE": "Run reclaim_etcd.yml. Do not restart Patroni now, as that would leave the cluster without a leader.",
+    "CORRUPT": "Replace this member. Its data is inconsistent with the rest of the cluster.",
 }
 
 
 def _evaluate_alarms(cluster: Cluster) -> Iterable[Finding]:
     labels = {member.member_id: member.label for member in cluster.members}
     for alarm in cluster.alarms:
-        remedy = ALARM_REMEDIES.get(alarm.kind, "See etcd's documentation of this alarm.")
+        remedy = ALARM_REMEDIES.get(alarm.kind, "See the etcd documentation for this alarm.")
         found = ALARM_MEANINGS.get(alarm.kind, alarm.kind)
         yield Finding("etcd_alarm", "critical", labels.get(alarm.member_id, alarm.member_id), found, "none", remedy)
 
@@ -252,22 +253,22 @@ def _evaluate_progress(cluster: Cluster) -> Iterable[Finding]:
     for member, status in alive:
         behind = first - status.applied_index
         if behind > LAG_ENTRIES:
-            remedy = "Look at this host's disk and network."
+            remedy = "Check disk and network performance on this host."
             yield Finding(
                 "etcd_lag", "warning", member.label, f"{behind} entries behind", f"at most {LAG_ENTRIES}", remedy
             )
     versions = sorted({status.version for _member, status in alive})
     if len(versions) > 1:
-        remedy = "Finish the update of all members."
+        remedy = "Finish updating all members."
         yield Finding("etcd_versions", "warning", "etcd", ", ".join(versions), "one version", remedy)
 
 
 def _evaluate_size(cluster: Cluster, quota: int) -> Iterable[Finding]:
     for member in cluster.members:
         if member.status is not None and member.status.db_size > quota * QUOTA_SHARE:
-            found = f"{member.status.db_size} bytes, of which {member.status.db_size_in_use} in use"
-            allowed = f"at most {int(quota * QUOTA_SHARE)} bytes of a quota of {quota}"
-            remedy = "Run reclaim_etcd.yml if little is in use, else raise etcd_quota_mebibytes."
+            found = f"{member.status.db_size} bytes ({member.status.db_size_in_use} in use)"
+            allowed = f"at most {int(quota * QUOTA_SHARE)} bytes (the quota is {quota})"
+            remedy = "Run reclaim_etcd.yml if most of the space is unused. Otherwise, increase etcd_quota_mebibytes."
             yield Finding("etcd_size", "warning", member.label, found, allowed, remedy)
 
 

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Keys and leases of etcd below one prefix, for programs that run beside Patroni.
+"""Access to etcd keys and leases under a prefix, for agents running alongside Patroni.
 
-Protocol: https://etcd.io/docs/v3.5/dev-guide/api_reference_v3/ . Lease numbers are kept as the text that the gateway uses.
+Protocol: https://etcd.io/docs/v3.5/dev-guide/api_reference_v3/ . Lease IDs are kept as strings, as returned by the gateway.
 """
 
 from __future__ import annotations
@@ -20,14 +20,14 @@ NOT_FOUND = "requested lease not found"
 
 @dataclass(frozen=True)
 class Entry:
-    """What a key holds. lease: number of the lease that it ends with, empty if none."""
+    """A key's value and lease ID. lease is empty if no lease is attached."""
 
     value: str
     lease: str = ""
 
 
 def parse_entry(found: Mapping[str, Any]) -> tuple[str, Entry]:
-    """Return key and entry of one of the gateway's `kvs`."""
+    """Parse a `kvs` item into a key and an entry."""
     key = base64.b64decode(found["key"]).decode()
     lease = str(found.get("lease", ""))
     value = base64.b64decode(found.get("value", "")).decode(errors="replace")
@@ -35,18 +35,18 @@ def parse_entry(found: Mapping[str, Any]) -> tuple[str, Entry]:
 
 
 def parse_event(event: Mapping[str, Any]) -> Entry | None:
-    """Return what a key holds after one of a watch's `events`, None where it was deleted. A put's type is the default, so left out."""
+    """Return the entry from a watch event, or None for a deletion. PUT is the default type, so the gateway omits it."""
     return None if event.get("type") == "DELETE" else parse_entry(event["kv"])[1]
 
 
 def put_body(key: str, value: str, lease: str) -> dict[str, Any]:
-    """Return a put; lease may be empty."""
+    """Build a put request body. lease may be empty."""
     body = {"key": encode(key.encode()), "value": encode(value.encode())}
     return {**body, "lease": lease} if lease else body
 
 
 def create_body(key: str, value: str, lease: str) -> dict[str, Any]:
-    """Return a transaction that puts the key only where it does not exist."""
+    """Build a transaction that writes the key only if it does not exist."""
     return {
         "compare": [{"key": encode(key.encode()), "target": "CREATE", "result": "EQUAL", "create_revision": "0"}],
         "success": [{"request_put": put_body(key, value, lease)}],
@@ -54,18 +54,18 @@ def create_body(key: str, value: str, lease: str) -> dict[str, Any]:
 
 
 class Keys:
-    """Keys below a prefix such as /service/NAME/. Every method raises EtcdError."""
+    """Keys under a prefix such as /service/NAME/. All methods can raise EtcdError."""
 
     def __init__(self, client: Client, root: str) -> None:
         self._client, self._root = client, root
 
     def get(self, name: str) -> Entry | None:
-        """Return what a key holds, None where it does not exist."""
+        """Return a key's entry, or None if the key does not exist."""
         answer = self._client.ask("/v3/kv/range", {"key": encode((self._root + name).encode())})
         return next((parse_entry(found)[1] for found in answer.get("kvs", [])), None)
 
     def list(self, name: str) -> dict[str, Entry]:
-        """Return the keys that begin with name, by what follows it."""
+        """Return the entries whose keys start with name, indexed by the rest of the key."""
         span = prefix(self._root + name, "read")
         answer = self._client.ask("/v3/kv/range", {"key": span.key, "range_end": span.range_end})
         entries = (parse_entry(found) for found in answer.get("kvs", []))
@@ -73,15 +73,15 @@ class Keys:
 
     @contextlib.contextmanager
     def watching(self, name: str, idle: float) -> Iterator[Iterator[Entry | None]]:
-        """Give what a key holds from now on, each time it is written: None where it was deleted.
+        """Yield an iterator over future changes to a key. A deletion is reported as None.
 
-        The iterator ends when nothing was written for `idle` seconds; whoever continues reads the key after the next watch has begun.
+        Iteration stops after `idle` seconds without a change. To resume, start a new watch and then read the key.
         """
         body = {"create_request": {"key": encode((self._root + name).encode())}}
         with self._client.stream("/v3/watch", body, idle) as results:
-            # The first one says that the watch stands.
+            # The first response confirms that the watch was created.
             if not next(results, {}).get("created"):
-                raise EtcdError(name, "etcd does not watch this key")
+                raise EtcdError(name, "failed to create a watch on this key")
             yield (found for result in results for found in map(parse_event, result.get("events", [])))
 
     def put(self, name: str, value: str, lease: str = "") -> None:
@@ -89,11 +89,11 @@ class Keys:
         self._client.ask("/v3/kv/put", put_body(self._root + name, value, lease))
 
     def create(self, name: str, value: str, lease: str = "") -> bool:
-        """Write a key that does not exist; return whether that was so."""
+        """Create a key unless it exists, and return whether it was created."""
         return bool(self._client.ask("/v3/kv/txn", create_body(self._root + name, value, lease)).get("succeeded"))
 
     def delete(self, name: str) -> None:
-        """Delete a key, if it is there."""
+        """Delete a key if it exists."""
         self._client.ask("/v3/kv/deleterange", {"key": encode((self._root + name).encode())})
 
     def clear(self) -> None:
@@ -102,16 +102,16 @@ class Keys:
         self._client.ask("/v3/kv/deleterange", {"key": span.key, "range_end": span.range_end})
 
     def grant(self, seconds: int) -> str:
-        """Return a new lease."""
+        """Grant a lease and return its ID."""
         return str(self._client.ask("/v3/lease/grant", {"TTL": str(seconds)})["ID"])
 
     def renew(self, lease: str) -> bool:
-        """Begin a lease's time anew; return whether it still existed."""
+        """Renew a lease and return whether it still existed."""
         answer = self._client.ask("/v3/lease/keepalive", {"ID": lease})
         return int(answer.get("result", {}).get("TTL", 0)) > 0
 
     def revoke(self, lease: str) -> None:
-        """End a lease, and every key that hangs on it; one that has ended already is no error."""
+        """Revoke a lease and delete its attached keys. An expired lease is ignored."""
         try:
             self._client.ask("/v3/lease/revoke", {"ID": lease})
         except EtcdError as error:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Transfer etcd's leadership, which takes no election."""
+"""Transfer etcd leadership without waiting for an election."""
 
 from __future__ import annotations
 
@@ -32,4 +32,4 @@ def move_away(connect: Callable[[str], Client], own: str, candidates: Iterable[s
             if not check_mode:
                 member.ask("/v3/maintenance/transfer-leadership", {"targetID": candidate["header"]["member_id"]})
             return endpoint
-    raise Refusal("no other member of etcd can lead: " + ("; ".join(reasons) or "there is none"))
+    raise Refusal("Cannot transfer etcd leadership: " + ("; ".join(reasons) or "there is no other member"))

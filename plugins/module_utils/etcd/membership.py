@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Who is a member of an etcd cluster and who shall be: the steps between the two, and what is refused. No I/O.
+"""Plan and validate etcd membership changes. No I/O.
 
 Sources: https://etcd.io/docs/v3.5/op-guide/runtime-configuration/ and server/etcdserver/server.go (3.5: AddMember, PromoteMember,
-mayRemoveMember). etcd refuses a removal that would stop the cluster at once; whether it could still lose somebody afterwards is
-decided here.
+mayRemoveMember). etcd only rejects a removal that would break quorum immediately. This module also checks the remaining fault
+tolerance.
 """
 
 from __future__ import annotations
@@ -17,12 +17,12 @@ from .cluster import Cluster, Member
 
 @dataclass(frozen=True)
 class DesiredState:
-    """What is asked for.
+    """The desired state of a member.
 
-    state: `joined`, the cluster knows the member, so that its server may start; `voting`, it counts for the quorum; `moved`, the cluster
-    knows the member at peer_url, wherever it was before; `absent`.
-    has_data, whether the host has data of a member, None where that is unknown; spare, how many voters may still be lost after
-    a removal without stopping the cluster.
+    state: `joined` (registered, so its server can start), `voting` (counts toward quorum), `moved` (registered at peer_url,
+        regardless of its previous URL) or `absent`.
+    has_data: whether the host has member data, or None if unknown.
+    spare: number of voter failures the cluster must still tolerate after a removal.
     """
 
     name: str
@@ -34,7 +34,7 @@ class DesiredState:
 
 @dataclass(frozen=True)
 class Step:
-    """One change: `remove`, `add` (as a learner), `promote` or `update` (of the address). member_id is empty for `add`."""
+    """A membership change: `remove`, `add` (as a learner), `promote` or `update` (peer URL). member_id is empty for `add`."""
 
     action: str
     member_id: str
@@ -42,7 +42,7 @@ class Step:
 
 
 def plan(cluster: Cluster, desired: DesiredState) -> tuple[Step, ...]:
-    """Return the steps to the wish. Raises Refusal."""
+    """Return the steps needed to reach the desired state. Raises Refusal."""
     member = find(cluster, desired)
     if desired.state == "absent":
         return _plan_absent(cluster, member, desired)
@@ -51,24 +51,26 @@ def plan(cluster: Cluster, desired: DesiredState) -> tuple[Step, ...]:
     if desired.state == "moved":
         return _plan_moved(cluster, desired)
     if member is None:
-        raise Refusal(f"{desired.name} is not a member of the cluster ({_names(cluster)}): add it first (site.yml)")
+        raise Refusal(
+            f"{desired.name} is not a member of the cluster ({_names(cluster)}). Run site.yml to add it first"
+        )
     return (Step("promote", member.member_id, f"promote {desired.name} to a voter"),) if member.is_learner else ()
 
 
 def find(cluster: Cluster, desired: DesiredState) -> Member | None:
-    """Return the member that the wish is about: by its address, or else by its name."""
+    """Find the member by peer URL, falling back to its name."""
     by_address = (member for member in cluster.members if desired.peer_url in member.peer_urls)
     by_name = (member for member in cluster.members if member.name == desired.name)
     return next(by_address, None) or next(by_name, None)
 
 
 def has_started(member: Member) -> bool:
-    """Return whether the member's server ever ran: then it has told where clients reach it."""
+    """Return whether the member has ever started. Members publish their client URLs on first start."""
     return bool(member.client_urls)
 
 
 def initial_cluster(cluster: Cluster, desired: DesiredState) -> str:
-    """Return ETCD_INITIAL_CLUSTER for the server of a member that has joined: all members, itself by its own name."""
+    """Return ETCD_INITIAL_CLUSTER for a newly added member, which is listed under its desired name."""
     own = find(cluster, desired)
     pairs = [
         f"{desired.name if member == own else member.name or member.member_id}={url}"
@@ -83,20 +85,20 @@ def _plan_joined(cluster: Cluster, member: Member | None, desired: DesiredState)
     if member is None:
         if desired.has_data:
             raise Refusal(
-                f"{desired.name} has data of a member, but the cluster ({_names(cluster)}) does not know it. "
-                "Data of a removed member, or of "
-                "another cluster, is never used again: move the folder aside on that host, then run again"
+                f"{desired.name} has etcd data but is not a member of the cluster ({_names(cluster)}). "
+                "Data from a removed member or another cluster cannot be reused. "
+                "Move the data directory aside on that host, then rerun the playbook"
             )
         _refuse_second_learner(cluster, None)
         return (add,)
     if desired.peer_url not in member.peer_urls:
         raise Refusal(
-            f"{desired.name} is a member at {', '.join(member.peer_urls)}, not at {desired.peer_url}: carry the cluster to "
-            "the new address (renumber.yml), or give the host its address back"
+            f"{desired.name} is registered at {', '.join(member.peer_urls)}, not at {desired.peer_url}. Run renumber.yml to "
+            "apply the new address, or restore the host's previous address"
         )
     if desired.has_data is not False or not has_started(member):
         return ()
-    # A voter that lost its data has forgotten what it voted for: only as a new member may it vote again.
+    # A voter that lost its data has no record of its votes, so it can only rejoin safely as a new member.
     _refuse_second_learner(cluster, member)
     _guard_removal(cluster, member, 0)
     return (Step("remove", member.member_id, f"remove {desired.name}, which lost its data"), add)
@@ -105,13 +107,15 @@ def _plan_joined(cluster: Cluster, member: Member | None, desired: DesiredState)
 def _plan_moved(cluster: Cluster, desired: DesiredState) -> tuple[Step, ...]:
     member = next((member for member in cluster.members if member.name == desired.name), None)
     if member is None:
-        raise Refusal(f"{desired.name} is not a member of the cluster ({_names(cluster)}): add it first (site.yml)")
+        raise Refusal(
+            f"{desired.name} is not a member of the cluster ({_names(cluster)}). Run site.yml to add it first"
+        )
     if member.peer_urls == (desired.peer_url,):
         return ()
     for other in cluster.members:
         if other != member and desired.peer_url in other.peer_urls:
             raise Refusal(
-                f"{desired.peer_url} is still the address of {other.label}: let that member move first, to an address that no member has"
+                f"{desired.peer_url} is still the address of {other.label}. Move that member to an unused address first"
             )
     return (
         Step(
@@ -129,11 +133,11 @@ def _plan_absent(cluster: Cluster, member: Member | None, desired: DesiredState)
 
 def _guard_removal(cluster: Cluster, member: Member, spare: int) -> None:
     for problem in removal_problems(cluster, member, spare):
-        raise Refusal(f"{member.label} is not removed: {problem}")
+        raise Refusal(f"Cannot remove {member.label}: {problem}")
 
 
 def removal_problems(cluster: Cluster, member: Member, spare: int) -> Iterator[str]:
-    """Yield why a member may not be removed."""
+    """Yield the reasons why a member cannot be removed."""
     if member.is_learner:
         return
     left = [voter for voter in cluster.voters if voter != member]
@@ -142,11 +146,11 @@ def removal_problems(cluster: Cluster, member: Member, spare: int) -> Iterator[s
     if not left:
         yield "it is the last voter"
     elif len(alive) < quorum + spare:
-        found = f"of the {len(left)} voters left {len(alive)} would answer, {quorum} are their quorum"
-        wanted = f"{spare} more may be lost" if spare else "they can decide"
+        found = f"only {len(alive)} of {len(left)} remaining voters would be healthy (quorum is {quorum})"
+        wanted = f"tolerate losing {spare} more" if spare else "keep quorum"
         yield (
-            f"{found}; wanted is that {wanted}. Add a member first, bring back the ones that are down, or replace this host "
-            "(replace_node.yml)"
+            f"{found}, and the cluster must {wanted}. Add a member first, recover the failed members, or replace this host "
+            "with replace_node.yml"
         )
 
 
@@ -154,7 +158,7 @@ def _refuse_second_learner(cluster: Cluster, own: Member | None) -> None:
     for member in cluster.members:
         if member.is_learner and member != own:
             raise Refusal(
-                f"{member.label} is still a learner, and etcd takes one at a time: finish with site.yml, or remove it"
+                f"{member.label} is still a learner, and etcd allows only one at a time. Run site.yml to promote it, or remove it"
             )
 
 

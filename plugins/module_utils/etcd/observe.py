@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Reads an etcd cluster from its members."""
+"""Gather etcd cluster state from the members."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ ARGUMENTS: dict[str, Any] = {
 
 
 def examine(params: dict[str, Any]) -> dict[str, Any]:
-    """Return the cluster, where one answers, and the findings about it. Parameters: params, as ARGUMENTS have them."""
+    """Return the findings and, if reachable, the cluster state. params must match ARGUMENTS."""
     try:
         client = Client(from_params(params))
         cluster = patiently(lambda: read_cluster(client, bool(params["username"])), params["patience"])
@@ -33,7 +33,7 @@ def examine(params: dict[str, Any]) -> dict[str, Any]:
 
 
 def with_status(client: Client, member: Member) -> Member:
-    """Return the member with its own status, or with why there is none."""
+    """Return the member with its status, or with an error if the status request failed."""
     errors = []
     for url in member.client_urls:
         try:
@@ -44,7 +44,7 @@ def with_status(client: Client, member: Member) -> Member:
 
 
 def read_cluster(client: Client, has_user: bool) -> Cluster:
-    """Return the cluster as its members tell it. Raises EtcdError where none answers."""
+    """Query the members and return the cluster state. Raises EtcdError if no member responds."""
     auth_enabled = client.log_in() if has_user else None
     members = parse_members(client.ask("/v3/cluster/member/list"))
     with ThreadPoolExecutor(max_workers=max(1, len(members))) as pool:
@@ -54,7 +54,7 @@ def read_cluster(client: Client, has_user: bool) -> Cluster:
 
 
 def read_access(client: Client, users: Sequence[User], root_password: str, absent: Sequence[str]) -> State:
-    """Return what etcd has of the wished users and of those to remove. Raises EtcdError."""
+    """Return the actual state of the desired and absent users. Raises EtcdError."""
     enabled = client.log_in()
     names = {ROOT, *(user.name for user in users), *absent}
     found_users = names & set(client.ask("/v3/auth/user/list").get("users", []))

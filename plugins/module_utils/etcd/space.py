@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""What has to be done to give etcd its room back, in which order. No I/O.
+"""Plan the steps that reclaim space in etcd. No I/O.
 
-etcd refuses every write once a member's database has reached the quota (alarm NOSPACE). Tried with 3.5.16: a disarmed alarm is raised
-again by the next write while any member's file is still full, and compaction frees pages inside the file only. So the order is: compact,
-defragment every member, and disarm last.
+etcd rejects all writes once a member's database reaches the quota (NOSPACE alarm). As tested with 3.5.16, the next write raises a
+disarmed alarm again if any member's file is still full, and compaction only frees pages within the file. The plan therefore compacts
+first, then defragments every member, and disarms the alarm last.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ NOSPACE = "NOSPACE"
 
 @dataclass(frozen=True)
 class Step:
-    """One request. action: compact, defragment, disarm. member: whose, empty where it is the whole cluster's."""
+    """A compact, defragment or disarm request. member is None for cluster-wide actions."""
 
     action: str
     text: str
@@ -26,45 +26,45 @@ class Step:
 
 
 def full(cluster: Cluster) -> bool:
-    """Return whether the cluster refuses writes because a member has reached its quota."""
+    """Return whether the cluster rejects writes because a member has reached its quota."""
     return any(alarm.kind == NOSPACE for alarm in cluster.alarms)
 
 
 def large(cluster: Cluster, quota: int) -> tuple[str, ...]:
-    """Return the members whose database takes more than QUOTA_SHARE of the quota (bytes)."""
+    """Return the members whose database exceeds QUOTA_SHARE of the quota, which is in bytes."""
     return tuple(m.label for m in cluster.members if m.status is not None and m.status.db_size > quota * QUOTA_SHARE)
 
 
 def plan(cluster: Cluster, quota: int) -> tuple[Step, ...]:
-    """Return the steps, none where there is no alarm and every database has room.
+    """Return the steps to run, or none if there is no alarm and every database has enough space.
 
-    Parameters: quota, the members' limit of the database's size, in bytes.
-    Raises Refusal where a member does not answer, or holds other data than the rest.
+    quota is the database size limit in bytes.
+    Raises Refusal if a member is unreachable or corrupt.
     """
     if not full(cluster) and not large(cluster, quota):
         return ()
     corrupt = [alarm.member_id for alarm in cluster.alarms if alarm.kind == "CORRUPT"]
     if corrupt:
         names = ", ".join(m.label for m in cluster.members if m.member_id in corrupt)
-        raise Refusal(f"{names} holds other data than the rest (alarm CORRUPT): replace that member first")
+        raise Refusal(f"{names} has inconsistent data (CORRUPT alarm). Replace that member first")
     silent = [f"{m.label} ({m.error or 'never started'})" for m in cluster.members if m.status is None]
     if silent:
         raise Refusal(
-            f"{', '.join(silent)} does not answer, and one member that is not defragmented raises the alarm again: "
-            "start it, or take it out of the cluster with remove_node.yml"
+            f"{', '.join(silent)} did not respond, and the alarm recurs unless every member is defragmented. "
+            "Start the member, or remove it with remove_node.yml"
         )
     leader = cluster.leader
-    # The leader last: defragmenting blocks a member for its time.
+    # Defragmentation blocks a member, so do the leader last.
     ordered = sorted(cluster.members, key=lambda member: (member == leader, member.label))
     steps = [Step("compact", "compact the history")]
     steps += [Step("defragment", f"defragment {member.label}", member) for member in ordered]
     if full(cluster):
-        steps.append(Step("disarm", f"disarm the alarm {NOSPACE}"))
+        steps.append(Step("disarm", f"disarm the {NOSPACE} alarm"))
     return tuple(steps)
 
 
 def unfit(cluster: Cluster, quota: int) -> str:
-    """Return why the alarm can't be disarmed although every member was defragmented, an empty text if it can."""
+    """Return the reason the alarm cannot be disarmed after defragmentation, or an empty string if it can."""
     left = large(cluster, quota)
     if not left:
         return ""
@@ -72,7 +72,7 @@ def unfit(cluster: Cluster, quota: int) -> str:
         f"{m.label} {m.status.db_size} bytes" for m in cluster.members if m.status is not None and m.label in left
     )
     return (
-        f"compacted and defragmented, databases still take more than {int(quota * QUOTA_SHARE)} of {quota} bytes ({sizes}): "
-        "what is left are keys. Delete those that are not Patroni's (etcdctl get / --prefix --keys-only --limit 50 shows some; "
-        "etcd takes deletions beside the alarm), then run this again. The alarm stays until then"
+        f"live keys still use more than {int(quota * QUOTA_SHARE)} of {quota} bytes after compaction and defragmentation ({sizes}). "
+        "Delete the keys that do not belong to Patroni (list a sample with etcdctl get / --prefix --keys-only --limit 50), "
+        "then rerun the playbook. The alarm remains active until then, but does not block deletions"
     )

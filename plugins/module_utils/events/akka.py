@@ -1,9 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Journals and snapshots of Akka.NET in PostgreSQL: their tables in both mappings, and the rules for them. No I/O.
+"""Table layouts and SQL for Akka.NET journals and snapshots in PostgreSQL. No I/O.
 
-Mapping `default` of Akka.Persistence.Sql: journal, tags, snapshot, with delete-compatibility-mode journal_metadata. Mapping
-`postgresql`, which is also what Akka.Persistence.PostgreSql made: event_journal, journal_metadata or metadata, snapshot_store, tags as
-`;a;b;` in a column. Columns are text or varchar(n), `ordering` an identity or a serial; seen of 1.5.73, read of earlier ones
+The Akka.Persistence.Sql mapping `default` uses journal, tags and snapshot, plus journal_metadata in delete-compatibility-mode. The
+`postgresql` mapping, which matches Akka.Persistence.PostgreSql, uses event_journal, snapshot_store, and journal_metadata or metadata,
+and stores tags in a column as `;a;b;`. String columns are text or varchar(n), and `ordering` is an identity or serial column.
+Tested with 1.5.73; earlier versions were checked against the source
 (akkadotnet/Akka.Persistence.Sql src/Akka.Persistence.Sql/persistence.conf).
 """
 
@@ -27,7 +28,7 @@ STAGE, STAGE_TAGS, FRESH = "stage_journal", "stage_tags", "fresh"
 
 @dataclass(frozen=True)
 class Names:
-    """Names of tables and columns in a mapping."""
+    """The table and column names of a mapping."""
 
     journal: str
     snapshots: str
@@ -78,7 +79,7 @@ NAMES = {
 
 @dataclass(frozen=True)
 class Journal:
-    """A journal: mapping, schemas, tables; tags and metadata are None where the application has none. sequence: of `ordering`."""
+    """A journal's layout. `tags` and `metadata` are None if the table does not exist. `sequence` generates `ordering`."""
 
     mapping: str
     schema: str
@@ -91,17 +92,17 @@ class Journal:
 
     @property
     def names(self) -> Names:
-        """Names of the mapping."""
+        """The table and column names for this journal's mapping."""
         return NAMES[self.mapping]
 
     @property
     def metadata_number(self) -> str:
-        """The column of metadata that holds numbers: plugins differ where they share the table's name."""
+        """The metadata table's sequence number column, whose name depends on the plugin."""
         named = self.metadata.names if self.metadata else ()
         return "sequence_nr" if "sequence_nr" in named else "sequence_number"
 
     def qualified(self, table: str) -> str:
-        """Return a table as SQL takes it."""
+        """Return the quoted, schema-qualified table name."""
         schema = self.snapshot_schema if table == self.snapshots.name else self.schema
         return f"{identifier(schema)}.{identifier(table)}"
 
@@ -112,15 +113,15 @@ class Journal:
 
 
 def schemas(mapping: str, schema: str = "", snapshot_schema: str = "") -> tuple[str, str]:
-    """Return the schemas of journal and snapshots. Raises Refusal for an unknown mapping."""
+    """Return the journal and snapshot schemas. Raises Refusal for an unknown mapping."""
     if mapping not in MAPPINGS:
-        raise Refusal(f"mapping is {mapping!r}; allowed are {', '.join(MAPPINGS)}")
+        raise Refusal(f"Unknown mapping {mapping!r}. Choose from {', '.join(MAPPINGS)}.")
     usual = SCHEMAS[mapping]
     return schema or usual[0], snapshot_schema or (usual[1] if not schema or mapping == "postgresql" else schema)
 
 
 def catalogue_query(schema: str, snapshot_schema: str) -> str:
-    """Return the SQL that tells columns, keys and the sequence of `ordering` of all tables in two schemas, as one JSON text."""
+    """Build a query that returns the columns, key and `ordering` sequence of every table in both schemas as JSON."""
     names = f"({literal(schema)}, {literal(snapshot_schema)})"
     return f"""
 SELECT coalesce(json_agg(t), '[]') FROM (
@@ -138,21 +139,21 @@ SELECT coalesce(json_agg(t), '[]') FROM (
 
 
 def parse(rows: Sequence[Mapping[str, Any]], mapping: str, schema: str, snapshot_schema: str) -> Journal:
-    """Return the journal in two schemas. Raises Refusal where tables are missing or are no journal."""
+    """Build a Journal from catalog rows. Raises Refusal if a table is missing or has the wrong layout."""
     names = NAMES[mapping]
     journal = _require(rows, schema, names.journal, names.needed, mapping)
     snapshots = _require(rows, snapshot_schema, names.snapshots, names.snapshot_needed, mapping)
     metadata = [row for name in names.metadata for row in rows if (row["schema"], row["name"]) == (schema, name)]
     if len(metadata) > 1:
         raise Refusal(
-            f"schema {schema} has {' and '.join(row['name'] for row in metadata)}: which one the application uses can't be told",
-            "Drop the one that it does not name (metadata.table-name)",
+            f"Cannot determine the metadata table: schema {schema} contains both {' and '.join(row['name'] for row in metadata)}",
+            "Drop the one that does not match the application's metadata.table-name.",
         )
     tags = [row for row in rows if (row["schema"], row["name"]) == (schema, "tags")] if mapping == "default" else []
     if tags and "ordering_id" not in [column["name"] for column in tags[0]["columns"]]:
-        raise Refusal(f"{schema}.tags has no column ordering_id: it is not a table of Akka.Persistence.Sql")
+        raise Refusal(f"{schema}.tags has no column ordering_id, so it is not an Akka.Persistence.Sql table.")
     if not journal["sequence"]:
-        raise Refusal(f"{schema}.{names.journal}: ordering has no sequence, so that no actor could write")
+        raise Refusal(f"{schema}.{names.journal}.ordering has no sequence, so actors cannot write to the journal.")
     return Journal(
         mapping,
         schema,
@@ -172,13 +173,13 @@ def _require(
     if found is None:
         there = ", ".join(sorted(row["name"] for row in rows if row["schema"] == schema)[:8]) or "nothing"
         raise Refusal(
-            f"there is no table {schema}.{name}, which the mapping {mapping} has; schema {schema} holds {there}",
-            "Name mapping and schemas as the application has them",
+            f"Table {schema}.{name}, required by the {mapping} mapping, does not exist. Schema {schema} contains {there}",
+            "Set the mapping and schemas to match the application's configuration.",
         )
     lacking = [column for column in needed if column not in [item["name"] for item in found["columns"]]]
     if lacking:
         raise Refusal(
-            f"{schema}.{name} has no column {', '.join(lacking)}: it is not a journal of Akka in the mapping {mapping}"
+            f"{schema}.{name} has no column {', '.join(lacking)}, so it does not match Akka's {mapping} mapping."
         )
     return found
 
@@ -189,12 +190,12 @@ def _table(row: Mapping[str, Any]) -> Table:
 
 
 def describe(journal: Journal) -> dict[str, Any]:
-    """Return a journal as an archive tells it."""
+    """Return the journal layout as recorded in an archive."""
     return {"mapping": journal.mapping, "schema": journal.schema, "snapshot_schema": journal.snapshot_schema}
 
 
 def tasks(journal: Journal, planned: Sequence[Range]) -> list[Task]:
-    """Return the files of an export: the journal by ranges of ordering, then tags, metadata and snapshots whole."""
+    """Return one export task per `ordering` range, followed by one each for tags, metadata and snapshots."""
     found = [
         Task(
             f"journal-{number:06}",
@@ -225,30 +226,30 @@ def _same(journal: Journal, left: str, right: str) -> str:
 
 
 def _holds_number(journal: Journal) -> str:
-    """Return the condition for a row t that only keeps an emptied actor's number: it gives way to an event e of that number."""
+    """Build a condition matching a placeholder row t that event e replaces. Placeholders preserve an emptied actor's sequence number."""
     names = journal.names
     return f"t.{names.deleted} AND t.{names.payload} = '' AND NOT e.{names.deleted}"
 
 
 def fresh_query(journal: Journal) -> str:
-    """Return the SQL that makes the table of staged rows which the journal lacks."""
+    """Build SQL that creates a table of the staged rows missing from the journal."""
     table = journal.qualified(journal.journal.name)
     there = f"SELECT 1 FROM {table} t WHERE {_same(journal, 't', 'e')} AND NOT ({_holds_number(journal)})"
     return f"CREATE TEMPORARY TABLE {FRESH} AS SELECT e.* FROM {STAGE} e WHERE NOT EXISTS ({there})"
 
 
 def conflict_queries(journal: Journal) -> dict[str, str]:
-    """Return the SQL that finds ids whose staged events can't be taken, by the reason in words.
+    """Build queries for persistence IDs with conflicting events, keyed by a description of the conflict.
 
-    A row that is flagged as deleted keeps a number and may have lost its content: it agrees with whatever has the number.
+    A row flagged as deleted only reserves a sequence number and may have lost its payload, so it never counts as a different event.
     """
     names, table = journal.names, journal.qualified(journal.journal.name)
     return {
-        "the journal has another event under the same number": (
+        "the journal has a different event with the same sequence number": (
             f"SELECT DISTINCT e.persistence_id FROM {STAGE} e JOIN {table} t ON {_same(journal, 't', 'e')} "
             f"WHERE NOT e.{names.deleted} AND NOT t.{names.deleted} AND t.{names.payload} IS DISTINCT FROM e.{names.payload}"
         ),
-        "the journal has later events, and lacks earlier ones of the archive": (
+        "the journal has later events but is missing earlier ones from the archive": (
             f"SELECT DISTINCT e.persistence_id FROM {FRESH} e JOIN (SELECT persistence_id, max({names.number}) AS last FROM {table} "
             f"GROUP BY persistence_id) t USING (persistence_id) WHERE e.{names.number} < t.last "
         ),
@@ -256,12 +257,12 @@ def conflict_queries(journal: Journal) -> dict[str, str]:
 
 
 def place_query() -> str:
-    """Return the SQL of fresh rows with their places, in the order of the archive."""
+    """Build a query that numbers the new rows in archive order."""
     return f"SELECT f.*, row_number() OVER (ORDER BY ordering) AS place FROM {FRESH} f"
 
 
 def number_statements(journal: Journal, ordering: str, places: tuple[int, int]) -> list[str]:
-    """Return the SQL that makes the batch of fresh rows with places first to last; dense numbers are drawn with it, in that order."""
+    """Build SQL that creates a batch from an inclusive range of positions, allocating new `ordering` values in dense mode."""
     first, last = places
     number = f"nextval({literal(journal.sequence)})" if ordering == DENSE else "f.ordering"
     picked = f"SELECT * FROM {FRESH} WHERE place BETWEEN {first} AND {last} ORDER BY place"
@@ -271,7 +272,7 @@ def number_statements(journal: Journal, ordering: str, places: tuple[int, int]) 
 
 
 def insert_statements(journal: Journal, columns: Sequence[str], tag_columns: Sequence[str]) -> list[str]:
-    """Return the SQL that writes a batch and its tags. `ordering` may be GENERATED ALWAYS, which an INSERT has to override."""
+    """Build SQL that inserts a batch and its tags, overriding `ordering` in case it is GENERATED ALWAYS."""
     listed = ", ".join(map(identifier, columns))
     table = journal.qualified(journal.journal.name)
     drawn = ", ".join("new_ordering" if name == "ordering" else identifier(name) for name in columns)
@@ -290,21 +291,21 @@ def insert_statements(journal: Journal, columns: Sequence[str], tag_columns: Seq
 
 
 def holes_query(journal: Journal) -> str:
-    """Return the SQL that counts numbers of `ordering` which no row has: a reader by tag waits for them."""
+    """Build a query that counts unused `ordering` values. These gaps delay tag queries."""
     return f"SELECT coalesce(max(ordering) - min(ordering) + 1 - count(*), 0) FROM {journal.qualified(journal.journal.name)}"
 
 
 def offset_query(journal: Journal, ticks: int) -> str:
-    """Return the SQL for the ordering after which a reader continues that has seen all events up to a time: it misses none."""
+    """Build a query that converts a time offset to the `ordering` value after which a reader can resume without missing events."""
     table = journal.qualified(journal.journal.name)
     later = f"(SELECT min(ordering) - 1 FROM {table} WHERE {journal.names.created} > {ticks})"
     return f"SELECT coalesce({later}, (SELECT max(ordering) FROM {table}), 0)"
 
 
 def lost_query(journal: Journal) -> str:
-    """Return the SQL for ids whose newest snapshot lies above every number that the journal knows of them.
+    """Build a query for persistence IDs whose latest snapshot is ahead of the journal.
 
-    Such an actor recovers, but writes numbers again that it has used. metadata counts: it keeps the number where rows are deleted.
+    Such an actor recovers but then reuses sequence numbers. The metadata table is included because it retains the numbers of deleted rows.
     """
     names = journal.names
     known = [

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Writes archives of Akka's journals."""
+"""Export an Akka.NET journal to an archive."""
 
 from __future__ import annotations
 
@@ -14,13 +14,13 @@ from .psql import Reach, Session
 
 
 def read(session: Session, mapping: str, schema: str, snapshot_schema: str) -> Journal:
-    """Return a journal. Raises Refusal where there is none in this mapping."""
+    """Read the journal layout. Raises Refusal if no journal matches the mapping."""
     first, second = akka.schemas(mapping, schema, snapshot_schema)
     return akka.parse(session.data(akka.catalogue_query(first, second)), mapping, first, second)
 
 
 def export(reach: Reach, place: Place, order: Order, *, check: bool = False) -> Made | dict[str, Any]:
-    """Write the archive of a journal, or with check return what it would hold. Raises Refusal."""
+    """Export a journal, or return a preview if `check` is set. Raises Refusal."""
     archives.check_name(order.name)
     there = None if place.again else existing(place.backup_dir, order, archives.AKKA, reach.database)
     if there:
@@ -52,5 +52,5 @@ def export(reach: Reach, place: Place, order: Order, *, check: bool = False) -> 
 
 
 def given(journal: Journal) -> str:
-    """Return the SQL for the last number that a journal's sequence has given."""
+    """Build a query for the last value allocated by the journal's sequence."""
     return f"SELECT CASE WHEN is_called THEN last_value ELSE last_value - 1 END FROM {journal.sequence}"

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""A journal in PostgreSQL that follows one elsewhere, until the actors move: SQL that proves, deletes and keeps numbers. No I/O.
+"""SQL that keeps a PostgreSQL journal in sync with an external source until the actors are migrated. No I/O.
 
-An archive of such a journal ends with what the source has of each actor. What the source deleted since an earlier archive is deleted
-here, too. An actor that writes here already is left alone: only rows as old as the source's are touched.
+Each archive ends with a summary of every actor in the source, which is used to verify the import and propagate deletions. Rows newer
+than the source's are never modified, so actors that already write to PostgreSQL are unaffected.
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ from ..postgresql.sql import identifier
 from .akka import FRESH, STAGE, Journal
 
 ACTORS, KEPT, PROOFS = "actors", "kept", "proofs"
-# Columns with their types of the tables that only such an archive has.
+# Column types of the tables that exist only in migration archives.
 TABLES = {
     ACTORS: {"persistence_id": "text", "first": "bigint", "last": "bigint", "events": "bigint", "highest": "bigint"},
     KEPT: {"persistence_id": "text", "number": "bigint", "ticks": "bigint"},
@@ -20,7 +20,7 @@ TABLES = {
 
 
 def known_query(journal: Journal) -> str:
-    """Return the SQL for what a journal has, as JSON: the last number of each actor's events, and times of its snapshots by number."""
+    """Build a query that returns each actor's last sequence number and its snapshot times by sequence number, as JSON."""
     names = journal.names
     events = (
         f"SELECT persistence_id AS id, max({names.number}) AS last FROM {journal.qualified(journal.journal.name)} "
@@ -37,13 +37,13 @@ def known_query(journal: Journal) -> str:
 
 
 def stage_statement(table: str) -> str:
-    """Return the SQL that makes the temporary table of one of TABLES."""
+    """Build SQL that creates the staging table for an entry in TABLES."""
     columns = ", ".join(f"{identifier(name)} {kind}" for name, kind in TABLES[table].items())
     return f"CREATE TEMPORARY TABLE stage_{table} ({columns})"
 
 
 def moved_query(journal: Journal) -> str:
-    """Return the SQL for actors that have written here what the source does not have."""
+    """Build a query for actors that are ahead of the source."""
     return (
         f"SELECT a.persistence_id FROM stage_{ACTORS} a WHERE EXISTS (SELECT 1 FROM {journal.qualified(journal.journal.name)} t "
         f"WHERE t.persistence_id = a.persistence_id AND t.{journal.names.number} > a.highest) ORDER BY 1"
@@ -51,7 +51,7 @@ def moved_query(journal: Journal) -> str:
 
 
 def once_statement(journal: Journal) -> str:
-    """Return the SQL that leaves each staged event once: several runs may have filled the archive."""
+    """Build SQL that deduplicates staged events, because several runs may have contributed to the archive."""
     number = journal.names.number
     return (
         f"DELETE FROM {STAGE} e USING {STAGE} o "
@@ -60,7 +60,7 @@ def once_statement(journal: Journal) -> str:
 
 
 def unproven_query(journal: Journal) -> str:
-    """Return the SQL for actors whose staged events are not what was read: number and SHA-256."""
+    """Build a query for actors whose staged events do not match the recorded count and SHA-256."""
     names = journal.names
     digest = f"encode(sha256(string_agg(sha256(e.{names.payload}), ''::bytea ORDER BY e.{names.number})), 'hex')"
     return (
@@ -71,7 +71,7 @@ def unproven_query(journal: Journal) -> str:
 
 
 def trim_statement(journal: Journal) -> str:
-    """Return the SQL that drops staged events which the source has deleted since they were read."""
+    """Build SQL that discards staged events that have since been deleted from the source."""
     return (
         f"DELETE FROM {STAGE} e USING stage_{ACTORS} a "
         f"WHERE e.persistence_id = a.persistence_id AND (e.{journal.names.number} < a.first OR a.events = 0)"
@@ -79,7 +79,7 @@ def trim_statement(journal: Journal) -> str:
 
 
 def place_query(journal: Journal) -> str:
-    """Return the SQL of fresh rows with their places: by time, which never lets an actor's events change places."""
+    """Build a query that numbers the new rows by time while preserving each actor's event order."""
     names = journal.names
     reached = f"max({names.created}) OVER (PARTITION BY persistence_id ORDER BY {names.number}) AS reached"
     return (
@@ -89,7 +89,7 @@ def place_query(journal: Journal) -> str:
 
 
 def unwritten_query(journal: Journal) -> str:
-    """Return the SQL for actors whose staged events are not here as they were read."""
+    """Build a query for actors whose staged events are missing from the journal or differ from it."""
     names, table = journal.names, journal.qualified(journal.journal.name)
     return (
         f"SELECT DISTINCT a.persistence_id FROM stage_{ACTORS} a JOIN {STAGE} e USING (persistence_id) LEFT JOIN {table} t "
@@ -99,7 +99,7 @@ def unwritten_query(journal: Journal) -> str:
 
 
 def unequal_query(journal: Journal) -> str:
-    """Return the SQL for actors that have another number of events, or another last one, than the source."""
+    """Build a query for actors whose event count or last sequence number differs from the source."""
     names = journal.names
     return (
         f"SELECT a.persistence_id FROM stage_{ACTORS} a CROSS JOIN LATERAL (SELECT count(*) AS events, "
@@ -110,9 +110,9 @@ def unequal_query(journal: Journal) -> str:
 
 
 def _deleted(journal: Journal, newest: int) -> str:
-    """Return the condition for a journal's row t of an actor a that the source has deleted. newest: ticks of the source."""
+    """Build a condition matching rows t of actor a that were deleted from the source. `newest` is the source's latest time in ticks."""
     names = journal.names
-    # An emptied actor keeps its row that is flagged: it holds the number.
+    # An emptied actor keeps its flagged row, which preserves the sequence number.
     return (
         f"t.persistence_id = a.persistence_id AND t.{names.created} <= {newest} "
         f"AND (t.{names.number} < a.first OR (a.events = 0 AND NOT t.{names.deleted}))"
@@ -120,9 +120,9 @@ def _deleted(journal: Journal, newest: int) -> str:
 
 
 def delete_tags(journal: Journal, newest: int) -> str:
-    """Return the SQL that deletes tags of events which the source has deleted."""
+    """Build SQL that removes the tags of events deleted from the source."""
     if journal.tags is None:
-        raise AssertionError("the journal has no table of tags")
+        raise AssertionError("the journal has no tags table")
     return (
         f"DELETE FROM {journal.qualified(journal.tags.name)} g USING {journal.qualified(journal.journal.name)} t, stage_{ACTORS} a "
         f"WHERE g.ordering_id = t.ordering AND {_deleted(journal, newest)}"
@@ -130,13 +130,13 @@ def delete_tags(journal: Journal, newest: int) -> str:
 
 
 def delete_events(journal: Journal, newest: int) -> str:
-    """Return the SQL that deletes events which the source has deleted."""
+    """Build SQL that removes events deleted from the source."""
     table = journal.qualified(journal.journal.name)
     return f"DELETE FROM {table} t USING stage_{ACTORS} a WHERE {_deleted(journal, newest)}"
 
 
 def delete_snapshots(journal: Journal, newest: int) -> str:
-    """Return the SQL that deletes snapshots which the source does not have, or has taken anew."""
+    """Build SQL that removes snapshots deleted or replaced in the source."""
     names = journal.names
     return (
         f"DELETE FROM {journal.qualified(journal.snapshots.name)} t USING stage_{ACTORS} a "
@@ -146,7 +146,7 @@ def delete_snapshots(journal: Journal, newest: int) -> str:
 
 
 def keep_numbers(journal: Journal, newest: int) -> list[str]:
-    """Return the SQL that keeps the numbers of emptied actors, as the plugin does: by a flagged row, and by metadata where it is used."""
+    """Build SQL that preserves emptied actors' sequence numbers as the plugin does, with a flagged row and, if used, a metadata row."""
     names, table = journal.names, journal.qualified(journal.journal.name)
     emptied = f"SELECT a.persistence_id, a.highest FROM stage_{ACTORS} a WHERE a.events = 0 AND a.highest > 0"
     found = [

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Brings archives of Akka's journals into journals: staged whole, compared, written batch by batch."""
+"""Import an Akka.NET archive by staging it, comparing it with the journal, and inserting the new rows in batches."""
 
 # pylint cannot follow the relative import of the exceptions' base class.
 # pylint: disable=bad-exception-cause
@@ -26,9 +26,14 @@ LOCK_SECONDS = 30
 
 @dataclass(frozen=True)
 class DesiredState:
-    """How to import. mapping, schema and snapshot_schema: of the journal. ordering: `dense` gives numbers without holes, `keep` those
-    of the archive. on_conflict: `refuse` or `skip` ids that can't be taken. batch: events of one transaction. offsets: times in ticks that
-    readers by tag have stored, by a name for each. identity: opens an encrypted archive."""
+    """Import options.
+
+    ordering: `dense` renumbers events without gaps, and `keep` preserves the archived values.
+    on_conflict: `refuse` or `skip` conflicting persistence IDs.
+    batch: number of events per transaction.
+    offsets: stored tag query offsets in ticks, keyed by reader name.
+    identity: private key for an encrypted archive.
+    """
 
     mapping: str
     schema: str = ""
@@ -42,10 +47,15 @@ class DesiredState:
 
 @dataclass
 class Outcome:
-    """What an import found and did, or would do. holes: numbers that readers by tag wait for; moved: whether offsets of such readers
-    are others than in the source; lost: ids whose snapshot lies above the journal. Of a journal that follows another: deleted, events
-    and snapshots that the source has deleted; ahead, ids that write here already and were left alone. offsets: by name, the ordering after
-    which a reader continues."""
+    """The result of an import or dry run.
+
+    moved: whether tag query offsets differ from the source.
+    holes: number of unused `ordering` values, which delay tag queries.
+    lost: IDs whose snapshot is ahead of the journal.
+    deleted: number of events and snapshots removed because they were deleted from the migration source.
+    ahead: IDs left unchanged because they are ahead of the migration source.
+    offsets: the `ordering` value after which each reader resumes.
+    """
 
     inserted: int = 0
     present: int = 0
@@ -61,12 +71,12 @@ class Outcome:
 
     @property
     def changed(self) -> bool:
-        """Whether the journal is another than before."""
+        """Whether the import changes the journal."""
         return bool(self.inserted or self.snapshots or self.metadata or self.deleted)
 
 
 def load(reach: Reach, archive: Archive, folder: str, desired: DesiredState, *, check: bool = False) -> Outcome:
-    """Import an archive whose files were compared with their digests; with check only tell what would happen. Raises Refusal."""
+    """Import an archive whose checksums have been verified, or do a dry run if `check` is set. Raises Refusal."""
     archives.require_importable(archive, archives.AKKA)
     encryption.require_identity(archive, folder, desired.identity)
     with Session(reach, PROGRAM) as session:
@@ -79,8 +89,9 @@ def load(reach: Reach, archive: Archive, folder: str, desired: DesiredState, *, 
 def _evaluate(journal: Journal, archive: Archive) -> None:
     if archive.shape["mapping"] != journal.mapping:
         raise Refusal(
-            f"archive {archive.name} has the mapping {archive.shape['mapping']}, the journal {journal.mapping}. Nothing was written",
-            "Name the mapping of the archive, and let an application with that mapping make its tables",
+            f"Archive {archive.name} uses the {archive.shape['mapping']} mapping, but the journal uses {journal.mapping}. "
+            "Nothing was written",
+            "Specify the archive's mapping, and create the tables by starting an application that uses it.",
         )
     lacking = []
     for part in archive.parts:
@@ -88,13 +99,13 @@ def _evaluate(journal: Journal, archive: Archive) -> None:
         if part.role in follow.TABLES:
             continue
         if table is None:
-            lacking += [f"it has no table for {part.table}"] if part.rows else []
+            lacking += [f"table {part.table} is missing"] if part.rows else []
             continue
         lacking += missing_columns(part.columns, table)
     if lacking:
         raise Refusal(
-            f"schema {journal.schema} can't take archive {archive.name}: {'; '.join(lacking)}. Nothing was written",
-            "Let an application with the same settings make its tables, then run again",
+            f"Schema {journal.schema} is incompatible with archive {archive.name}: {'; '.join(lacking)}. Nothing was written",
+            "Create the tables by starting an application with the same settings, then retry the import.",
         )
 
 
@@ -110,7 +121,7 @@ def _target(journal: Journal, part: Part) -> Table | None:
 
 @dataclass(frozen=True)
 class _Stage:
-    """An import under way: the archive's rows in temporary tables, compared with the journal's."""
+    """An import in progress, with the archive staged in temporary tables for comparison."""
 
     session: Session
     journal: Journal
@@ -120,7 +131,7 @@ class _Stage:
 
     @property
     def follows(self) -> bool:
-        """Whether the archive tells what its source has of each actor."""
+        """Whether this is a migration archive, which summarizes every actor in the source."""
         return bool(self.archive.of(follow.ACTORS))
 
     def copy(self) -> None:
@@ -141,7 +152,9 @@ class _Stage:
             with psql.decompressed(os.path.join(self.folder, part.file), self.desired.identity) as descriptor:
                 rows = self.session.copy_in(stage, listed, descriptor)
             if rows != part.rows:
-                raise Refusal(f"{part.file} gave {rows} rows, not {part.rows}", "Take another copy of the archive")
+                raise Refusal(
+                    f"{part.file} contains {rows} rows instead of {part.rows}", "Use another copy of the archive."
+                )
         if self.session.ask(f"SELECT to_regclass('pg_temp.{akka.STAGE}') IS NULL") == "t":
             journal = self.journal.qualified(self.journal.journal.name)
             self.session.ask(f"CREATE TEMPORARY TABLE {akka.STAGE} AS SELECT * FROM {journal} WITH NO DATA")
@@ -155,9 +168,9 @@ class _Stage:
             if self.desired.on_conflict == REFUSE:
                 more = f" and {len(found) - NAMED} more" if len(found) > NAMED else ""
                 raise Refusal(
-                    f"archive {self.archive.name} does not go with the journal: {reason}: {', '.join(found[:NAMED])}{more}. "
+                    f"Archive {self.archive.name} has conflicts because {reason}. Affected IDs: {', '.join(found[:NAMED])}{more}. "
                     "Nothing was written",
-                    "Import with on_conflict skip to leave such ids as they are",
+                    "Set on_conflict=skip to leave these IDs unchanged.",
                 )
             staged = {_stage_of(part) for part in self.archive.of("metadata", "snapshots", *follow.TABLES)}
             for name in (akka.FRESH, *sorted(staged)):
@@ -170,18 +183,18 @@ class _Stage:
         )
 
     def missing(self, part: Part) -> str:
-        """Return the SQL of staged rows of snapshots or metadata whose key is not there."""
+        """Build a query for staged snapshot or metadata rows whose key is not in the target table."""
         table = _target(self.journal, part)
         if table is None:
-            raise AssertionError(f"{part.file}: its table is known to be there by now")
+            raise AssertionError(f"{part.file}: the target table should already have been validated")
         same = " AND ".join(f"t.{identifier(name)} = s.{identifier(name)}" for name in table.key)
         listed = ", ".join(f"s.{identifier(name)}" for name in part.columns)
         there = f"SELECT 1 FROM {self.journal.qualified(table.name)} t WHERE {same}"
         return f"SELECT {listed} FROM {_stage_of(part)} s WHERE NOT EXISTS ({there})"
 
     def place(self) -> bool:
-        """Give fresh rows their places; return whether any will have another ordering than in the archive."""
-        # Rows of a batch lie side by side then; an update in place would strew them.
+        """Assign positions to the new rows, and return whether any `ordering` value will differ from the archive."""
+        # A new table keeps each batch physically contiguous, whereas an UPDATE would scatter the rows.
         query = follow.place_query(self.journal) if self.follows else akka.place_query()
         self.session.ask(f"CREATE TEMPORARY TABLE placed AS {query}")
         self.session.ask(f"DROP TABLE {akka.FRESH}")
@@ -234,16 +247,16 @@ def _run(staged: _Stage, check: bool) -> Outcome:
 
 def _require_free(staged: _Stage) -> None:
     if staged.follows:
-        raise Refusal(f"archive {staged.archive.name} has no numbers of ordering to keep", "Import with ordering dense")
+        raise Refusal(f"Archive {staged.archive.name} has no ordering values to keep", "Import it with ordering=dense.")
     table = staged.journal.qualified(staged.journal.journal.name)
     taken = staged.session.rows(
         f"SELECT f.ordering FROM {akka.FRESH} f JOIN {table} t USING (ordering) ORDER BY 1 LIMIT {NAMED}"
     )
     if taken:
         raise Refusal(
-            f"the journal has other rows under the ordering of archive {staged.archive.name} ({', '.join(row[0] for row in taken)}). "
+            f"The journal already uses ordering values from archive {staged.archive.name} ({', '.join(row[0] for row in taken)}). "
             "Nothing was written",
-            "Import with ordering dense, which gives new numbers",
+            "Set ordering=dense to assign new values.",
         )
 
 
@@ -255,7 +268,7 @@ def _batch(staged: _Stage, first: int) -> None:
     try:
         session.ask(f"LOCK TABLE {table} IN SHARE ROW EXCLUSIVE MODE")
         if staged.desired.ordering == akka.DENSE:
-            # A sequence below the table's own rows would give numbers that are taken.
+            # A sequence that is behind the table would generate duplicate values.
             session.ask(
                 f"SELECT setval({literal(journal.sequence)}, m.n) FROM (SELECT max(ordering) AS n FROM {table}) m, "
                 f"{journal.sequence} s WHERE m.n > s.last_value"
@@ -269,32 +282,32 @@ def _batch(staged: _Stage, first: int) -> None:
     except SqlError as error:
         if error.state == "55P03":
             raise Refusal(
-                f"a transaction has been writing to {table} for more than {LOCK_SECONDS} s, so the import stopped between two batches. "
-                "Whatever was written is whole",
-                "End that transaction and run again",
+                f"The import stopped between batches because another transaction locked {table} for more than {LOCK_SECONDS} s. "
+                "The data imported so far is consistent",
+                "End that transaction, then retry the import.",
             ) from error
         if error.state == "23505":
             raise Refusal(
-                f"an actor of archive {staged.archive.name} wrote while it was imported ({error}). The batch was rolled back; what was "
-                "written before is whole",
-                "Stop the actors and run again",
+                f"An actor in archive {staged.archive.name} wrote to the journal during the import ({error}). The current batch was "
+                "rolled back, and earlier batches are intact",
+                "Stop the actors, then retry the import.",
             ) from error
         raise
     session.ask("COMMIT")
 
 
 def _prepare(staged: _Stage) -> None:
-    """Prove staged events against what was read of the source, and drop what that has deleted since. Raises Refusal."""
+    """Verify the staged events against their checksums, and discard any since deleted from the source. Raises Refusal."""
     session, journal = staged.session, staged.journal
     session.ask(f"CREATE INDEX ON {akka.STAGE} (persistence_id, {journal.names.number})")
     session.ask(follow.once_statement(journal))
     if staged.archive.of(follow.PROOFS):
-        _require_none(staged, follow.unproven_query(journal), "have other events in the archive than were read")
+        _require_none(staged, follow.unproven_query(journal), "have archived events that differ from the source")
     session.ask(follow.trim_statement(journal))
 
 
 def _follow(staged: _Stage, outcome: Outcome) -> None:
-    """Delete what the source has deleted, and prove that each actor is here as it is there. Raises Refusal."""
+    """Apply the source's deletions, and verify that every actor matches the source. Raises Refusal."""
     session, journal = staged.session, staged.journal
     newest = int(staged.archive.source["newest"])
     outcome.ahead = [row[0] for row in session.rows(follow.moved_query(journal))]
@@ -307,12 +320,12 @@ def _follow(staged: _Stage, outcome: Outcome) -> None:
         outcome.deleted += _touched(session, statement)
     for statement in follow.keep_numbers(journal, newest):
         outcome.metadata += _touched(session, statement)
-    _require_none(staged, follow.unwritten_query(journal), "have other events here than were read")
-    _require_none(staged, follow.unequal_query(journal), "have another number of events than the source")
+    _require_none(staged, follow.unwritten_query(journal), "have journal events that differ from the source")
+    _require_none(staged, follow.unequal_query(journal), "have an event count that differs from the source")
 
 
 def _touched(session: Session, statement: str) -> int:
-    """Run a statement; return how many rows it wrote or deleted."""
+    """Run a statement and return the number of affected rows."""
     return session.count(f"WITH touched AS ({statement} RETURNING 1) SELECT count(*) FROM touched")
 
 
@@ -320,8 +333,8 @@ def _require_none(staged: _Stage, query: str, problem: str) -> None:
     found = [row[0] for row in staged.session.rows(query)]
     if found:
         raise Refusal(
-            f"{len(found)} actors {problem}: {', '.join(found[:NAMED])}. Whatever was written before is whole",
-            "If actors write to the source, run it again; otherwise compare these ids there and here",
+            f"{len(found)} actors {problem}: {', '.join(found[:NAMED])}. The data imported so far is consistent",
+            "If actors are still writing to the source, rerun the migration. Otherwise, compare these IDs in both journals.",
         )
 
 
@@ -329,7 +342,7 @@ def _add(staged: _Stage, role: str) -> None:
     for part in staged.archive.of(role):
         table = _target(staged.journal, part)
         if table is None:
-            raise AssertionError(f"{part.file}: its table is known to be there by now")
+            raise AssertionError(f"{part.file}: the target table should already have been validated")
         listed = ", ".join(map(identifier, part.columns))
         staged.session.ask(
             f"INSERT INTO {staged.journal.qualified(table.name)} ({listed}) {staged.missing(part)} ON CONFLICT DO NOTHING"

@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""The archive of an event store: what its manifest says beyond that of any backup, and how it proves itself. No I/O.
+"""The event archive format and its integrity checks. No I/O.
 
-An archive is a backup that is a folder of files (backup/manifest.py): one file for each part of a table, PostgreSQL's COPY text in
-one zstd frame, UTF-8, times in UTC; and `manifest.json`, written last. The manifest's `archive` says which table, columns and rows
-each file holds, so that `zstd -dc FILE | psql -c "COPY table (columns) FROM STDIN"` is all that a reader needs. `archive.sha256` is
-the digest of everything else in the manifest, which holds the digests of the files: a flipped bit anywhere is found.
+An archive is a backup directory (see backup/manifest.py). Each table part is a file containing one zstd frame of COPY text in UTF-8, with
+times in UTC. `manifest.json` is written last. Its `archive` key lists each file's table, columns and row count, so a part can be loaded
+with just `zstd -dc FILE | psql -c "COPY table (columns) FROM STDIN"`. `archive.sha256` covers the rest of the manifest, including the
+file checksums, so corruption anywhere in the archive is detected.
 """
 
 from __future__ import annotations
@@ -21,9 +21,9 @@ from ..refusal import Refusal
 
 FORMAT = "holdfast-events"
 VERSION = 1
-# The same with encrypted files, which a reader of version 1 is to refuse by name.
+# Encrypted archives have a separate version so that version 1 readers reject them with a clear error.
 VERSION_ENCRYPTED = 2
-# Versions of the format that are read; new ones join, none leaves.
+# Supported format versions. Never remove one.
 READABLE = (1, 2)
 ENGINE = "events"
 MARTEN, AKKA = "marten", "akka"
@@ -50,7 +50,7 @@ _NAME = re.compile(r"^[a-z0-9][a-z0-9_-]{0,62}$")
 
 @dataclass(frozen=True)
 class Part:
-    """One file: rows of a table. first and last: the sequence numbers that it was cut by, 0 where rows have none."""
+    """A file of rows from one table. `first` and `last` are its sequence number range, or 0 if not applicable."""
 
     file: str
     table: str
@@ -64,13 +64,17 @@ class Part:
 
 @dataclass(frozen=True)
 class Archive:
-    """What an archive holds.
+    """The contents of an archive.
 
-    kind: `marten` or `akka`. name: what its operator calls it. encoding: `copy-text`, which can be imported, or `jsonl`. shape: as
-    shape.describe tells it. selection: which events were asked for. source: server, database and snapshot that they come from.
-    tables: columns with their types, and the key, by table.
-    sequences: last number given, by tenant (empty for the store's). totals: rows by role. cut: streams of which it does not hold
-    all earlier events.
+    kind: `marten` or `akka`.
+    encoding: `copy-text` (importable) or `jsonl`.
+    shape: the result of shape.describe().
+    selection: the event filters.
+    source: the source server, database and snapshot.
+    tables: column types and primary key by table.
+    sequences: last allocated value by tenant, with an empty key for the store-wide sequence.
+    totals: row counts by role.
+    cut: number of streams whose earlier events are not all included.
     """
 
     kind: str
@@ -87,25 +91,25 @@ class Archive:
 
     @property
     def recipients(self) -> tuple[str, ...]:
-        """The public keys for which the files are encrypted, if they are."""
+        """The public keys used to encrypt the files, if any."""
         return tuple(self.source.get("asked", {}).get("recipients", ()))
 
     def of(self, *roles: str) -> list[Part]:
-        """Return the parts of some roles, in their order."""
+        """Return the parts with the given roles, in archive order."""
         return [part for part in self.parts if part.role in roles]
 
 
 def check_name(name: str) -> str:
-    """Return the name of an archive. Raises Refusal."""
+    """Validate and return an archive name. Raises Refusal."""
     if not _NAME.match(name):
         raise Refusal(
-            f"archive {name!r}: allowed are up to 63 lower case letters, digits, - and _, the first a letter or digit"
+            f"Invalid archive name {name!r}. Use up to 63 lowercase letters, digits, - and _, starting with a letter or digit."
         )
     return name
 
 
 def extras(archive: Archive) -> dict[str, Any]:
-    """Return what a backup's manifest says of an archive, without its seal."""
+    """Return the archive section of the backup manifest, without its checksum."""
     content = asdict(archive)
     content["parts"] = [{**asdict(part), "columns": list(part.columns)} for part in archive.parts]
     version = VERSION_ENCRYPTED if archive.recipients else VERSION
@@ -113,33 +117,31 @@ def extras(archive: Archive) -> dict[str, Any]:
 
 
 def seal(content: Mapping[str, Any]) -> str:
-    """Return the digest over a manifest's whole content, whatever its own seal says."""
+    """Compute the manifest checksum, ignoring any existing checksum field."""
     rest = {**content, "archive": {key: value for key, value in content["archive"].items() if key != "sha256"}}
     text = json.dumps(rest, sort_keys=True, separators=(",", ":"), ensure_ascii=False)
     return hashlib.sha256(text.encode("utf-8", "surrogatepass")).hexdigest()
 
 
 def sealed(text: str) -> dict[str, Any]:
-    """Return the extras of a manifest with the seal over its text, which must be that of the same manifest without it."""
+    """Return the archive section with its checksum added. `text` is the serialized manifest without the checksum."""
     content = json.loads(text)
     return {"archive": {**content["archive"], "sha256": seal(content)}}
 
 
 def parse(manifest: Manifest, text: str) -> Archive:
-    """Return the archive of a backup. text: of its manifest. Raises Refusal where it is none, or not as it was written."""
+    """Parse an archive from a manifest and its raw text. Raises Refusal if it is corrupt or not an event archive."""
     label = manifest.label
     reported = manifest.extras.get("archive")
     if not isinstance(reported, dict) or reported.get("format") != FORMAT:
-        raise Refusal(f"{label} is not an archive of events: its manifest does not say format {FORMAT}")
+        raise Refusal(f"{label} is not an event archive: its manifest does not specify the format {FORMAT}.")
     if reported.get("version") not in READABLE:
         readable = ", ".join(map(str, READABLE))
         raise Refusal(
-            f"{label} has format version {reported.get('version')!r}; this release reads {readable}. Use a newer release"
+            f"{label} has format version {reported.get('version')!r}, but this release supports only {readable}. Upgrade the collection."
         )
     if reported.get("sha256") != seal(json.loads(text)):
-        raise Refusal(
-            f"{label}: manifest.json has another content than was written (SHA-256). Take another copy of the archive"
-        )
+        raise Refusal(f"{label}: manifest.json does not match its SHA-256 checksum. Use another copy of the archive.")
     try:
         found = _archive(reported)
     except (KeyError, TypeError, ValueError) as error:
@@ -147,7 +149,7 @@ def parse(manifest: Manifest, text: str) -> Archive:
     listed = {file.path for file in manifest.files}
     lost = [part.file for part in found.parts if part.file not in listed]
     if lost:
-        raise Refusal(f"{label}: {lost[0]} is a part of the archive, but none of its files")
+        raise Refusal(f"{label}: archive part {lost[0]} is missing from the manifest's file list.")
     return found
 
 
@@ -164,12 +166,12 @@ def _archive(reported: Mapping[str, Any]) -> Archive:
 
 
 def require_importable(archive: Archive, kind: str) -> None:
-    """Raise Refusal where an archive can't be imported as one of a kind."""
+    """Raise Refusal unless the archive is importable and of the given kind."""
     if archive.kind != kind:
         program = {MARTEN: "events_import.yml", AKKA: "akka_import.yml"}[archive.kind]
-        raise Refusal(f"{archive.name} is an archive of {archive.kind}, not of {kind}: {program} imports that kind")
+        raise Refusal(f"Archive {archive.name} is of kind {archive.kind}, not {kind}. Import it with {program}.")
     if archive.encoding != COPY_TEXT:
         raise Refusal(
-            f"{archive.name} has the format {archive.encoding}, which is an output for people and other tools and can't be imported. "
-            "Export with the format archive"
+            f"{archive.name} is in {archive.encoding} format, which is intended for inspection and external tools and cannot be imported. "
+            "Repeat the export with format=archive."
         )

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Options that the modules of event stores share, and what is made of them."""
+"""Options shared by the event store modules."""
 
 from __future__ import annotations
 
@@ -39,14 +39,14 @@ EXPORT: dict[str, dict[str, Any]] = {
 
 
 def reach(options: Mapping[str, Any]) -> Reach:
-    """Return the way to the server that a module's options name. Raises Refusal where a program is missing."""
+    """Build connection settings from module options. Raises Refusal if psql or zstd is missing."""
     found = os.path.join(options["bin_dir"], "psql") if options["bin_dir"] else shutil.which("psql")
     if not found or not os.access(found, os.X_OK):
         raise Refusal(
-            f"psql is missing on this host (bin_dir: {options['bin_dir'] or 'not given'}): install postgresql-client"
+            f"psql is missing on this host (bin_dir: {options['bin_dir'] or 'not set'}). Install postgresql-client."
         )
     if shutil.which("zstd") is None:
-        raise Refusal("zstd is missing on this host: install the package zstd")
+        raise Refusal("zstd is missing on this host. Install the zstd package.")
     environment = {"PGSSLMODE": options["ssl_mode"]}
     for name, value in (
         ("PGPASSWORD", options["login_password"]),

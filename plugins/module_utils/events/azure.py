@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Journals and snapshots that Akka.Persistence.Azure wrote: their keys and envelopes, and what of them PostgreSQL lacks. No I/O.
+"""Decode Akka.Persistence.Azure journals and snapshots, and plan incremental reads. No I/O.
 
-A table holds each event under the escaped persistence id and the number in 19 digits, the highest number of an actor beside its events,
-and two kinds of index partitions, which are left out. Snapshots are blobs (petabridge/Akka.Persistence.Azure
+Events are keyed by escaped persistence ID and 19-digit sequence number. Each actor's partition also stores its highest sequence number.
+The table's two kinds of index partitions are ignored. Snapshots are stored as blobs (petabridge/Akka.Persistence.Azure
 src/Akka.Persistence.Azure/Util, TableEntities). Payloads are protobuf envelopes (akkadotnet/akka.net src/protobuf/Persistence.proto).
 """
 
@@ -21,7 +21,7 @@ from ..refusal import Refusal
 HIGHEST = "highestSequenceNr"
 IDS_INDEX = "allPersistenceIdsIdx"
 TAGS_INDEX, AFTER_TAGS_INDEX = "eventTagIdx-", "eventTagIdx."
-# Between the index partitions: first and last condition of each range, which the service reads without a look at these.
+# Lower and upper bounds of the key ranges around the index partitions, so that Azure does not scan the indexes.
 _ZONES = (
     ("", f"PartitionKey lt '{IDS_INDEX}'"),
     (f"PartitionKey gt '{IDS_INDEX}'", f"PartitionKey lt '{TAGS_INDEX}'"),
@@ -32,22 +32,22 @@ _SNAPSHOT = re.compile(r"^snapshot-(.*)-(\d{19})$", re.DOTALL)
 
 
 def escape(persistence_id: str) -> str:
-    """Return the partition of an actor, as the plugin forms it. Several ids may have one: `//` and `$` do."""
+    """Return the partition key that the plugin uses for an actor. Keys can collide, for example for `//` and `$`."""
     return persistence_id.replace("$", "$$").replace("/", "$")
 
 
 def unescape(partition: str) -> str:
-    """Return the likeliest persistence id of a partition without events, whose envelopes would tell it."""
+    """Guess the persistence ID of a partition that has no event envelope to read it from."""
     return re.sub(r"\$\$|\$", lambda found: "$" if found[0] == "$$" else "/", partition)
 
 
 def number_of(row_key: str) -> int:
-    """Return the sequence number of an event's row, 0 for other rows."""
+    """Return the sequence number of an event row, or 0 for any other row."""
     return int(row_key) if _NUMBER.match(row_key) else 0
 
 
 class Content(NamedTuple):
-    """What an application has serialized: bytes, id of the serializer, its manifest."""
+    """A serialized application payload with its serializer ID and manifest."""
 
     data: bytes
     serializer: int
@@ -55,7 +55,7 @@ class Content(NamedTuple):
 
 
 class Event(NamedTuple):
-    """An event out of its envelope. adapter: manifest of an event adapter; writer: id of the actor's incarnation; ticks: of its time."""
+    """A decoded event. `adapter` is the event adapter manifest, `writer` the actor incarnation ID, and `ticks` the timestamp."""
 
     persistence_id: str
     number: int
@@ -77,7 +77,7 @@ def _varint(data: bytes, at: int) -> tuple[int, int]:
 
 
 def _fields(data: bytes) -> dict[int, int | bytes]:
-    """Return the fields of a protobuf message by number: varints as whole numbers, others as bytes. Raises Refusal."""
+    """Decode a protobuf message into fields keyed by number. Varints become ints, and other types bytes. Raises Refusal."""
     found: dict[int, int | bytes] = {}
     at, end = 0, len(data)
     try:
@@ -93,7 +93,7 @@ def _fields(data: bytes) -> dict[int, int | bytes]:
     except (IndexError, KeyError):
         at = end + 1
     if at != end:
-        raise Refusal("the payload is no envelope of Akka.Persistence")
+        raise Refusal("the payload is not an Akka.Persistence envelope")
     return found
 
 
@@ -109,16 +109,16 @@ def _int(fields: Mapping[int, int | bytes], number: int) -> int:
 
 
 def content(payload: bytes) -> Content:
-    """Return what a PersistentPayload holds, which is also the content of a snapshot's blob. Raises Refusal."""
+    """Decode a PersistentPayload, which is also the format of snapshot blobs. Raises Refusal."""
     fields = _fields(payload)
     return Content(_bytes(fields, 2), _int(fields, 1), _bytes(fields, 3).decode())
 
 
 def event(envelope: bytes) -> Event:
-    """Return the event of a PersistentMessage. Raises Refusal."""
+    """Decode a PersistentMessage. Raises Refusal."""
     fields = _fields(envelope)
     if 1 not in fields or 3 not in fields:
-        raise Refusal("the payload is no envelope of Akka.Persistence: it has no content or no persistence id")
+        raise Refusal("the payload is not an Akka.Persistence envelope (missing content or persistence ID)")
     stamp = fields.get(14, 0)
     return Event(
         persistence_id=_bytes(fields, 3).decode(),
@@ -131,13 +131,13 @@ def event(envelope: bytes) -> Event:
 
 
 def tags_of(text: str) -> list[str]:
-    """Return the tags of an event's row."""
+    """Parse the tags property of an event row."""
     return [tag for tag in text.split(";") if tag]
 
 
 @dataclass(frozen=True)
 class Blob:
-    """A snapshot that the container lists. ticks: when it was taken."""
+    """A snapshot blob in the container. `ticks` is the snapshot time."""
 
     name: str
     persistence_id: str
@@ -146,7 +146,7 @@ class Blob:
 
 
 def blob(name: str, folder: str, metadata: Mapping[str, str]) -> Blob | None:
-    """Return the snapshot of a blob, None for other blobs. folder: in which the plugin was told to put them, or empty."""
+    """Parse a snapshot blob entry, or return None for any other blob. `folder` is the plugin's optional path prefix."""
     prefix = f"{folder.strip('/')}/" if folder.strip("/") else ""
     match = _SNAPSHOT.match(name.removeprefix(prefix)) if name.startswith(prefix) else None
     if match is None:
@@ -156,9 +156,9 @@ def blob(name: str, folder: str, metadata: Mapping[str, str]) -> Blob | None:
 
 
 def foreign(ids: Iterable[str], blobs: Iterable[Blob]) -> dict[str, str]:
-    """Return ids for which the plugin recovers another actor's snapshot, with whose it is.
+    """Map each ID for which the plugin recovers the wrong snapshot to that snapshot's owner.
 
-    The plugin looks for names that begin with the id, and takes the highest number: account-2 recovers a snapshot of account-20.
+    The plugin matches blob names by prefix and picks the highest sequence number, so account-2 can recover account-20's snapshot.
     """
     newest: dict[str, Blob] = {}
     for item in blobs:
@@ -178,7 +178,7 @@ def foreign(ids: Iterable[str], blobs: Iterable[Blob]) -> dict[str, str]:
 
 @dataclass
 class Actor:
-    """What the table holds of an actor: first and last number of its events, how many they are, the highest number it ever had."""
+    """An actor's sequence number range, event count, and highest sequence number ever used."""
 
     first: int = 0
     last: int = 0
@@ -188,10 +188,12 @@ class Actor:
 
 @dataclass
 class Survey:
-    """What the table holds, by partition in the service's order.
+    """A summary of the table by partition, in Azure's sort order.
 
-    newest: ticks of the last event. strange: rows that are no actor's. half_written: partitions whose events have tags that the service
-    refused: the id holds a `/`, which no key may have. The actor was told that its write failed, but the journal has the event.
+    newest: time of the latest event, in ticks.
+    strange: rows that do not belong to an actor.
+    half_written: partitions whose tags Azure rejected because the ID contains `/`, which is invalid in a key. The write was reported
+        to the actor as failed, but the event is in the journal.
     """
 
     actors: dict[str, Actor] = field(default_factory=dict)
@@ -200,7 +202,7 @@ class Survey:
     half_written: set[str] = field(default_factory=set)
 
     def see(self, partition: str, row_key: str, highest: int, ticks: int, tags: str = "") -> None:
-        """Count a row; rows of a partition come in their order, and one that comes again changes nothing."""
+        """Record a row. Rows must arrive in order within a partition, and duplicate events are ignored."""
         number = number_of(row_key)
         if not number and row_key != HIGHEST:
             self.strange.append(f"{partition} {row_key}")
@@ -216,7 +218,7 @@ class Survey:
             actor.events += 1
 
     def join(self, other: Survey) -> None:
-        """Add what was seen of other partitions."""
+        """Merge in a survey of other partitions."""
         self.actors |= other.actors
         self.newest = max(self.newest, other.newest)
         self.strange += other.strange
@@ -232,11 +234,11 @@ def _quoted(text: str) -> str:
 
 
 def shares(partitions: Iterable[str] = (), number: int = 1) -> list[str]:
-    """Return filters that together give all rows but those of indexes, in their order.
+    """Return ordered filters that together cover all non-index rows.
 
-    Parameters: partitions, some that are there; number, of shares of about the same size that are wished for.
+    The known `partitions` are used as split points to produce about `number` ranges of similar size.
     """
-    # Beyond ASCII the service's order may be another than ours, which would read rows twice.
+    # Azure may sort non-ASCII keys differently from Python, which would cause rows to be read twice.
     known = sorted(one for one in partitions if one.isascii() and not one.startswith((IDS_INDEX, TAGS_INDEX)))
     cuts = sorted({known[len(known) * place // number] for place in range(1, number)}) if known else []
     found = []
@@ -250,7 +252,7 @@ def shares(partitions: Iterable[str] = (), number: int = 1) -> list[str]:
 
 @dataclass(frozen=True)
 class Read:
-    """Rows to read: of one partition after a number, or of all partitions from the first to the last. events: how many to expect."""
+    """A read of one partition after a sequence number, or of an inclusive partition range. `events` is the expected count."""
 
     first: str
     last: str
@@ -259,14 +261,14 @@ class Read:
 
     @property
     def filter(self) -> str:
-        """The read as the service takes it."""
+        """The Azure Table query filter for this read."""
         if self.first == self.last:
             return f"PartitionKey eq {_quoted(self.first)} and RowKey gt '{self.after:019}' and RowKey lt ':'"
         return f"PartitionKey ge {_quoted(self.first)} and PartitionKey le {_quoted(self.last)}"
 
 
 def reads(survey: Survey, reached: Mapping[str, int]) -> list[Read]:
-    """Return what to read so that every event after the reached numbers is seen; neighbours that are wholly new are read as one."""
+    """Plan reads covering every event after the `reached` sequence numbers. Adjacent unread partitions are merged into one read."""
     found: list[Read] = []
     joins = False
     for partition, actor in survey.actors.items():
@@ -285,7 +287,7 @@ def reads(survey: Survey, reached: Mapping[str, int]) -> list[Read]:
 
 @dataclass(frozen=True)
 class Proof:
-    """Events of an actor that lie side by side in an archive: first and last number, how many, and the SHA-256 over the SHA-256 of each."""
+    """The range, count and checksum of an actor's consecutive events in an archive. `sha256` is a hash of the per-event hashes."""
 
     persistence_id: str
     first: int
@@ -295,7 +297,7 @@ class Proof:
 
 
 def reach(known: Mapping[str, int], proofs: Iterable[Proof], survey: Survey) -> dict[str, int]:
-    """Return by partition the last number that need not be read: what PostgreSQL has, and what waiting archives add without a gap."""
+    """Return the last sequence number per partition that PostgreSQL and pending archives cover without a gap."""
     found = {escape(name): number for name, number in known.items()}
     for proof in proofs:
         partition = escape(proof.persistence_id)
@@ -307,14 +309,14 @@ def reach(known: Mapping[str, int], proofs: Iterable[Proof], survey: Survey) -> 
 
 
 class Prover:
-    """Collects proofs while events pass in the order of their actors."""
+    """Accumulates checksums over events that are grouped by actor."""
 
     def __init__(self) -> None:
         self._found: list[list[int | str]] = []
         self._digest = hashlib.sha256()
 
     def add(self, one: Event) -> None:
-        """Count an event."""
+        """Add an event to its actor's checksum."""
         last = self._found[-1] if self._found else None
         if last is None or last[0] != one.persistence_id:
             self._close()
@@ -330,7 +332,7 @@ class Prover:
             self._found[-1][4] = self._digest.hexdigest()
 
     def proofs(self) -> list[Proof]:
-        """Return what was counted."""
+        """Return the accumulated checksums."""
         self._close()
         return [Proof(str(a), int(b), int(c), int(d), str(e)) for a, b, c, d, e in self._found]
 
@@ -339,7 +341,7 @@ _ESCAPED = str.maketrans({"\\": "\\\\", "\t": "\\t", "\n": "\\n", "\r": "\\r"})
 
 
 def line(values: Sequence[str | int | bytes | bool | None]) -> bytes:
-    """Return a row as PostgreSQL's COPY text."""
+    """Encode a row in COPY text format."""
     return ("\t".join(map(_value, values)) + "\n").encode()
 
 
@@ -347,7 +349,7 @@ def _value(value: str | int | bytes | bool | None) -> str:
     if isinstance(value, bytes):
         return "\\\\x" + value.hex()
     if isinstance(value, str):
-        # Few texts need it, and the search is much faster.
+        # Few strings need escaping, and checking is much faster than translating.
         return value.translate(_ESCAPED) if "\\" in value or not value.isprintable() else value
     if isinstance(value, bool):
         return "t" if value else "f"
@@ -355,7 +357,7 @@ def _value(value: str | int | bytes | bool | None) -> str:
 
 
 def values(data: Iterable[bytes]) -> Iterator[list[str]]:
-    """Return the values of rows that line() wrote and that hold neither bytes nor nulls."""
+    """Decode rows written by line(). Bytes and nulls are not supported."""
     back = {"\\\\": "\\", "\\t": "\t", "\\n": "\n", "\\r": "\r"}
     for row in data:
         yield [re.sub(r"\\.", lambda found: back[found[0]], text) for text in row.decode().rstrip("\n").split("\t")]

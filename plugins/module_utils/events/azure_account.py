@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""A storage account of Azure, read through Microsoft's libraries: rows of a table, blobs of a container."""
+"""Read table rows and blobs from an Azure storage account with the Azure SDK."""
 
 from __future__ import annotations
 
@@ -25,14 +25,14 @@ except ImportError:
     DefaultAzureCredential = None
 
 KEYS = ("PartitionKey", "RowKey", "highestSequenceNr", "utcTicks", "tags")
-# The library spends time on each property that it is sent.
+# Request only these, because the SDK is slow to deserialize each property.
 PROPERTIES = (*KEYS, "payload", "manifest")
-# Rows that the service gives for one request at most.
+# Maximum number of rows that Azure returns per request.
 PAGE = 1000
 
 
 class Row(NamedTuple):
-    """A row of the journal's table. payload is empty where only keys were asked for."""
+    """A journal table row. `payload` is empty in key-only queries."""
 
     partition: str
     key: str
@@ -45,9 +45,9 @@ class Row(NamedTuple):
 
 @dataclass(frozen=True)
 class Way:
-    """How an account is reached: by a connection string, or by its name and what azure-identity finds (a managed identity, az login).
+    """Storage account settings: a connection string, or an account name for use with azure-identity (managed identity or az login).
 
-    table and container: of the journal and the snapshots. suffix: of the account's addresses.
+    `table` stores the journal and `container` the snapshots. `suffix` is the endpoint suffix.
     """
 
     table: str
@@ -58,7 +58,7 @@ class Way:
 
 
 class Account:
-    """An open account. A context manager, which raises Refusal unless the table and the container can be read."""
+    """A context manager for a storage account. Raises Refusal on entry if the table or container is not readable."""
 
     def __init__(self, way: Way) -> None:
         self._way = way
@@ -66,11 +66,11 @@ class Account:
     def __enter__(self) -> Account:
         way = self._way
         if bool(way.connection_string) == bool(way.account):
-            raise Refusal("either a connection string or the name of an account is needed, and not both")
+            raise Refusal("Specify either a connection string or an account name, but not both.")
         if LACKING:
             raise Refusal(
-                f"the Python {sys.executable} lacks {LACKING}",
-                "Install azure-data-tables and azure-storage-blob for it",
+                f"The Python module {LACKING} is not installed for {sys.executable}",
+                "Install azure-data-tables and azure-storage-blob for that interpreter.",
             )
         try:
             if way.connection_string:
@@ -82,10 +82,10 @@ class Account:
                 self._table = TableClient(hosts[0], way.table, credential=credential)
                 self._blobs = ContainerClient(hosts[1], way.container, credential=credential)
         except ValueError as error:
-            # The library's message may repeat what it was given.
-            raise Refusal("the connection string is not one of a storage account, or a name in it is wrong") from error
+            # The SDK's error message may contain the connection string.
+            raise Refusal("The storage account connection string is malformed or contains an invalid name.") from error
         try:
-            # Before an archive is begun: one under a mistyped name would stand in the way of the corrected run.
+            # Check access first: an archive started with a mistyped name would block the corrected run.
             next(self.keys(["PartitionKey eq ''"]), None)
             next(self.blobs(""), None)
         except Refusal:
@@ -102,7 +102,7 @@ class Account:
         return self._rows(filters, list(KEYS))
 
     def rows(self, filters: Iterable[str]) -> Iterator[Row]:
-        """Return whole rows, by partition and key. Raises Refusal."""
+        """Return complete rows, ordered by partition key and row key. Raises Refusal."""
         return self._rows(filters, list(PROPERTIES))
 
     def _rows(self, filters: Iterable[str], select: list[str]) -> Iterator[Row]:
@@ -111,7 +111,7 @@ class Account:
             for text in filters
             for page in self._table.query_entities(text, select=select, results_per_page=PAGE).by_page()
         )
-        # The service makes the next page while the caller works on this one.
+        # Prefetch the next page while the caller processes this one.
         with _in_words(f"table {self._way.table}"), ThreadPoolExecutor(1) as reader:
             coming = reader.submit(next, pages, None)
             while (rows := coming.result()) is not None:
@@ -119,13 +119,13 @@ class Account:
                 yield from rows
 
     def blobs(self, prefix: str) -> Iterator[tuple[str, Mapping[str, str]]]:
-        """Return names and metadata of blobs. Raises Refusal."""
+        """Yield the name and metadata of each blob. Raises Refusal."""
         with _in_words(f"container {self._way.container}"):
             for item in self._blobs.list_blobs(name_starts_with=prefix, include=["metadata"]):
                 yield item.name, item.metadata or {}
 
     def download(self, name: str) -> bytes | None:
-        """Return the content of a blob, None where it was deleted. Raises Refusal."""
+        """Download a blob, or return None if it has been deleted. Raises Refusal."""
         with _in_words(f"blob {name}"):
             try:
                 return self._blobs.download_blob(name).readall()
@@ -136,8 +136,8 @@ class Account:
 def _identity() -> Any:
     if DefaultAzureCredential is None:
         raise Refusal(
-            f"an account without a connection string needs azure-identity, which the Python {sys.executable} lacks",
-            "Install it, or give a connection string",
+            f"Authenticating without a connection string requires azure-identity, which is not installed for {sys.executable}",
+            "Install it, or provide a connection string.",
         )
     return DefaultAzureCredential()
 
@@ -155,23 +155,29 @@ def _row(entity: Mapping[str, Any]) -> Row:
 
 
 def _number(value: Any) -> int:
-    """Return a number: the library gives those of 64 bits with their type."""
+    """Unwrap an integer. The SDK wraps 64-bit values in a typed property."""
     return int(getattr(value, "value", value) or 0)
 
 
 @contextlib.contextmanager
 def _in_words(what: str) -> Iterator[None]:
-    """Turn what the service and the way to it say into a refusal. what: is read."""
+    """Convert Azure service and network errors to Refusal. `what` names the resource being read."""
     try:
         yield
     except exceptions.ResourceNotFoundError as error:
-        raise Refusal(f"the account has no {what}", "Name it as the application's settings do") from error
+        raise Refusal(
+            f"The storage account has no {what}", "Use the name from the application's configuration."
+        ) from error
     except exceptions.HttpResponseError as error:
         if error.status_code in (401, 403):
             raise Refusal(
-                f"the account refuses to show its {what} ({error.status_code} {getattr(error, 'error_code', '') or error.reason})",
-                "Check that the key or signature is the account's, has not expired, and allows reading and listing",
+                f"Access to {what} was denied ({error.status_code} {getattr(error, 'error_code', '') or error.reason})",
+                "Check that the key or signature belongs to this account, has not expired, and grants read and list permissions.",
             ) from error
-        raise Refusal(f"{what}: the service answered {error.status_code} {error.reason}", "Run it again") from error
+        raise Refusal(
+            f"Azure returned {error.status_code} {error.reason} for {what}", "Rerun the migration."
+        ) from error
     except exceptions.AzureError as error:
-        raise Refusal(f"{what} can't be reached: {str(error)[:300]}", "Run it again: what was read is kept") from error
+        raise Refusal(
+            f"Cannot reach {what}: {str(error)[:300]}", "Rerun the migration to resume where it stopped."
+        ) from error

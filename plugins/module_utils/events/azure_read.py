@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Reads what PostgreSQL lacks of a journal in Azure into an archive that waits for its import.
+"""Download the Azure events and snapshots that are missing from PostgreSQL into an archive for later import.
 
-A run continues the archive that an earlier one left, finished or killed, so that no event is read twice. The archive ends with what
-the account has of every actor, which the importer follows.
+Each run extends the previous run's archive, whether complete or interrupted, so no event is read twice. The archive ends with a summary
+of every actor in the account, which the importer uses to reconcile the journal.
 """
 
 from __future__ import annotations
@@ -32,17 +32,23 @@ from .export import STATE, Place, Unfinished
 
 PART_EVENTS = 50_000
 LEVEL = 3
-# Requests that are under way at a time.
+# Number of concurrent requests.
 REQUESTS = 8
-# In the order in which rows are written.
+# The column order must match the rows written below.
 COLUMNS = {"default": (*akka.NAMES["default"].needed, "writer_uuid"), "postgresql": akka.NAMES["postgresql"].needed}
 TAG_COLUMNS = ("ordering_id", "tag", "sequence_nr", "persistence_id")
 
 
 @dataclass(frozen=True)
 class Order:
-    """What to read. name: of the archive. mapping: of the tables that take it. way: to the account. blobs: folder of the snapshots in
-    their container. accept_adapters: whether manifests of event adapters may be lost. part: events of one file."""
+    """Download options.
+
+    name: archive name.
+    mapping: table mapping of the target journal.
+    blobs: path prefix of the snapshots in the container.
+    accept_adapters: whether event adapter manifests may be discarded.
+    part: number of events per file.
+    """
 
     name: str
     mapping: str
@@ -53,25 +59,25 @@ class Order:
 
     @property
     def reported(self) -> dict[str, str]:
-        """What makes two archives parts of one journal."""
+        """The settings that must match for two archives to belong to the same journal."""
         return {"mapping": self.mapping, "table": self.way.table, "container": self.way.container, "blobs": self.blobs}
 
 
 @dataclass(frozen=True)
 class Known:
-    """What PostgreSQL has: the last number of each actor's events, and the time in ticks of each of its snapshots by number."""
+    """The data already in PostgreSQL: each actor's last sequence number, and its snapshot times in ticks by sequence number."""
 
     events: Mapping[str, int] = field(default_factory=dict)
     snapshots: Mapping[str, Mapping[str, int]] = field(default_factory=dict)
 
     def has(self, blob: Blob) -> bool:
-        """Whether a snapshot is there as the container has it."""
+        """Return whether PostgreSQL already has this version of the snapshot."""
         return self.snapshots.get(blob.persistence_id, {}).get(str(blob.number)) == blob.ticks
 
 
 @dataclass
 class _Spool:
-    """The archive that is being filled: its folder and label, its parts and their files."""
+    """The archive being written."""
 
     order: Order
     path: str
@@ -80,11 +86,11 @@ class _Spool:
     files: list[File] = field(default_factory=list)
 
     def rows(self, role: str) -> int:
-        """Return how many rows of a role it has."""
+        """Return the row count for a role."""
         return sum(part.rows for part in self.parts if part.role == role)
 
     def proofs(self) -> list[Proof]:
-        """Return the proofs of its events."""
+        """Read the event checksums recorded so far."""
         found = []
         for part in self.parts:
             if part.role != "proofs":
@@ -95,7 +101,7 @@ class _Spool:
         return found
 
     def open(self) -> None:
-        """Make the folder that of an unfinished archive, with nothing in it but whole files."""
+        """Mark the archive as partial and delete any incomplete files."""
         if not manifests.is_partial(os.path.basename(self.path)):
             os.rename(self.path, self.path + manifests.PARTIAL)
             self.path += manifests.PARTIAL
@@ -107,7 +113,7 @@ class _Spool:
                     os.unlink(os.path.join(self.path, name))
 
     def write(self, role: str, table: str, columns: Sequence[str], rows: Iterable[bytes]) -> int:
-        """Write a file of rows; return how many."""
+        """Write rows to a new part and return the row count."""
         number = sum(part.role == role for part in self.parts) + 1
         name = f"{role}-{number:06}.copy.zst"
         written, count = psql.compress(
@@ -118,7 +124,7 @@ class _Spool:
         return count
 
     def keep(self) -> None:
-        """Record what is whole, for a run after this one was killed."""
+        """Record the completed parts so that an interrupted run can be resumed."""
         state = {
             "asked": self.order.reported,
             "parts": [asdict(part) for part in self.parts],
@@ -127,7 +133,7 @@ class _Spool:
         replace_file(os.path.join(self.path, STATE), json.dumps(state), mode=0o600)
 
     def seal(self, newest: int) -> None:
-        """Finish the archive. newest: ticks of the last event or snapshot in Azure."""
+        """Finalize the archive. `newest` is the time of the latest event or snapshot in Azure, in ticks."""
         schema, snapshot_schema = akka.schemas(self.order.mapping)
         totals: dict[str, int] = {}
         for part in self.parts:
@@ -160,7 +166,7 @@ def _copied(rows: Iterable[bytes], descriptor: int) -> int:
 
 
 def left(folder: str, order: Order) -> _Spool | None:
-    """Return the archive that an earlier run left in a folder, with the parts of it that hold events. Raises Refusal."""
+    """Return the previous run's archive, if any, keeping only its event parts. Raises Refusal."""
     found = None
     for name in store.names(folder, archives.ENGINE):
         label = name.removesuffix(manifests.PARTIAL)
@@ -175,8 +181,8 @@ def _left(path: str, label: str, order: Order) -> _Spool | None:
         return None
     if state["asked"] != order.reported:
         raise Refusal(
-            f"{path} waits for its import and holds events of another table or mapping",
-            "Import it first, delete it, or name another archive",
+            f"{path} has not been imported yet and contains events from a different table or mapping",
+            "Import it, delete it, or choose another archive name.",
         )
     parts = [Part(**{**part, "columns": tuple(part["columns"])}) for part in state["parts"]]
     parts = [part for part in parts if part.role in ("journal", "tags", "proofs")]
@@ -188,7 +194,7 @@ def _left(path: str, label: str, order: Order) -> _Spool | None:
 
 
 def _state(path: str) -> dict[str, Any]:
-    """Return what a killed run recorded, or a finished one's manifest tells."""
+    """Load the state file of an interrupted run, or derive the state from a completed run's manifest."""
     with contextlib.suppress(OSError, ValueError), open(os.path.join(path, STATE), encoding="utf-8") as file:
         return json.load(file)
     with contextlib.suppress(OSError, ValueError, KeyError):
@@ -203,7 +209,7 @@ def _state(path: str) -> dict[str, Any]:
 
 
 def _begun(folder: str, order: Order) -> _Spool:
-    """Return the archive to continue, or a new one. Raises Refusal."""
+    """Reopen the existing archive or start a new one. Raises Refusal."""
     spool = left(folder, order)
     for name in store.names(folder, archives.ENGINE):
         path = os.path.join(folder, archives.ENGINE, name)
@@ -219,7 +225,7 @@ def _begun(folder: str, order: Order) -> _Spool:
 
 
 def inspect(account: Account, folder: str, order: Order, known: Known) -> dict[str, Any]:
-    """Return what a run would bring, by keys alone. Raises Refusal."""
+    """Preview a download by reading keys only. Raises Refusal."""
     spool = left(folder, order)
     proofs = spool.proofs() if spool else []
     blobs = _blobs(account, order)
@@ -238,10 +244,10 @@ def inspect(account: Account, folder: str, order: Order, known: Known) -> dict[s
 
 
 def read(account: Account, folder: str, order: Order, known: Known) -> dict[str, Any]:
-    """Read what PostgreSQL lacks into an archive; return its label and folder, and what was found. Raises Refusal."""
+    """Download the missing data into an archive, and return its label, path and a summary. Raises Refusal."""
     spool = _begun(folder, order)
     proofs = spool.proofs()
-    # Snapshots are listed before events are read: none lies above the events then.
+    # List snapshots before reading events, so that no snapshot is ahead of the events.
     blobs = _blobs(account, order)
     survey, reached = Survey(), {}
     if known.events or proofs:
@@ -270,7 +276,7 @@ def read(account: Account, folder: str, order: Order, known: Known) -> dict[str,
 
 
 def _survey(account: Account, known: Known) -> Survey:
-    """Look at all keys, several ranges at a time."""
+    """Scan all keys, querying several ranges in parallel."""
 
     def inspect(text: str) -> Survey:
         seen = Survey()
@@ -286,7 +292,7 @@ def _survey(account: Account, known: Known) -> Survey:
 
 
 def _rows(account: Account, reads: Sequence[Read]) -> Iterator[Row]:
-    """Return the rows of reads in their order: several small ones at a time, large ones as they come."""
+    """Yield rows in order, fetching small reads in parallel and streaming large ones."""
     with ThreadPoolExecutor(REQUESTS) as pool:
         for is_small, alike in itertools.groupby(reads, lambda one: one.events <= PAGE):
             if not is_small:
@@ -303,7 +309,7 @@ def _blobs(account: Account, order: Order) -> list[Blob]:
 
 
 class _Names:
-    """Persistence ids by partition: those that an envelope or a blob told, otherwise the likeliest."""
+    """Maps partitions to persistence IDs taken from envelopes or blob names, falling back to a guess."""
 
     def __init__(self, known: Known, blobs: Iterable[Blob], proofs: Iterable[Proof]) -> None:
         reported = itertools.chain(
@@ -312,11 +318,11 @@ class _Names:
         self._found = {azure.escape(name): name for name in reported}
 
     def publish(self, partition: str, persistence_id: str) -> None:
-        """Take an envelope's word."""
+        """Record the ID found in an envelope."""
         self._found[partition] = persistence_id
 
     def of(self, partition: str) -> str:
-        """Return the id of a partition."""
+        """Return the persistence ID for a partition."""
         return self._found.get(partition) or azure.unescape(partition)
 
 
@@ -332,7 +338,7 @@ def _report(survey: Survey, blobs: Sequence[Blob], names: _Names) -> dict[str, A
 
 @dataclass(frozen=True)
 class _Events:
-    """Events on their way from rows to files."""
+    """Converts Azure table rows to archive files."""
 
     order: Order
     survey: Survey
@@ -340,7 +346,7 @@ class _Events:
     names: _Names
 
     def write(self, spool: _Spool, rows: Iterator[Row]) -> None:
-        """Write journal, tags and proofs, part by part."""
+        """Write the journal, tag and checksum files for each part."""
         mapping = self.order.mapping
         events = self._wanted(rows)
         for first in events:
@@ -364,13 +370,15 @@ class _Events:
             try:
                 event = azure.event(row.payload)
             except (Refusal, UnicodeDecodeError) as error:
-                raise Refusal(f"row {row.key} of {row.partition}: {error}", "Name the table of the journal") from error
+                raise Refusal(
+                    f"Cannot decode row {row.key} of {row.partition}: {error}", "Check the journal table name."
+                ) from error
             adapter = event.adapter or row.adapter
             if adapter and not self.order.accept_adapters:
                 raise Refusal(
-                    f"event {number} of {event.persistence_id} has the manifest {adapter} of an event adapter, for which journals in "
-                    "PostgreSQL have no column",
-                    "If the adapter reads events without it, accept that manifests are lost",
+                    f"Event {number} of {event.persistence_id} has the event adapter manifest {adapter}, which a "
+                    "PostgreSQL journal cannot store",
+                    "If the adapter can read events without a manifest, enable accept_adapters to discard the manifests.",
                 )
             self.names.publish(row.partition, event.persistence_id)
             yield event, row
@@ -392,7 +400,7 @@ class _Events:
 
 
 def _snapshots(account: Account, spool: _Spool, blobs: Sequence[Blob], known: Known) -> list[Blob]:
-    """Write snapshots that PostgreSQL lacks; return all that are still there."""
+    """Archive the snapshots missing from PostgreSQL, and return the blobs that still exist."""
     gone: set[str] = set()
 
     def lines(pool: ThreadPoolExecutor) -> Iterator[bytes]:

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Proves archives: a server of its own on this host, which nobody else sees, takes all their rows.
+"""Verify archives by loading them into an isolated temporary PostgreSQL server on this host.
 
-An archive holds no definitions of tables, so the drill makes them of the columns and keys that the manifest tells, loads every part,
-and asks what a store must keep: every event has its stream, streams have no gap, versions agree.
+Archives contain no DDL, so the drill creates tables from the columns and keys in the manifest. After loading every part, it checks that
+each event belongs to a stream, that streams have no gaps, and that stream versions match their events.
 """
 
 from __future__ import annotations
@@ -44,12 +44,12 @@ autovacuum = off
 
 
 def drill(context: Context, job: Job) -> list[Seen]:
-    """Drill the newest archive of each series, good or not. Raises Refusal where there is none, and the job names events."""
+    """Test the latest archive of each series, even if damaged. Raises Refusal if the job lists `events` but no archive exists."""
     newest_of: dict[str, str] = {}
     for found in store.read(context.backup_dir, archives.ENGINE):
         newest_of[backup_catalog.series_of(found.manifest) if found.manifest else found.label] = found.label
     if not newest_of and archives.ENGINE in job.options.get("engines", []):
-        raise Refusal(f"{context.backup_dir} has no archive of events")
+        raise Refusal(f"{context.backup_dir} contains no event archives.")
     return [_drilled(context, label) for label in sorted(newest_of.values())]
 
 
@@ -59,9 +59,9 @@ def _drilled(context: Context, label: str) -> Seen:
     try:
         archive, path = export.load(context.backup_dir, label)
         rpo = begin - manifests.seconds(archive.source["time"])
-        # This host can't open an encrypted archive, which is the purpose.
+        # By design, this host cannot decrypt an encrypted archive.
         if archive.encoding == archives.JSON_LINES or archive.recipients:
-            checks = [Check("files", True, f"{len(archive.parts)} files have the SHA-256 they were written with")]
+            checks = [Check("files", True, f"{len(archive.parts)} files match their SHA-256 checksums")]
         else:
             with server(context, os.path.join(context.backup_dir, account.SERVERS)) as reach:
                 checks, rto = prove(reach, archive, path)
@@ -72,17 +72,17 @@ def _drilled(context: Context, label: str) -> Seen:
 
 @contextlib.contextmanager
 def server(context: Context, parent: str, user: str = "") -> Iterator[Reach]:
-    """Give an empty server of a user in the block, and remove every trace of it afterwards. Raises Refusal."""
+    """Run an empty server as `user` for the duration of the block, then remove it. Raises Refusal."""
     user = user or USER
     bin_dir = context.section("postgresql")["bin_dir"]
     folder = os.path.join(parent, f"holdfast-events-{PORT}")
     data_dir = os.path.join(folder, "data")
-    # A folder of this name is what a killed run left.
+    # Clean up after an interrupted run.
     instance.remove(folder, bin_dir, user)
     account.make_server_folder(folder, user)
     try:
         options = ["--auth=trust", f"--username={USER}", "--encoding=UTF8", "--locale=C.UTF-8", "--no-sync"]
-        run_program([f"{bin_dir}/initdb", f"--pgdata={data_dir}", *options], user=user, what="initdb of a drill")
+        run_program([f"{bin_dir}/initdb", f"--pgdata={data_dir}", *options], user=user, what="initdb for the drill")
         with rights_of_user(user), open(f"{data_dir}/postgresql.auto.conf", "a", encoding="utf-8") as file:
             file.write(_SETTINGS.format(folder=folder, port=PORT))
         start = [
@@ -93,14 +93,14 @@ def server(context: Context, parent: str, user: str = "") -> Iterator[Reach]:
             f"--timeout={SECONDS}",
             "start",
         ]
-        run_program(start, user=user, seconds=SECONDS + 30, what="the server of a drill")
+        run_program(start, user=user, seconds=SECONDS + 30, what="pg_ctl start for the drill")
         yield Reach(bin_dir, folder, PORT, USER, "postgres")
     finally:
         instance.remove(folder, bin_dir, user)
 
 
 def prove(reach: Reach, archive: Archive, folder: str) -> tuple[list[Check], float]:
-    """Load an archive into an empty server; return what was seen, and the seconds that loading took. Raises Refusal."""
+    """Load an archive into an empty server, and return the check results and the load time in seconds. Raises Refusal."""
     begun = time.monotonic()
     checks = []
     with Session(reach, "holdfast-drill") as session:
@@ -133,7 +133,7 @@ def prove(reach: Reach, archive: Archive, folder: str) -> tuple[list[Check], flo
                 continue
             same = "AND s.tenant_id = e.tenant_id" if archive.shape["tenancy"] == "conjoined" else ""
             wrong = session.count(query.format(same=same))
-            checks.append(Check(name, wrong == 0, f"{wrong} are otherwise"))
+            checks.append(Check(name, wrong == 0, f"{wrong} violations"))
     return checks, seconds
 
 

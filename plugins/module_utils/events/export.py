@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Writes archives: one snapshot, parts side by side under it, a manifest last."""
+"""Write archives by exporting parts in parallel from a single snapshot. The manifest is written last."""
 
 from __future__ import annotations
 
@@ -36,12 +36,18 @@ PROGRAM = "holdfast-export"
 
 @dataclass(frozen=True)
 class Order:
-    """What to export.
+    """Export options.
 
-    name: of the archive. schema: of the store. selection: which events. format: `archive` or `jsonl`. documents: whether tables of
-    projections and the daemon's rows go with a whole store. carry: unknown tables whose every row goes with it. parallel: parts read
-    at a time, 0 for what `workers_of` finds. rate: bytes a second written at most, 0 for any. level: of zstd. part: events of one
-    file. recipients: for whom the files are encrypted. more: what else the order says, for other kinds of archives.
+    name: archive name.
+    format: `archive` or `jsonl`.
+    documents: whether a full export includes projection and daemon tables.
+    carry: unrecognized tables to export in full.
+    parallel: number of workers, or 0 to use workers_of().
+    rate: write limit in bytes per second, or 0 for no limit.
+    level: zstd compression level.
+    part: number of events per file.
+    recipients: public keys for encryption.
+    more: additional options for other archive kinds.
     """
 
     name: str
@@ -52,7 +58,7 @@ class Order:
     carry: tuple[str, ...] = ()
     parallel: int = 0
     rate: int = 0
-    # Of events, full of random ids, level 1 makes smaller files than level 3, in half the time (docs/benchmarks/events.md).
+    # Events are full of random IDs, so level 1 compresses them better than level 3, in half the time (docs/benchmarks/events.md).
     level: int = 1
     part: int = ranges.PART_EVENTS
     recipients: tuple[str, ...] = ()
@@ -60,15 +66,14 @@ class Order:
 
     @property
     def ending(self) -> str:
-        """How the names of the archive's files end."""
+        """The extension of the archive's data files."""
         compressed = "jsonl.zst" if self.format == "jsonl" else "copy.zst"
         return compressed + (encryption.ENDING if self.recipients else "")
 
 
 @dataclass(frozen=True)
 class Place:
-    """Where an archive goes to: folder of backups, name of the cluster, id of the set that it belongs to or empty, and whether it is
-    made beside an archive of the same name."""
+    """An archive destination. `set` is an optional backup set ID. `again` creates a new archive even if the name is in use."""
 
     backup_dir: str
     cluster: str = ""
@@ -78,7 +83,7 @@ class Place:
 
 @dataclass(frozen=True)
 class Unfinished:
-    """An archive that is being written: its folder, its label, when it was begun."""
+    """The directory, label and start time of an archive being written."""
 
     path: str
     label: str
@@ -87,7 +92,7 @@ class Unfinished:
 
 @dataclass(frozen=True)
 class Made:
-    """What an export did. fresh: whether the archive was written now; resumed: parts of a killed run that were still right."""
+    """An export result. `fresh` is true if this run wrote the archive. `resumed` counts parts reused from an interrupted run."""
 
     label: str
     path: str
@@ -98,7 +103,7 @@ class Made:
 
 
 def read_shape(session: Session, schema: str) -> Shape:
-    """Return the shape of a store. Raises Refusal."""
+    """Read a store's layout from the catalog. Raises Refusal."""
     data = session.data(catalogue_query(schema))
     tenants: dict[str, str] = {}
     if any(row["name"] == TENANT_PARTITIONS for row in data["tables"]):
@@ -110,12 +115,12 @@ def read_shape(session: Session, schema: str) -> Shape:
 
 
 def schema_table(schema: str, table: str) -> str:
-    """Return a table as SQL takes it."""
+    """Return the quoted, schema-qualified table name."""
     return f'"{schema}"."{table}"'.replace("\x00", "")
 
 
 def find(backup_dir: str, name: str) -> str:
-    """Return the label of the newest whole archive of a name, or the label itself; empty where there is none."""
+    """Resolve a name or label to the label of the latest complete archive, or an empty string if none matches."""
     labels = store.labels(backup_dir, ENGINE)
     if name in labels:
         return name
@@ -123,28 +128,28 @@ def find(backup_dir: str, name: str) -> str:
 
 
 def require(backup_dir: str, name: str) -> str:
-    """Return the label of an archive by its name or label. Raises Refusal where there is none."""
+    """Resolve an archive name or label to a label. Raises Refusal if none matches."""
     label = find(backup_dir, name)
     if not label:
         known = ", ".join(store.labels(backup_dir, ENGINE)[-5:]) or "none"
-        raise Refusal(f"there is no archive {name} in {backup_dir}/{ENGINE}; the last are {known}")
+        raise Refusal(f"Archive {name} was not found in {backup_dir}/{ENGINE}. Most recent archives: {known}.")
     return label
 
 
 def load(backup_dir: str, label: str, deep: bool = True) -> tuple[Archive, str]:
-    """Return an archive and its folder, with deep after every file was compared with its digest. Raises Refusal."""
+    """Return an archive and its directory, verifying every file checksum if `deep` is set. Raises Refusal."""
     found = store.inspect(backup_dir, ENGINE, label, deep=deep)
     if found.manifest is None or found.problems:
         raise Refusal(
-            f"archive {label} is damaged: {'; '.join(found.problems)}. Nothing was written. "
-            "Fetch another copy (holdfast-backup fetch), or use another archive"
+            f"Archive {label} is damaged: {'; '.join(found.problems)}. Nothing was written. "
+            "Download another copy with holdfast-backup fetch, or use a different archive."
         )
     with open(os.path.join(found.path, manifests.FILE_NAME), encoding="utf-8") as file:
         return archives.parse(found.manifest, file.read()), found.path
 
 
 def asked(order: Order, kind: str) -> dict[str, Any]:
-    """Return what makes two exports the same: what was asked for."""
+    """Return the options that determine whether two exports are equivalent."""
     return {
         "kind": kind,
         "schema": order.schema,
@@ -162,7 +167,7 @@ def _plain(selection: Selection) -> dict[str, Any]:
 
 
 def existing(backup_dir: str, order: Order, kind: str, database: str) -> Made | None:
-    """Return the whole archive of that name, if there is one. Raises Refusal where it is of another order."""
+    """Return the complete archive with this name, if any. Raises Refusal if it was created with different options."""
     label = find(backup_dir, order.name)
     if not label:
         return None
@@ -172,7 +177,7 @@ def existing(backup_dir: str, order: Order, kind: str, database: str) -> Made | 
     if here != there:
         other = ", ".join(sorted(name for name in {*here, *there} if here.get(name) != there.get(name)))
         raise Refusal(
-            f"archive {order.name} exists already ({label}), made with another {other}. Choose another name, or delete it"
+            f"Archive {order.name} already exists ({label}) with different options: {other}. Choose another name, or delete the archive."
         )
     return Made(label, path, found, _size(path), fresh=False)
 
@@ -182,7 +187,7 @@ def _size(path: str) -> int:
 
 
 def export(reach: Reach, place: Place, order: Order, *, check: bool = False) -> Made | dict[str, Any]:
-    """Write the archive of an order, or with check return what it would hold. Raises Refusal."""
+    """Export an event store, or return a preview if `check` is set. Raises Refusal."""
     archives.check_name(order.name)
     there = None if place.again else existing(place.backup_dir, order, archives.MARTEN, reach.database)
     if there:
@@ -225,7 +230,7 @@ def export(reach: Reach, place: Place, order: Order, *, check: bool = False) -> 
 
 
 def reported_tables(tables: Sequence[Table], tasks: Sequence[Task]) -> dict[str, Any]:
-    """Return what an archive says of its tables: columns with their types, and the key."""
+    """Return the column types and primary key of each exported table, for the manifest."""
     taken = {task.table for task in tasks}
     return {
         table.name: {"columns": {column.name: column.type for column in table.columns}, "key": list(table.key)}
@@ -238,7 +243,7 @@ def _require_tenants(holder: Session, shape: Shape, chosen: Selection) -> None:
     if not chosen.tenants:
         return
     if "tenant_id" not in shape.events.names or shape.tenancy != "conjoined":
-        raise Refusal(f"tenants are named, but the store in schema {shape.schema} has a single tenant: leave them out")
+        raise Refusal(f"The store in schema {shape.schema} is single-tenant. Remove the tenants option.")
     if shape.partitions == "tenants":
         known = [lane.tenant for lane in shape.lanes]
     else:
@@ -246,7 +251,9 @@ def _require_tenants(holder: Session, shape: Shape, chosen: Selection) -> None:
         known = holder.data(f"SELECT coalesce(json_agg(DISTINCT tenant_id), '[]') FROM {table}")
     absent = [name for name in chosen.tenants if name not in known]
     if absent:
-        raise Refusal(f"the store has no tenant {', '.join(absent)}; it has {', '.join(sorted(known)[:20]) or 'none'}")
+        raise Refusal(
+            f"Unknown tenant {', '.join(absent)}. Available tenants: {', '.join(sorted(known)[:20]) or 'none'}."
+        )
 
 
 def _plan(holder: Session, shape: Shape, order: Order) -> tuple[list[Range], int]:
@@ -262,10 +269,11 @@ def _plan(holder: Session, shape: Shape, order: Order) -> tuple[list[Range], int
 
 @dataclass(frozen=True)
 class Writer:
-    """An export under way.
+    """An export in progress.
 
-    holder: the session whose snapshot is read. told: kind, shape and sequences of the archive. unchanged: whether rows of a task are
-    still those that a run read whose oldest running transaction is given.
+    holder: the session that holds the snapshot.
+    reported: the archive's kind, shape, tables and sequences.
+    unchanged: checks whether a task's rows are unchanged, given the row count and snapshot xmin of an earlier run.
     """
 
     reach: Reach
@@ -276,7 +284,7 @@ class Writer:
     unchanged: Callable[[Task, int, int], bool]
 
     def write(self, tasks: Sequence[Task]) -> Made:
-        """Write the files, the manifest last; continue where a killed run of the same order ended. Raises Refusal."""
+        """Write the data files and then the manifest, resuming an interrupted run with the same options. Raises Refusal."""
         encryption.require_recipients(self.order.recipients)
         source = _source(self.holder, self.reach, self.order, self.reported["kind"])
         unfinished = _folder(self.place.backup_dir, self.order, source)
@@ -329,7 +337,7 @@ class Writer:
         done: dict[str, dict[str, Any]],
         note: Note,
     ) -> None:
-        """Write files, several at a time, and what is done after each. Raises the first error, when all have ended."""
+        """Write files in parallel, saving progress after each one. Reraises the first error once all workers have stopped."""
         snapshot = self.holder.ask("SELECT pg_export_snapshot()")
         oldest = self.holder.count("SELECT pg_snapshot_xmin(pg_current_snapshot())::text::bigint")
         state = {name: source[name] for name in ("asked", "system_identifier", "database")}
@@ -380,7 +388,7 @@ class Writer:
 
 
 def workers_of(holder: Session) -> int:
-    """Return how many parts are read at a time: one on a primary whose database others use, which leaves them a processor."""
+    """Return the default worker count. A primary with other clients in the database gets one worker, to leave a CPU free."""
     in_use = holder.ask(
         "SELECT NOT pg_is_in_recovery() AND EXISTS (SELECT 1 FROM pg_stat_activity WHERE datname = current_database() "
         "AND usesysid IS NOT NULL AND application_name NOT LIKE 'holdfast%')"
@@ -400,7 +408,7 @@ def _source(holder: Session, reach: Reach, order: Order, kind: str) -> dict[str,
 
 
 def _folder(backup_dir: str, order: Order, source: Mapping[str, Any]) -> Unfinished:
-    """Return the unfinished archive of a killed run of the same order, or a new one."""
+    """Return the partial archive of an interrupted run with the same options, or start a new one."""
     now = clock.now()
     for name in store.names(backup_dir, ENGINE):
         label = name.removesuffix(manifests.PARTIAL)
@@ -425,7 +433,7 @@ def _state(partial: str) -> dict[str, Any]:
 def _resume(
     partial: str, source: Mapping[str, Any], known: Mapping[str, Task], unchanged: Callable[[Task, int, int], bool]
 ) -> dict[str, dict[str, Any]]:
-    """Return the files of a killed run that are whole and still say what the store says; remove the others."""
+    """Return the files from an interrupted run that are intact and up to date, and delete the rest."""
     state = _state(partial)
     same = all(state.get(name) == source[name] for name in ("asked", "system_identifier", "database"))
     done: dict[str, dict[str, Any]] = {}
@@ -451,7 +459,7 @@ def _is_written(path: str, entry: Mapping[str, Any]) -> bool:
 
 
 def finish(place: Place, unfinished: Unfinished, archive: Archive, files: tuple[File, ...]) -> str:
-    """Write the manifest of an archive whose files are whole; return its new path."""
+    """Write the manifest once all data files are complete, and return the archive's final path."""
     server = archive.source.get("server_version")
     with contextlib.suppress(FileNotFoundError):
         os.unlink(os.path.join(unfinished.path, STATE))
@@ -474,7 +482,7 @@ def finish(place: Place, unfinished: Unfinished, archive: Archive, files: tuple[
 
 
 def reported(made: Made) -> dict[str, Any]:
-    """Return what an export did as plain data."""
+    """Convert an export result to a dict."""
     archive = made.archive
     return {
         "archive": archive.name,
@@ -490,7 +498,7 @@ def reported(made: Made) -> dict[str, Any]:
 
 @contextlib.contextmanager
 def in_words(who: str) -> Iterator[None]:
-    """Turn what can't be read of a manifest or a disk into errors of archives. who: what is being done."""
+    """Convert an OSError to a Refusal prefixed with `who`."""
     try:
         yield
     except OSError as error:

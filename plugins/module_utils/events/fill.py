@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Fills an empty store with an archive, several parts at a time, or without its keys."""
+"""Bulk-load an archive into an empty store, either in parallel or with the keys dropped."""
 
 # pylint cannot follow the relative import of the exceptions' base class.
 # pylint: disable=bad-exception-cause
@@ -21,9 +21,9 @@ def fill(target: Target, check: bool) -> Outcome:
     """Copy everything into an empty store."""
     if target.archive.cut:
         raise Refusal(
-            f"archive {target.archive.name} begins in the middle of {target.archive.cut} streams, "
+            f"Archive {target.archive.name} starts in the middle of {target.archive.cut} streams, "
             "and the store has none of their earlier events. Nothing was written. "
-            "Import the archive of the time before first, or export whole streams"
+            "Import the preceding archive first, or export complete streams."
         )
     _require_new_progression(target)
     outcome = Outcome(inserted=target.total("events"), streams=target.total("streams"))
@@ -41,25 +41,25 @@ def fill(target: Target, check: bool) -> Outcome:
         if error.state != "23505":
             raise
         raise Refusal(
-            f"an application wrote to schema {target.shape.schema} during the import ({error})",
-            "Stop it and run again: what exists already stays, what lacks is added",
+            f"An application wrote to schema {target.shape.schema} during the import ({error})",
+            "Stop the application, then retry the import to add the remaining rows.",
         ) from error
     settle.finish(target, outcome)
     return outcome
 
 
 def _require_new_progression(target: Target) -> None:
-    """Raise Refusal where the store has no events, but its daemon says that it has seen some."""
+    """Raise Refusal if the empty store has recorded projection progress."""
     if reported := target.progress():
         raise Refusal(
-            f"schema {target.shape.schema} has no events, but projections that have seen some ({reported}): "
-            f"they would leave imported ones out. Nothing was written. "
-            f"Delete these rows of {PROGRESSION} and the projections' documents, then run again"
+            f"Schema {target.shape.schema} has no events but has recorded projection progress ({reported}), "
+            f"so the projections would skip imported events. Nothing was written. "
+            f"Delete these rows from {PROGRESSION} and the projected documents, then retry the import."
         )
 
 
 def _copy_all(target: Target, parallel: bool) -> None:
-    # A stream comes before its events, an event before its tags.
+    # Load referenced rows first: streams, then events, then tags.
     for part in [*target.archive.of("streams"), *target.side("mt_streams_identity")]:
         target.copy(target.session, part)
     events = target.archive.of("events")
@@ -74,7 +74,7 @@ def _copy_all(target: Target, parallel: bool) -> None:
 
 
 def _copy_events(target: Target, session: Session, part: Part) -> None:
-    """Copy events; their streams are looked for when all are there, if that is possible."""
+    """Copy events, checking their stream references in bulk if possible."""
     if not target.together:
         target.copy(session, part)
         return
@@ -85,13 +85,11 @@ def _copy_events(target: Target, session: Session, part: Part) -> None:
     written = f"e.seq_id BETWEEN {part.first} AND {part.last}"
     orphans = references.orphans(shape, shape.qualified(shape.events.name), written)
     if found := session.ask(f"{orphans} LIMIT 1"):
-        raise Refusal(
-            f"{part.file} has events of stream {found}, but neither the archive nor the store has that stream"
-        )
+        raise Refusal(f"{part.file} contains events for stream {found}, which is in neither the archive nor the store.")
 
 
 def _copy_side_by_side(target: Target, parts: Sequence[Part]) -> None:
-    """Copy parts, each in a transaction of its own."""
+    """Copy parts in parallel, with one transaction per part."""
     waiting: queue.SimpleQueue[Part] = queue.SimpleQueue()
     for part in parts:
         waiting.put(part)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Exports and imports of event stores and journals on a backup host: by a timer, by a playbook, and as a drill."""
+"""Run event store and journal exports and imports on a backup host, for timers, playbooks and drills."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ _SELECTION = ("since", "until", "tenants", "types", "archived")
 
 
 def run(context: Context, job: Job) -> Result:
-    """Export what a job names; each run makes an archive of its own. Raises Refusal."""
+    """Run an export job, creating a new archive each time. Raises Refusal."""
     options = dict(job.options)
     days = options.pop("days", 0)
     if days:
@@ -34,13 +34,13 @@ def run(context: Context, job: Job) -> Result:
         options["since"] = (today - datetime.timedelta(days=days)).isoformat()
     made = make(context, {"archive": job.name, **options}, again=True)
     if not isinstance(made, Made):
-        raise Refusal("an export by a job has no check mode")
+        raise Refusal("Export jobs do not support check mode.")
     number = made.archive.totals.get("events", made.archive.totals.get("journal", 0))
-    return Result(f"{number} events of {made.archive.source['database']}", {ENGINE: [made.label]}, made.bytes)
+    return Result(f"{number} events from {made.archive.source['database']}", {ENGINE: [made.label]}, made.bytes)
 
 
 def order_of(desired: Mapping[str, Any]) -> tuple[str, Order]:
-    """Return kind and order of what an operator wrote. Raises Refusal."""
+    """Parse user options into an archive kind and an Order. Raises Refusal."""
     kind = desired.get("kind") or archives.MARTEN
     name = archives.check_name(desired.get("archive") or "")
     parallel, rate = int(desired.get("parallel") or 0), int(desired.get("rate") or 0)
@@ -53,10 +53,10 @@ def order_of(desired: Mapping[str, Any]) -> tuple[str, Order]:
         more = {"mapping": mapping, "snapshot_schema": snapshot_schema}
         return kind, Order(name, schema, parallel=parallel, rate=rate, recipients=recipients, more=more)
     if kind != archives.MARTEN:
-        raise Refusal(f"kind is {kind!r}; allowed are {archives.MARTEN}, {archives.AKKA}")
+        raise Refusal(f"Unknown kind {kind!r}. Choose from {archives.MARTEN}, {archives.AKKA}.")
     form = desired.get("format") or "archive"
     if form not in archives.ENCODINGS:
-        raise Refusal(f"format is {form!r}; allowed are {', '.join(archives.ENCODINGS)}")
+        raise Refusal(f"Unknown format {form!r}. Choose from {', '.join(archives.ENCODINGS)}.")
     return kind, Order(
         name,
         desired.get("schema") or "events",
@@ -73,9 +73,9 @@ def order_of(desired: Mapping[str, Any]) -> tuple[str, Order]:
 def make(
     context: Context, desired: Mapping[str, Any], *, check: bool = False, again: bool = False
 ) -> Made | dict[str, Any]:
-    """Export what is wished from the member that suits it best; with again, beside an archive of that name. Raises Refusal."""
+    """Export from the most suitable member. `again` creates a new archive even if the name is in use. Raises Refusal."""
     if not desired.get("database"):
-        raise Refusal("the database of the store is not named")
+        raise Refusal("The database option is required.")
     kind, order = order_of(desired)
     cluster = contexts.wait_for_leader(context, 60)
     errors = []
@@ -85,18 +85,18 @@ def make(
             writer = akka_export.export if kind == archives.AKKA else export.export
             return writer(_reach(context, member, desired["database"]), place, order, check=check)
         except SqlError as error:
-            # A replica may cancel a long read, or fall over: the next member continues with what is written.
+            # A replica may cancel a long query or go down, so resume the export on the next member.
             errors.append(f"{member.name}: {error}")
     raise Refusal(
-        f"the export of {desired['database']} failed on every member: {'; '.join(errors) or 'none is healthy'}"
+        f"The export of {desired['database']} failed on every member: {'; '.join(errors) or 'no member is healthy'}"
     )
 
 
 def known(context: Context, desired: Mapping[str, Any]) -> dict[str, Any]:
-    """Return what the primary's journal has of each actor: last numbers of events, times of snapshots. Raises Refusal."""
+    """Return each actor's last sequence number and snapshot times from the primary's journal. Raises Refusal."""
     leader = contexts.wait_for_leader(context, 30).leader
     if leader is None:
-        raise Refusal("the cluster lost its leader at this moment", "Run it again")
+        raise Refusal("The cluster has just lost its leader", "Retry the operation.")
     chosen = (desired.get("mapping") or "default", desired.get("schema") or "", desired.get("snapshot_schema") or "")
     with Session(_reach(context, leader, desired["database"]), target.PROGRAM) as session:
         return session.data(akka_follow.known_query(akka_export.read(session, *chosen)))
@@ -115,15 +115,15 @@ def _reach(context: Context, member: Member, database: str, user: str = "", pass
 
 
 def bring(context: Context, desired: Mapping[str, Any], *, check: bool = False) -> dict[str, Any]:
-    """Import an archive into a database of the primary; return what was done. Raises Refusal.
+    """Import an archive on the primary and return the result. Raises Refusal.
 
-    The archive lies beside the backups, or in the folder that the wish names.
+    The archive is read from the backup directory unless the `folder` option is set.
     """
     if not desired.get("database"):
-        raise Refusal("the database of the store is not named")
+        raise Refusal("The database option is required.")
     leader = contexts.wait_for_leader(context, 30).leader
     if leader is None:
-        raise Refusal("the cluster lost its leader at this moment", "Run it again")
+        raise Refusal("The cluster has just lost its leader", "Retry the operation.")
     name = desired.get("archive") or ""
     with export.in_words(f"archive {name}"):
         place = desired.get("folder") or context.backup_dir
@@ -160,5 +160,5 @@ def _given(desired: Mapping[str, Any], names: Sequence[str], usual: Mapping[str,
     found = {**usual, **{name: desired[name] for name in names if desired.get(name) not in (None, "")}}
     for name, values in allowed.items():
         if found.get(name, values[0]) not in values:
-            raise Refusal(f"{name} is {found[name]!r}; allowed are {', '.join(values)}")
+            raise Refusal(f"Unknown {name} {found[name]!r}. Choose from {', '.join(values)}.")
     return found

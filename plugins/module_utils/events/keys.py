@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Keys and indexes of a store that are dropped while it is filled, and built again in the same transaction.
+"""Drop a store's keys and indexes for a bulk load, and rebuild them in the same transaction.
 
-Whatever the import dies of, the transaction goes back, and every key is there as before.
+If the import fails for any reason, the rollback restores them.
 """
 
 # pylint cannot follow the relative import of the exceptions' base class.
@@ -18,7 +18,7 @@ from .shape import Shape
 
 
 def _definitions(shape: Shape) -> str:
-    """Return the SQL for constraints and indexes of events, streams and tags: order of making, name, table, how it is made."""
+    """Build a query for the DDL that creates and drops the event, stream and tag constraints and indexes, in creation order."""
     names = ", ".join(literal(table.name) for table in (shape.events, shape.streams, *shape.tags))
     return f"""
 SELECT json_agg(d ORDER BY d.turn, d.name) FROM (
@@ -37,10 +37,10 @@ SELECT json_agg(d ORDER BY d.turn, d.name) FROM (
 
 @contextlib.contextmanager
 def rebuilt(session: Session, shape: Shape) -> Iterator[None]:
-    """Give a transaction in which a store has no keys; at its end they are built as they were. Raises Refusal."""
+    """Run the block in a transaction with the store's keys dropped, and rebuild them before committing. Raises Refusal."""
     if shape.partitions != "none":
         raise Refusal(
-            f"keys can't be rebuilt where tables are partitioned ({shape.partitions}): leave rebuild_keys out"
+            f"Cannot rebuild keys on partitioned tables (partitions: {shape.partitions}). Disable rebuild_keys."
         )
     session.ask("BEGIN")
     session.ask("SET LOCAL lock_timeout = '30s'")
@@ -51,8 +51,8 @@ def rebuilt(session: Session, shape: Shape) -> Iterator[None]:
     except SqlError as error:
         if error.state == "42501":
             raise Refusal(
-                f"rebuild_keys needs the owner of the tables in schema {shape.schema}, and the user that imports is another. "
-                "Nothing was written. Leave it out, or name the owner as session_role"
+                f"rebuild_keys requires the importing user to own the tables in schema {shape.schema}. "
+                "Nothing was written. Disable rebuild_keys, or set session_role to the table owner."
             ) from error
         raise
     yield
@@ -60,5 +60,7 @@ def rebuilt(session: Session, shape: Shape) -> Iterator[None]:
     for item in before:
         session.ask(item["make"])
     if (session.data(_definitions(shape)) or []) != before:
-        raise Refusal(f"keys of schema {shape.schema} could not be built as they were. Everything was rolled back")
+        raise Refusal(
+            f"The rebuilt keys in schema {shape.schema} differ from the originals. The import was rolled back."
+        )
     session.ask("COMMIT")

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Brings an archive of Marten's events into a store: an empty one fast, a living one batch by batch.
+"""Import a Marten archive, using a bulk load for an empty store and batches for a live one.
 
-What exists already is known by tenant, stream, version and id, so that a second run, or one after a killed one, adds what lacks.
+Existing events are matched by tenant, stream, version and ID, so a repeated or resumed import adds only the missing ones.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ from .target import (
 
 
 def load(reach: Reach, archive: Archive, folder: str, desired: DesiredState, *, check: bool = False) -> Outcome:
-    """Import an archive whose files were compared with their digests; with check only tell what would happen. Raises Refusal."""
+    """Import an archive whose checksums have been verified, or do a dry run if `check` is set. Raises Refusal."""
     archives.require_importable(archive, archives.MARTEN)
     encryption.require_identity(archive, folder, desired.identity)
     with Session(reach, PROGRAM) as session:
@@ -41,7 +41,7 @@ def load(reach: Reach, archive: Archive, folder: str, desired: DesiredState, *, 
         empty = session.ask(f"SELECT NOT EXISTS (SELECT 1 FROM {events}) AND NOT EXISTS (SELECT 1 FROM {streams})")
         if desired.rebuild_keys and empty != "t":
             raise Refusal(
-                f"keys are rebuilt in empty stores only, but {desired.schema}.mt_events or mt_streams has rows: leave rebuild_keys out"
+                f"rebuild_keys requires an empty store, but {desired.schema}.mt_events or mt_streams contains rows. Disable rebuild_keys."
             )
         if empty == "t" and desired.mode == PRESERVE:
             return fill.fill(target, check)

@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Marten's rules, as SQL: what an export reads, what an import compares and writes. No I/O.
+"""SQL for exporting and importing Marten event stores. No I/O.
 
-Facts of the source: seq_id is the order of all events, but neither that of commits nor that of times; the daemon reads above a
-progression row and below HighWaterMark, waits at holes, and takes a hole older than three seconds for good
-(JasperFx/marten src/Marten/Events/Daemon/HighWater); tags are keyed by seq_id.
+seq_id orders all events but may differ from commit order and timestamp order. The async daemon reads from a projection's progression
+row up to HighWaterMark. It waits at sequence gaps and treats them as permanent after three seconds
+(JasperFx/marten src/Marten/Events/Daemon/HighWater). Tags are keyed by seq_id.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from . import ranges, references
 from .ranges import Range, Selection
 from .shape import IDENTITY, PROGRESSION, TAG_VERSIONS, Lane, Shape, Table
 
-# A failed append in rich mode leaves such an event, to fill the number that it had drawn.
+# In rich append mode, a failed append writes a tombstone event to fill the sequence number it reserved.
 TOMBSTONE = "tombstone"
 INT_MAX = 2_147_483_647
 CUT_COLUMNS = ("first_version", "last_version", "events")
@@ -24,7 +24,7 @@ CUT_COLUMNS = ("first_version", "last_version", "events")
 
 @dataclass(frozen=True)
 class Task:
-    """One file of an export: name without ending, table, role, the query of its rows, its columns, lane and range."""
+    """One file to export, with the query that produces its rows. `file` has no extension."""
 
     file: str
     table: str
@@ -40,14 +40,14 @@ class Task:
 
 
 def lanes_of(shape: Shape, chosen: Selection) -> list[Lane]:
-    """Return the lanes that hold events of a selection."""
+    """Return the lanes covered by a selection."""
     return [lane for lane in shape.lanes if not lane.tenant or not chosen.tenants or lane.tenant in chosen.tenants]
 
 
 def bounds_query(shape: Shape, lane: Lane, chosen: Selection) -> str:
-    """Return the SQL for first and last number and count of a lane's events of a selection; the count is -1 where it costs a scan.
+    """Build a query for the seq_id range and count of a lane's selected events. The count is -1 if it would need an extra scan.
 
-    Times and numbers need not rise together, and Marten has no index of times: a range of time is looked for in all events, once.
+    Timestamps are not indexed and need not increase with seq_id, so a time range requires one full scan.
     """
     where = ranges.conditions(chosen, has_tenants=not lane.tenant)
     table = shape.qualified(lane.table)
@@ -57,7 +57,7 @@ def bounds_query(shape: Shape, lane: Lane, chosen: Selection) -> str:
 
 
 def sequence_query(shape: Shape, lane: Lane) -> str:
-    """Return the SQL for the last number that a lane's sequence has given, 0 for none."""
+    """Build a query for the last value allocated by a lane's sequence, or 0 if it is unused."""
     return f"SELECT CASE WHEN is_called THEN last_value ELSE last_value - 1 END FROM {shape.qualified(lane.sequence)}"
 
 
@@ -70,10 +70,10 @@ def tasks(
     carried: Sequence[Table],
     lines: bool,
 ) -> list[Task]:
-    """Return the files of an export, events first.
+    """Return the export tasks, starting with events.
 
-    Parameters: planned, the ranges of events; documents, whether documents and the daemon's rows go with them; carried, tables
-    whose every row goes with them; lines, whether JSON lines are made instead of COPY text.
+    `planned` lists the event ranges, and `carried` the extra tables to export in full. `documents` includes document and daemon tables.
+    `lines` selects JSON Lines instead of COPY text.
     """
     lanes = lanes_of(shape, chosen)
     found = []
@@ -131,14 +131,14 @@ def _everything(shape: Shape, table: Table, role: str) -> Task:
 
 
 def _within(planned: Sequence[Range]) -> list[str]:
-    """Return the SQL condition that no event of a selection fails, and that spares the others: its numbers have an index, times none."""
+    """Build a seq_id range condition covering the selection, because seq_id is indexed and the timestamp is not."""
     if not planned:
         return ["false"]
     return [f"e.seq_id BETWEEN {min(part.first for part in planned)} AND {max(part.last for part in planned)}"]
 
 
 def _chosen(shape: Shape, chosen: Selection, within: Sequence[str]) -> str:
-    """Return the SQL of a selection's streams: their key, first and last version, number of events, time of the last."""
+    """Build a query for each selected stream's key, version range, event count and latest timestamp."""
     keys = ", ".join(f"e.{name} AS {key}" for name, key in zip(shape.event_key, shape.stream_key, strict=True))
     grouped = ", ".join(f"e.{name}" for name in shape.event_key)
     where = [*within, *ranges.conditions(chosen)]
@@ -149,7 +149,7 @@ def _chosen(shape: Shape, chosen: Selection, within: Sequence[str]) -> str:
 
 
 def _streams(shape: Shape, chosen: Selection, within: Sequence[str], lines: bool) -> tuple[str, str]:
-    """Return the queries of streams and of cut streams; the second is empty where no stream can be cut."""
+    """Build the queries for streams and partial streams. The second is empty if the selection cannot split a stream."""
     table = shape.qualified(shape.streams.name)
     if chosen.is_whole:
         where = ranges.conditions(Selection(tenants=chosen.tenants), "s")
@@ -159,7 +159,7 @@ def _streams(shape: Shape, chosen: Selection, within: Sequence[str], lines: bool
         f"s.{name} IS NOT DISTINCT FROM c.{name}" if name == "is_archived" else f"s.{name} = c.{name}"
         for name in shape.stream_key
     )
-    # A stream whose end lies outside is as it was then: its version is that of its last event in the archive.
+    # A stream that continues past the selection is exported as of its last archived event.
     reported = {
         "version": "CASE WHEN s.version > c.last_version THEN c.last_version ELSE s.version END",
         "timestamp": 'CASE WHEN s.version > c.last_version THEN c.last_time ELSE s."timestamp" END',
@@ -175,7 +175,7 @@ def _streams(shape: Shape, chosen: Selection, within: Sequence[str], lines: bool
         f"(SELECT count(*) FROM {shape.qualified(shape.events.name)} x WHERE {inside} AND x.version <= c.last_version)"
     )
     keys = ", ".join(f"c.{name}" for name in shape.stream_key)
-    # Versions begin at 1: as many events as the last version says are all that a stream has up to there, and need no count.
+    # Versions start at 1, so no earlier events are missing if the event count equals the last version. Skip the subquery in that case.
     return (
         f"{picked} SELECT {listed} FROM {table} s JOIN c ON {same}{_empty(shape, chosen, lines)}",
         f"{picked} SELECT {keys}, c.first_version, c.last_version, c.events FROM c WHERE c.events < c.last_version AND {before} > c.events",
@@ -183,7 +183,7 @@ def _streams(shape: Shape, chosen: Selection, within: Sequence[str], lines: bool
 
 
 def _empty(shape: Shape, chosen: Selection, lines: bool) -> str:
-    """Return the SQL that adds streams without any event, by the time at which they were made; nothing where that says nothing."""
+    """Build a UNION clause that adds empty streams by creation time, or an empty string if the filters do not apply to them."""
     if chosen.types or chosen.archived == "only":
         return ""
     made = [text.replace('"timestamp"', "created") for text in ranges.conditions(chosen, "s")]
@@ -223,7 +223,7 @@ def _whole_or_joined(shape: Shape, table: Table, chosen: Selection, within: Sequ
 
 
 def unchanged_query(shape: Shape, lane: Lane, chosen: Selection, task: Task, oldest: int) -> str:
-    """Return the SQL of ranges.unchanged_query for a range of events."""
+    """Build ranges.unchanged_query() for an event range."""
     where = [
         f"e.seq_id BETWEEN {task.first} AND {task.last}",
         *ranges.conditions(chosen, has_tenants=not lane.tenant),
@@ -233,7 +233,7 @@ def unchanged_query(shape: Shape, lane: Lane, chosen: Selection, task: Task, old
 
 # Import
 
-# Events are staged in `fresh`, from which those that the store has are taken out: a second table of them would cost as much again.
+# Events are staged in `fresh` and existing ones are deleted from it, because copying to a second table would double the cost.
 FRESH, TOUCHED, FRESH_STREAMS, STAGE_STREAMS, STAGE_EMPTY, STAGE_CUTS = (
     "fresh",
     "touched",
@@ -242,15 +242,15 @@ FRESH, TOUCHED, FRESH_STREAMS, STAGE_STREAMS, STAGE_EMPTY, STAGE_CUTS = (
     "stage_empty",
     "stage_cuts",
 )
-# Staged events that the store has, each with its number there; only in a store with tags.
+# Maps staged events that already exist to their seq_id in the store. Created only for stores with tags.
 KNOWN = "known"
 
 
 def who_works_query(schema: str) -> str:
-    """Return the SQL that tells of sessions which lead daemons or write: kind, process, user, application, since, and what of.
+    """Build a query for daemon and writer sessions, returning kind, PID, user, application, start time, and lock key or table.
 
-    A daemon that leads holds an advisory lock with one key of 64 bits, for its session or for a transaction; which projection it
-    stands for can't be told from the number. An open transaction that writes holds ROW EXCLUSIVE.
+    An active daemon holds a session- or transaction-level advisory lock with a single 64-bit key, which does not identify the
+    projection. An open write transaction holds a ROW EXCLUSIVE lock.
     """
     return f"""
 SELECT 'daemon', a.pid, a.usename, a.application_name, a.backend_start::timestamptz(0),
@@ -269,7 +269,7 @@ ORDER BY 1, 2"""
 
 
 def heartbeat_query(shape: Shape) -> str:
-    """Return the SQL for names of projections whose daemon reported within a minute; empty where the store has no such column."""
+    """Build a query for projections with a heartbeat in the last minute, or an empty string if there is no heartbeat column."""
     for table in shape.daemon:
         if table.name == PROGRESSION and "heartbeat" in table.names:
             return f"SELECT name FROM {shape.qualified(PROGRESSION)} WHERE heartbeat > now() - interval '1 minute' ORDER BY 1"
@@ -277,7 +277,7 @@ def heartbeat_query(shape: Shape) -> str:
 
 
 def narrow_functions_query(schema: str) -> str:
-    """Return the SQL that tells whether the store's append function counts in 32 bits (Marten 7, and 8 by default)."""
+    """Build a query that detects a 32-bit append function (Marten 7, and Marten 8 by default)."""
     return (
         "SELECT count(*) FROM pg_proc p JOIN pg_namespace n ON n.oid = p.pronamespace "
         f"WHERE n.nspname = {literal(schema)} AND p.proname = 'mt_quick_append_events' AND p.prorettype = 'integer[]'::regtype"
@@ -285,7 +285,7 @@ def narrow_functions_query(schema: str) -> str:
 
 
 def staging(shape: Shape, table: str, stage: str, columns: Sequence[str]) -> str:
-    """Return the SQL that makes a temporary table for rows of an archive, without any of the table's demands."""
+    """Build SQL that creates a staging table without the target table's constraints."""
     listed = ", ".join(map(identifier, columns))
     return f"CREATE TEMPORARY TABLE {stage} AS SELECT {listed} FROM {shape.qualified(table)} WITH NO DATA"
 
@@ -296,19 +296,19 @@ def _same_stream(shape: Shape, left: str, right: str) -> str:
 
 
 def stream_columns(shape: Shape, alias: str) -> str:
-    """Return the columns that name an event's stream, archived or not."""
+    """Return the columns that identify an event's stream, ignoring is_archived."""
     names = ["tenant_id"] if shape.tenancy == "conjoined" else []
     return ", ".join(f"{alias}.{name}" for name in [*names, "stream_id"])
 
 
 def stream_ids(shape: Shape, alias: str) -> str:
-    """Return the columns that name a stream, in the order of stream_columns."""
+    """Return the columns that identify a stream, in the same order as stream_columns()."""
     names = ["tenant_id"] if shape.tenancy == "conjoined" else []
     return ", ".join(f"{alias}.{name}" for name in [*names, "id"])
 
 
 def staging_events(shape: Shape, columns: Sequence[str]) -> list[str]:
-    """Return the SQL that makes the temporary table for an archive's events. place: their order in it, which is that of their numbers."""
+    """Build SQL that creates the event staging table. `place` records archive order, which matches seq_id order."""
     return [
         staging(shape, shape.events.name, FRESH, columns),
         f"ALTER TABLE {FRESH} ADD COLUMN place bigint GENERATED ALWAYS AS IDENTITY",
@@ -316,7 +316,7 @@ def staging_events(shape: Shape, columns: Sequence[str]) -> list[str]:
 
 
 def index_statements(shape: Shape) -> list[str]:
-    """Return the SQL that prepares staged rows for the planner: of wide values it needs to know nothing."""
+    """Build SQL that indexes and analyzes the staging tables, skipping the wide event columns."""
     keys = ["place", "seq_id", "id", "version", *(["tenant_id"] if shape.tenancy == "conjoined" else []), "stream_id"]
     return [
         f"CREATE INDEX ON {FRESH} (place)",
@@ -327,14 +327,14 @@ def index_statements(shape: Shape) -> list[str]:
 
 
 def _met(shape: Shape) -> str:
-    """Return the SQL condition that the store has any staged stream. Without one, no event of the store can be a staged one."""
+    """Build a condition that is true if any staged stream exists in the store. If it is false, no events can overlap."""
     own = ["tenant_id"] if shape.tenancy == "conjoined" else []
     same = " AND ".join(f"m.{name} = s.{name}" for name in [*own, "id"])
     return f"EXISTS (SELECT 1 FROM {STAGE_STREAMS} s JOIN {shape.qualified(shape.streams.name)} m ON {same})"
 
 
 def known_statements(shape: Shape, append: bool) -> list[str]:
-    """Return the SQL that takes out staged events which the store has. Numbers of failed appends mean nothing in append mode."""
+    """Build SQL that discards staged events already in the store. Append mode renumbers events, so it also discards tombstones."""
     events = shape.qualified(shape.events.name)
     same = f"{_same_stream(shape, 't', 'e')} AND t.version = e.version AND t.id = e.id"
     kept = [f"DELETE FROM {FRESH} WHERE type = {literal(TOMBSTONE)}"] if append else []
@@ -348,12 +348,12 @@ def known_statements(shape: Shape, append: bool) -> list[str]:
 
 
 def fresh_streams_query(shape: Shape) -> str:
-    """Return the SQL that makes the table of streams of fresh events, once what can't be taken is out."""
+    """Build SQL that creates a table of the streams with new events. Run it after removing conflicts."""
     return f"CREATE TEMPORARY TABLE {FRESH_STREAMS} AS SELECT DISTINCT {stream_columns(shape, 'f')} FROM {FRESH} f"
 
 
 def conflict_queries(shape: Shape, append: bool, cuts: bool) -> dict[str, str]:
-    """Return the SQL that finds staged streams which can't be taken, by the reason in words. Columns: those of stream_columns."""
+    """Build queries for conflicting streams, keyed by a description of the conflict. Each selects stream_columns()."""
     events, streams = shape.qualified(shape.events.name), shape.qualified(shape.streams.name)
     columns = stream_columns(shape, "e")
     same = _same_stream(shape, "t", "e")
@@ -364,7 +364,7 @@ def conflict_queries(shape: Shape, append: bool, cuts: bool) -> dict[str, str]:
         ]
     )
     found = {
-        "the store has another event under the same version": (
+        "the store has a different event with the same version": (
             f"SELECT DISTINCT {columns} FROM {FRESH} e JOIN {events} t ON {same} AND t.version = e.version AND t.id <> e.id "
             + (
                 " AND coalesce(t.is_archived, false) = coalesce(e.is_archived, false)"
@@ -373,7 +373,7 @@ def conflict_queries(shape: Shape, append: bool, cuts: bool) -> dict[str, str]:
             )
             + f" WHERE {_met(shape)}"
         ),
-        "the stream is archived in the store and would continue": (
+        "new events would be added to an archived stream": (
             f"SELECT DISTINCT {columns} FROM {FRESH} e WHERE {_met(shape)} AND NOT coalesce(e.is_archived, false) "
             f"AND EXISTS (SELECT 1 FROM {streams} s WHERE {of_stream} AND s.is_archived) "
             f"AND EXISTS (SELECT 1 FROM {events} t WHERE {same} AND t.is_archived)"
@@ -384,7 +384,7 @@ def conflict_queries(shape: Shape, append: bool, cuts: bool) -> dict[str, str]:
             f"c.{'id' if name == 'stream_id' else name} = e.{name}"
             for name in (["tenant_id"] if shape.tenancy == "conjoined" else []) + ["stream_id"]
         )
-        found["the archive lacks earlier events of it, which the store lacks, too"] = (
+        found["earlier events are missing from both the archive and the store"] = (
             f"SELECT {columns} FROM {FRESH} e JOIN {STAGE_CUTS} c ON {on} "
             "CROSS JOIN LATERAL (SELECT count(*) AS n, min(t.version) AS lowest, max(t.version) AS highest "
             f"FROM {events} t WHERE {same}) t "
@@ -395,7 +395,7 @@ def conflict_queries(shape: Shape, append: bool, cuts: bool) -> dict[str, str]:
 
 
 def new_streams_query(shape: Shape) -> str:
-    """Return the SQL that counts staged streams of fresh events which the store does not have."""
+    """Build a query that counts the streams to be created for new events."""
     own = ["tenant_id"] if shape.tenancy == "conjoined" else []
     there = " AND ".join([f"t.{name} = f.{name}" for name in own] + ["t.id = f.stream_id"])
     return (
@@ -405,7 +405,7 @@ def new_streams_query(shape: Shape) -> str:
 
 
 def staging_empty(shape: Shape) -> str:
-    """Return the SQL that makes the table of staged streams without any event, as long as all events are staged."""
+    """Build SQL that creates a table of the empty staged streams. Run it before discarding any staged events."""
     own = ["tenant_id"] if shape.tenancy == "conjoined" else []
     same = " AND ".join([f"e.{name} = s.{name}" for name in own] + ["e.stream_id = s.id"])
     none = f"NOT EXISTS (SELECT 1 FROM {FRESH} e WHERE {same})"
@@ -421,12 +421,12 @@ def _empty_staged(shape: Shape) -> str:
 
 
 def empty_streams_query(shape: Shape) -> str:
-    """Return the SQL that counts staged streams without any event which the store does not have."""
+    """Build a query that counts the empty staged streams missing from the store."""
     return f"SELECT count(*) {_empty_staged(shape)}"
 
 
 def empty_statements(shape: Shape, columns: Mapping[str, Sequence[str]]) -> list[str]:
-    """Return the SQL that writes streams without any event, and what names them."""
+    """Build SQL that inserts empty streams and their identity rows."""
     named = columns[shape.streams.name]
     listed, values = ", ".join(map(identifier, named)), ", ".join(f"s.{identifier(name)}" for name in named)
     found = []
@@ -441,14 +441,14 @@ def empty_statements(shape: Shape, columns: Mapping[str, Sequence[str]]) -> list
 
 
 def taken_query(shape: Shape) -> str:
-    """Return the SQL for sequence numbers of fresh events under which the store has other ones."""
+    """Build a query for staged sequence numbers that the store already uses for different events."""
     events = shape.qualified(shape.events.name)
     tenant = " AND t.tenant_id = e.tenant_id" if shape.partitions == "tenants" else ""
     return f"SELECT e.seq_id FROM {FRESH} e JOIN {events} t ON t.seq_id = e.seq_id{tenant} AND t.id <> e.id ORDER BY 1 LIMIT 5"
 
 
 def drop_streams(shape: Shape, query: str) -> str:
-    """Return the SQL that takes the streams of a conflict out of what is to be written."""
+    """Build SQL that removes conflicting streams from the staging tables."""
     columns = stream_columns(shape, "f")
     return (
         f"WITH conflict AS ({query}), gone AS (DELETE FROM {FRESH} f WHERE ({columns}) IN (TABLE conflict)) "
@@ -457,7 +457,7 @@ def drop_streams(shape: Shape, query: str) -> str:
 
 
 def setval(shape: Shape, lane: Lane, at_least: int) -> str:
-    """Return the SQL that lifts a lane's sequence so that no number up to at_least is given again; it never goes down."""
+    """Build SQL that advances a lane's sequence to `at_least`. It never moves the sequence backward."""
     name = literal(shape.qualified(lane.sequence))
     return (
         f"SELECT setval({name}, greatest({at_least}, CASE WHEN is_called THEN last_value ELSE last_value - 1 END, 1)) "
@@ -466,12 +466,12 @@ def setval(shape: Shape, lane: Lane, at_least: int) -> str:
 
 
 def high_water_query(shape: Shape, lane: Lane) -> str:
-    """Return the SQL for a lane's HighWaterMark; no row if it has none."""
+    """Build a query for a lane's HighWaterMark, which returns no row if the mark is unset."""
     return f"SELECT last_seq_id FROM {shape.qualified(PROGRESSION)} WHERE name = {literal(lane.high_water)}"
 
 
 def high_water(shape: Shape, lane: Lane, at_least: int) -> str:
-    """Return the SQL that lifts a lane's HighWaterMark: numbers below it are settled, so no daemon waits at their holes."""
+    """Build SQL that advances a lane's HighWaterMark, so that daemons do not wait at gaps below it."""
     return (
         f"INSERT INTO {shape.qualified(PROGRESSION)} AS p (name, last_seq_id, last_updated) "
         f"VALUES ({literal(lane.high_water)}, {at_least}, now()) ON CONFLICT (name) DO UPDATE "
@@ -483,11 +483,10 @@ def high_water(shape: Shape, lane: Lane, at_least: int) -> str:
 def batch_statements(
     shape: Shape, first: int, last: int, append: bool, columns: Mapping[str, Sequence[str]], *, together: bool = False
 ) -> list[str]:
-    """Return the SQL of one batch: fresh events with places first to last, their streams, identities and tags.
+    """Build SQL that inserts the staged events at positions `first` to `last`, with their streams, identities and tags.
 
-    Parameters: columns of the archive that the store has, by table; together, whether streams of events are looked for by one query
-    instead of one for each row. Numbers are drawn under a lock that keeps other writers out until they are written, so that no daemon
-    sees a hole that is filled later.
+    `columns` lists the columns to write by table. `together` checks stream references in bulk instead of per row. Sequence numbers
+    are allocated under a lock that blocks other writers until commit, so a daemon never sees a gap that is filled later.
     """
     events, streams = shape.qualified(shape.events.name), shape.qualified(shape.streams.name)
     within = f"place BETWEEN {first} AND {last}"
@@ -495,12 +494,12 @@ def batch_statements(
     real = f"FILTER (WHERE type <> {literal(TOMBSTONE)})"
     of_stream = " AND ".join(f"s.{key} = b.{name}" for name, key in zip(shape.event_key, shape.stream_key, strict=True))
     named = columns[shape.streams.name]
-    # A stream grows with its events: whatever the import dies of, version and events agree.
+    # Advance the stream version with each batch, so that it matches the events even if the import is interrupted.
     grown = {"version": "CASE WHEN b.version IS NULL THEN s.version ELSE least(s.version, b.version) END"}
     values = ", ".join(grown.get(name, f"s.{identifier(name)}") for name in named)
     names = columns[shape.events.name]
     numbers = {"seq_id": _drawn(shape)} if append else {}
-    # The subquery orders the rows before numbers are drawn.
+    # The subquery sorts the rows before sequence numbers are allocated.
     written = (
         f"INSERT INTO {events} ({', '.join(map(identifier, names))}) "
         f"SELECT {', '.join(numbers.get(name, f'f.{identifier(name)}') for name in names)} "
@@ -508,7 +507,7 @@ def batch_statements(
     )
     sides = [table for table in shape.side if table.name in columns and table.name != TAG_VERSIONS]
     return [
-        # The streams of the batch, with version and time of the last event; failed appends count for none.
+        # Collect the latest version and timestamp of each stream in the batch, ignoring tombstones.
         f"CREATE TEMPORARY TABLE {TOUCHED} ON COMMIT DROP AS SELECT {own}, max(version) {real} AS version, "
         f"max(timestamp) {real} AS moment FROM {FRESH} WHERE {within} GROUP BY {own}",
         f"INSERT INTO {streams} ({', '.join(map(identifier, named))}) SELECT {values} FROM {STAGE_STREAMS} s JOIN {TOUCHED} b "
@@ -522,9 +521,9 @@ def batch_statements(
 
 
 def _ended(shape: Shape, columns: Sequence[str], of_stream: str) -> str:
-    """Return the SQL that gives streams of a batch which end as they do in the archive what it says of them beside their version.
+    """Build SQL that copies the remaining stream columns once a stream reaches its final version in the archive.
 
-    It is part of the batch: a later run could not tell a stream that still lacks this from one that an application has archived since.
+    This must run in the batch: a later run could not distinguish a pending update from a stream that an application has since archived.
     """
     own = [identifier(name) for name in columns if name not in (*shape.stream_key, "version", "tenant_id")]
     pairs = ", ".join(f"{name} = s.{name}" for name in own)
@@ -537,7 +536,7 @@ def _ended(shape: Shape, columns: Sequence[str], of_stream: str) -> str:
 
 
 def _drawn(shape: Shape) -> str:
-    """Return the SQL for a new number of an event called f."""
+    """Build an expression that allocates a sequence number for the event aliased as f."""
     drawn = {lane.tenant: f"nextval({literal(shape.qualified(lane.sequence))})" for lane in shape.lanes}
     if shape.partitions != "tenants":
         return drawn[""]
@@ -546,11 +545,11 @@ def _drawn(shape: Shape) -> str:
 
 
 def _side(shape: Shape, table: Table, names: Sequence[str], within: str, append: bool) -> str:
-    """Return the SQL that writes what goes with the events of a batch. within: which places, of fresh events called f, it has."""
+    """Build SQL that inserts a batch's auxiliary rows. `within` is a condition on the staged events, aliased as f."""
     into = f"INSERT INTO {shape.qualified(table.name)} ({', '.join(map(identifier, names))})"
     stage = stage_of(table.name)
     if table in shape.tags:
-        # New numbers are known by what an event keeps: its stream and version.
+        # Look up the new sequence numbers by stream and version, which do not change.
         same = " AND ".join(f"e.{name} = f.{name}" for name in (*shape.event_key, "version"))
         written = f" JOIN {shape.qualified(shape.events.name)} e ON {same}" if append else ""
         reported = {"seq_id": "e.seq_id"} if append else {}
@@ -565,12 +564,12 @@ def _side(shape: Shape, table: Table, names: Sequence[str], within: str, append:
 
 
 def stage_of(table: str) -> str:
-    """Return the name of the temporary table for rows of a table."""
+    """Return the name of a table's staging table."""
     return identifier(f"stage_{table}"[:63])
 
 
 def tag_versions(shape: Shape) -> str:
-    """Return the SQL that carries the counters of appends per tag: none goes down, and one of a tag that got events goes up."""
+    """Build SQL that merges the per-tag append counters. Counters never decrease, and those of imported tags increase."""
     table = shape.qualified(TAG_VERSIONS)
     return (
         f"INSERT INTO {table} AS v (tag_table, tag_value, tenant_id, version) SELECT tag_table, tag_value, tenant_id, version "

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Adds what a living store lacks of an archive, batch by batch: whatever it dies of, what was written is whole."""
+"""Merge an archive into a live store in batches, so that an interrupted import leaves consistent data."""
 
 # pylint cannot follow the relative import of the exceptions' base class.
 # pylint: disable=bad-exception-cause
@@ -13,7 +13,7 @@ from .target import APPEND, Outcome, Target
 
 
 def merge(target: Target, check: bool) -> Outcome:
-    """Add what a store lacks of an archive."""
+    """Insert the archived data that is missing from the store."""
     session, shape = target.session, target.shape
     append = target.desired.mode == APPEND
     stage.copy(target)
@@ -48,7 +48,7 @@ def merge(target: Target, check: bool) -> Outcome:
 
 
 def _write(target: Target, append: bool, places: range) -> None:
-    """Write fresh events in the order of their numbers, a transaction for each batch. places: the first of each."""
+    """Insert new events in sequence order, with one transaction per batch. `places` gives each batch's starting position."""
     session, shape = target.session, target.shape
     for table in shape.side:
         if table.name in target.columns and table.name != TAG_VERSIONS:
@@ -71,9 +71,9 @@ def _write(target: Target, append: bool, places: range) -> None:
 
 
 def _lift(target: Target, append: bool) -> None:
-    """Lift the sequences before the first batch: what is numbered meanwhile lies above the archive, and above what is there.
+    """Advance the sequences before the first batch, so that concurrent appends cannot collide with imported or existing events.
 
-    A sequence may stand below the store's own events: Marten 8 makes it anew where archived partitions are switched on.
+    A sequence can be behind the existing events, because Marten 8 recreates it when archived stream partitioning is enabled.
     """
     for lane in target.shape.lanes:
         there = target.session.count(f"SELECT coalesce(max(seq_id), 0) FROM {target.shape.qualified(lane.table)}")
@@ -89,6 +89,6 @@ def _do(target: Target, statement: str) -> None:
         if error.state != "23505":
             raise
         raise Refusal(
-            f"an application wrote to a stream of archive {target.archive.name} while it was imported ({error}). "
-            "The batch was rolled back; what was written before is whole. Run again: the stream is then a conflict, or continues"
+            f"An application wrote to a stream in archive {target.archive.name} during the import ({error}). The current batch was "
+            "rolled back, and earlier batches are intact. Retry the import, which will either continue the stream or report a conflict."
         ) from error

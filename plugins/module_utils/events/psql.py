@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Sessions with PostgreSQL through psql, which every host has, and rows that flow between COPY and files without passing here.
+"""Run SQL through psql, which is installed on every host, and stream COPY data to and from files without parsing it in Python.
 
-A session is one psql that lives as long as its block, so that transactions, snapshots and temporary tables do. COPY goes through
-\\copy and a pipe of ours: psql then takes nothing in the data for a command.
+Each session is a single psql process, so transactions, snapshots and temporary tables last for the whole `with` block. COPY data goes
+through \\copy and a separate pipe, so psql never interprets it as commands.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ from ..running import Process
 from . import encryption
 
 _BLOCK = 1 << 18
-# The largest pipe that Linux gives anybody by default (pipe(7)).
+# The default maximum pipe size for unprivileged processes on Linux (pipe(7)).
 _PIPE = 1 << 20
 _NICE = 10
 _LONGEST_ERROR = 1500
@@ -41,7 +41,7 @@ _SETTINGS = (
 
 
 class SqlError(Refusal):
-    """PostgreSQL or psql refused. state: SQLSTATE, empty where the server did not say one."""
+    """An error from PostgreSQL or psql. `state` is the SQLSTATE, or empty if none was reported."""
 
     def __init__(self, text: str, state: str = "") -> None:
         super().__init__(text)
@@ -50,8 +50,7 @@ class SqlError(Refusal):
 
 @dataclass(frozen=True)
 class Reach:
-    """How a server is reached: folder of PostgreSQL's programs; host, port, user and database; environment of libpq (PGPASSWORD,
-    PGSSLMODE, ...); role to act as, empty for the user itself."""
+    """Connection settings. `environment` holds libpq variables such as PGPASSWORD, and `role` is an optional session role."""
 
     bin_dir: str
     host: str
@@ -62,12 +61,12 @@ class Reach:
     role: str = ""
 
     def at(self, database: str) -> Reach:
-        """Return the way to another database of the same server."""
+        """Return the settings for another database on the same server."""
         return replace(self, database=database)
 
 
 class Session:
-    """One psql. A context manager: it ends with its block, and with this process wherever that is killed."""
+    """A context manager for a psql process, which also terminates if this process is killed."""
 
     def __init__(self, reach: Reach, name: str = "holdfast-events") -> None:
         self._reach = reach
@@ -77,7 +76,7 @@ class Session:
     def __enter__(self) -> Session:
         reach = self._reach
         role = f" -c role={reach.role}" if reach.role else ""
-        # Errors go to a file: a pipe that nobody reads would fill.
+        # Send stderr to a file, because an unread pipe would fill up.
         self._errors = tempfile.TemporaryFile("w+", encoding="utf-8", errors="replace")
         program = os.path.join(reach.bin_dir, "psql")
         command = [program, "-XAtq", "-F", "\x1f", "-v", "ON_ERROR_STOP=1", "-v", "VERBOSITY=verbose", "--no-password"]
@@ -106,7 +105,7 @@ class Session:
                 },
             )
         except OSError as error:
-            raise Refusal(f"{program} can't be started: {error.strerror}") from error
+            raise Refusal(f"Cannot start {program}: {error.strerror}.") from error
         try:
             self.ask("SELECT 1")
         except BaseException:
@@ -120,7 +119,7 @@ class Session:
         self.close()
 
     def close(self) -> None:
-        """End the session; what was not committed is gone."""
+        """Close the session, discarding uncommitted work."""
         with contextlib.suppress(OSError, ValueError):
             self._stdin.close()
         self._process.kill()
@@ -137,20 +136,20 @@ class Session:
         return _pipe(self._process.stdout)
 
     def ask(self, sql: str) -> str:
-        """Run SQL and return what it prints: rows by lines, columns by the unit separator (\\x1f). Raises SqlError."""
+        """Run SQL and return its output, with one line per row and columns separated by \\x1f. Raises SqlError."""
         return self._reported(f"{sql.strip().rstrip(';')};")
 
     def rows(self, sql: str) -> list[list[str]]:
-        """Return the rows of a query, as texts. No value may hold a line break."""
+        """Return a query's rows as lists of strings. Values must not contain newlines."""
         reported = self.ask(sql)
         return [line.split("\x1f") for line in reported.split("\n")] if reported else []
 
     def data(self, sql: str) -> Any:
-        """Return the JSON that a query answers."""
+        """Run a query and parse its result as JSON."""
         return json.loads(self.ask(sql))
 
     def count(self, sql: str) -> int:
-        """Return the whole number that a query answers."""
+        """Run a query and parse its result as an integer."""
         return int(self.ask(sql) or 0)
 
     def _reported(self, text: str) -> str:
@@ -172,24 +171,22 @@ class Session:
         self._process.wait()
         self._errors.seek(0)
         lines = [line for line in self._errors.read().splitlines() if not line.startswith(_NOISE)]
-        said = (
-            " ".join(lines)[-_LONGEST_ERROR:] or f"psql ended with status {self._process.returncode} and said nothing"
-        )
+        said = " ".join(lines)[-_LONGEST_ERROR:] or f"psql exited with status {self._process.returncode} and no message"
         match = _STATE.search(said)
         where = f"{self._reach.host}:{self._reach.port}/{self._reach.database}"
         return SqlError(f"{where}: {_STATE.sub(r'ERROR: ', said)}", match[1] if match else "")
 
     def copy_out(self, query: str, descriptor: int) -> int:
-        """Write the rows of a query to a descriptor of this process, as COPY text; return how many. Raises SqlError."""
+        """Write a query's rows to a file descriptor as COPY text, and return the row count. Raises SqlError."""
         return self._copied(f"\\copy ({_flat(query)}) TO", descriptor)
 
     def copy_lines(self, query: str, descriptor: int) -> int:
-        """Write the one column of a query to a descriptor, a row a line and as it is; no value may hold a control character."""
+        """Write a single-column result to a file descriptor as unescaped lines. Values must not contain control characters."""
         options = "WITH (FORMAT csv, QUOTE E'\\x01', DELIMITER E'\\x02')"
         return self._copied(f"\\copy ({_flat(query)}) TO", descriptor, options)
 
     def copy_in(self, table: str, columns: str, descriptor: int, options: str = "") -> int:
-        """Fill a table with COPY text from a descriptor of this process; return the number of rows. Raises SqlError."""
+        """Load COPY text from a file descriptor into a table, and return the row count. Raises SqlError."""
         return self._copied(f"\\copy {table} ({columns}) FROM", descriptor, options)
 
     def _copied(self, command: str, descriptor: int, options: str = "") -> int:
@@ -199,29 +196,29 @@ class Session:
 
 @contextlib.contextmanager
 def _path_of(descriptor: int) -> Iterator[str]:
-    """Give a path by which psql opens a descriptor of this process."""
+    """Yield a path through which psql can open one of this process's file descriptors."""
     if os.getuid() == os.geteuid():
         yield f"/proc/{os.getpid()}/fd/{descriptor}"
         return
-    # The kernel hides the descriptors of a process that has two users (proc(5)), so one of psql's user holds a copy.
+    # /proc/PID/fd is inaccessible if the real and effective UIDs differ (proc(5)), so a helper running as psql's user holds a copy.
     with Process(["cat"], stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0, pass_fds=[descriptor]) as holder:
-        # Its descriptors are hidden as well until it runs.
+        # The helper's descriptors are also inaccessible until it has started.
         _pipe(holder.stdin).write(b"?")
         _pipe(holder.stdout).read(1)
         yield f"/proc/{holder.pid}/fd/{descriptor}"
 
 
 def _flat(query: str) -> str:
-    """Return a query on one line, as \\copy wants it. Line breaks in literals would be lost, so none may be there."""
+    """Collapse a query to one line for \\copy. Literals must not contain line breaks, which would be lost."""
     lines = [line.strip() for line in query.strip().splitlines()]
     if query.count("'") % 2 or any(line.count("'") % 2 for line in lines):
-        raise Refusal("a name or value holds a line break, which no tenant, type or table of an event store has")
+        raise Refusal("Tenant, event type and table names must not contain a line break.")
     return " ".join(lines)
 
 
 @dataclass(frozen=True)
 class Written:
-    """A file that was written: size and SHA-256."""
+    """The size and SHA-256 checksum of a written file."""
 
     bytes: int
     sha256: str
@@ -230,11 +227,11 @@ class Written:
 def compress(
     path: str, produce: Callable[[int], int], level: int, rate: float = 0.0, recipients: Sequence[str] = ()
 ) -> tuple[Written, int]:
-    """Write a file as one zstd frame with checksum; return what it is, and what produce returned. Raises Refusal.
+    """Write a file as one checksummed zstd frame, and return its Written record and row count. Raises Refusal.
 
-    Parameters: produce, writes the content to the descriptor that it is given and returns the number of rows; level of zstd; rate,
-    bytes a second that may be written, 0 for any; recipients, for whom the frame is encrypted.
-    The file is on disk for certain only when its archive is finished; a run that continues an archive compares digests first.
+    `produce` writes the data to the given file descriptor and returns the row count. `rate` limits writes in bytes per second (0 for
+    no limit). The frame is encrypted if there are `recipients`.
+    The file is not durable until the archive is finalized, so a resumed run verifies the checksums first.
     """
     reading, writing = os.pipe()
     _widen(writing)
@@ -253,25 +250,25 @@ def compress(
             os.close(writing)
             drain.join()
         if process.wait() != 0 or not written:
-            raise Refusal(f"zstd ended with status {process.returncode} while {path} was written")
+            raise Refusal(f"zstd exited with status {process.returncode} while writing {path}.")
     return written[0], rows
 
 
 def _pipe(stream: IO[Any] | None) -> IO[Any]:
-    """Return a pipe of a process that was started with it."""
+    """Return a subprocess pipe, asserting that it exists."""
     if stream is None:
         raise AssertionError("the process was started without this pipe")
     return stream
 
 
 def _drain(source: IO[Any], file: IO[bytes], rate: float) -> Written:
-    """Write what comes from a pipe to a file, no faster than rate."""
+    """Copy a pipe to a file at no more than `rate` bytes per second."""
     digest, size, begun = hashlib.sha256(), 0, time.monotonic()
     while block := os.read(source.fileno(), _BLOCK):
         digest.update(block)
         file.write(block)
         file.flush()
-        # Linux begins to write now, in small steps: a whole file at once would hold up commits on the same disk.
+        # Trigger writeback in small steps, because flushing a whole file would stall commits on the same disk.
         os.posix_fadvise(file.fileno(), size, len(block), os.POSIX_FADV_DONTNEED)
         size += len(block)
         if rate:
@@ -281,9 +278,9 @@ def _drain(source: IO[Any], file: IO[bytes], rate: float) -> Written:
 
 @contextlib.contextmanager
 def decompressed(path: str, identity: str = "") -> Iterator[int]:
-    """Give a descriptor from which the content of a zstd file is read. Raises Refusal where it was not read whole, and OSError.
+    """Yield a file descriptor for a zstd file's decompressed contents. Raises OSError, or Refusal if the read is incomplete.
 
-    Parameters: identity, which opens the file if it is encrypted.
+    `identity` is required if the file is encrypted.
     """
     with contextlib.ExitStack() as stack:
         content = stack.enter_context(encryption.opened(path, identity))
@@ -297,7 +294,7 @@ def decompressed(path: str, identity: str = "") -> Iterator[int]:
         _pipe(process.stdout).close()
         if process.wait() != 0:
             raise Refusal(
-                f"{path}: zstd can't decompress it whole (status {process.returncode}). Take another copy of the archive"
+                f"zstd failed to decompress {path} (exit status {process.returncode}). Use another copy of the archive."
             )
 
 
@@ -305,13 +302,13 @@ def _zstd(options: Sequence[str], stdin: int) -> Process:
     try:
         return _in_background(["zstd", *options], stdin=stdin, stdout=subprocess.PIPE)
     except OSError as error:
-        raise Refusal(f"zstd can't be started: {error.strerror}") from error
+        raise Refusal(f"Cannot start zstd: {error.strerror}.") from error
 
 
 def _in_background(command: Sequence[str], **options: Any) -> Process:
-    """Start a program that ends with this thread, and takes the processor from nobody when a few rows arrive. Raises OSError."""
+    """Start a low-priority process that does not preempt others on wakeup and is killed when this thread exits. Raises OSError."""
     process = Process(["setpriv", "--pdeathsig=KILL", "--", *command], cwd="/", **options)
-    # A sandbox may forbid that, which costs speed only.
+    # A sandbox may block these calls, which only affects performance.
     with contextlib.suppress(OSError):
         os.sched_setscheduler(process.pid, os.SCHED_BATCH, os.sched_param(0))
         os.setpriority(os.PRIO_PROCESS, process.pid, max(_NICE, os.getpriority(os.PRIO_PROCESS, 0)))
@@ -319,6 +316,6 @@ def _in_background(command: Sequence[str], **options: Any) -> Process:
 
 
 def _widen(pipe: int) -> None:
-    """Let a pipe hold enough that its two ends seldom wait for each other, unless the user has too many such pipes."""
+    """Enlarge a pipe buffer to reduce blocking, unless the user's pipe quota is exhausted."""
     with contextlib.suppress(PermissionError):
         fcntl.fcntl(pipe, fcntl.F_SETPIPE_SZ, _PIPE)

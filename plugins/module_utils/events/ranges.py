@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Which events an export takes, and how they are cut into parts that are read side by side. No I/O."""
+"""Select the events to export and split them into ranges for parallel reads. No I/O."""
 
 from __future__ import annotations
 
@@ -18,8 +18,10 @@ ARCHIVED = ("include", "exclude", "only")
 
 @dataclass(frozen=True)
 class Selection:
-    """Which events are meant: those from since on and before until (ISO 8601, UTC; empty for no limit), of these tenants, of these
-    event types (empty for all), archived ones or not (`include`, `exclude`, `only`)."""
+    """Event filters. An empty filter matches everything.
+
+    `since` (inclusive) and `until` (exclusive) are ISO 8601 times in UTC. `archived` is `include`, `exclude` or `only`.
+    """
 
     since: str = ""
     until: str = ""
@@ -29,13 +31,13 @@ class Selection:
 
     @property
     def is_whole(self) -> bool:
-        """Whether all events of the tenants it names are meant: then no stream is cut."""
+        """Whether all events of the selected tenants are included, so that every stream is complete."""
         return not (self.since or self.until or self.types) and self.archived == "include"
 
 
 @dataclass(frozen=True)
 class Range:
-    """Sequence numbers of a lane, both ends included."""
+    """An inclusive range of sequence numbers in a lane."""
 
     lane: int
     first: int
@@ -43,16 +45,16 @@ class Range:
 
 
 def moment(name: str, text: str) -> str:
-    """Return a time in UTC as PostgreSQL and archives take it. Raises Refusal for what is not a time, or has no offset."""
+    """Normalize a timestamp to ISO 8601 in UTC. Raises Refusal if it is invalid or has no UTC offset."""
     if not text:
         return ""
     try:
         found = datetime.datetime.fromisoformat(text.strip().replace("Z", "+00:00").replace("z", "+00:00"))
     except ValueError:
-        raise Refusal(f"{name} is {text!r}; allowed is a time such as 2026-01-31T12:00:00Z") from None
+        raise Refusal(f"{name} is {text!r}. Expected a timestamp such as 2026-01-31T12:00:00Z.") from None
     if found.tzinfo is None:
         raise Refusal(
-            f"{name} is {text!r}, which has no offset from UTC; allowed is a time such as 2026-01-31T12:00:00Z"
+            f"{name} is {text!r}, which has no UTC offset. Expected a timestamp such as 2026-01-31T12:00:00Z."
         )
     return found.astimezone(datetime.UTC).isoformat(timespec="microseconds").replace("+00:00", "Z")
 
@@ -60,17 +62,17 @@ def moment(name: str, text: str) -> str:
 def selection(
     since: str = "", until: str = "", tenants: Iterable[str] = (), types: Iterable[str] = (), archived: str = "include"
 ) -> Selection:
-    """Return a selection from what an operator wrote. Raises Refusal."""
+    """Validate user options and build a Selection. Raises Refusal."""
     made = Selection(moment("since", since), moment("until", until), tuple(tenants), tuple(types), archived)
     if made.since and made.until and made.since >= made.until:
-        raise Refusal(f"since ({made.since}) is not before until ({made.until}): the range is empty")
+        raise Refusal(f"since ({made.since}) must be earlier than until ({made.until}).")
     if archived not in ARCHIVED:
-        raise Refusal(f"archived is {archived!r}; allowed are {', '.join(ARCHIVED)}")
+        raise Refusal(f"archived is {archived!r}. Choose from {', '.join(ARCHIVED)}.")
     return made
 
 
 def conditions(chosen: Selection, alias: str = "e", has_tenants: bool = True) -> list[str]:
-    """Return the SQL conditions on events of a selection, each whole in itself."""
+    """Return a selection's filters as self-contained SQL conditions."""
     found = []
     if chosen.since:
         found.append(f"{alias}.{identifier('timestamp')} >= {literal(chosen.since)}::timestamptz")
@@ -86,17 +88,17 @@ def conditions(chosen: Selection, alias: str = "e", has_tenants: bool = True) ->
 
 
 def part_size(events: int, most: int, parallel: int) -> int:
-    """Return how many events a file holds, at most: every worker has as many files as the others, and two or more."""
+    """Return the maximum number of events per file, aiming for an equal number of files per worker and at least two each."""
     workers = parallel or WORKERS
     rounds = max(2, -(-events // (most * workers)))
     return min(most, max(LEAST_EVENTS, -(-events // (rounds * workers))))
 
 
 def plan(bounds: Sequence[tuple[int, int] | None], events: Sequence[int], size: int = PART_EVENTS) -> list[Range]:
-    """Return ranges that hold every number of each lane once, in rising order, about size events each.
+    """Split each lane into ascending, non-overlapping ranges of about `size` events.
 
-    Parameters: bounds, first and last number of each lane, None for an empty one; events, about how many there are: numbers that
-    were never given, or whose events are gone, make a range longer, not fuller.
+    `bounds` gives each lane's first and last sequence number, or None if it is empty. `events` gives the approximate event counts, so
+    lanes with sequence gaps get wider ranges.
     """
     found = []
     for lane, (ends, number) in enumerate(zip(bounds, events, strict=True)):
@@ -110,10 +112,10 @@ def plan(bounds: Sequence[tuple[int, int] | None], events: Sequence[int], size: 
 
 
 def unchanged_query(table: str, where: Sequence[str], oldest: int) -> str:
-    """Return the SQL that tells of rows, called e, how many there are and whether all were written before a transaction.
+    """Build a query that counts rows (aliased as e) and checks that all of them predate transaction `oldest`.
 
-    oldest: the oldest transaction that ran when the rows were read. What is older was visible then, and stays as it was: an update
-    makes a new row, a deletion makes them fewer. xmin has 32 bits; a number above the current one is of the epoch before.
+    `oldest` is the xmin of the snapshot that originally read the rows, so any older row was visible to it. An update would create a
+    newer row version, and a delete would reduce the count. A row's 32-bit xmin belongs to the previous epoch if it exceeds the current XID.
     """
     epoch = "(now.x >> 32 << 32) - CASE WHEN e.xmin::text::bigint > (now.x & 4294967295) THEN 4294967296 ELSE 0 END"
     return (

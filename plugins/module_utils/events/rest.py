@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""What a store lacks of an archive beside events and streams, as SQL. No I/O.
+"""SQL that backfills the tables other than events and streams. No I/O.
 
-An empty store is filled table by table, so a killed run leaves events without their tags. Each statement here writes only what the
-store lacks, and takes back nothing that an application has done since.
+An empty store is loaded one table at a time, so an interrupted import can leave events without their tags. These statements write only
+the missing data and never undo an application's later changes.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from .shape import IDENTITY, TAG_VERSIONS, Shape, Table
 
 @dataclass(frozen=True)
 class Rest:
-    """Rows of a table that the store may lack. query: finds them; statement: writes them."""
+    """A backfill for one table. `query` finds the missing rows, and `statement` inserts them."""
 
     table: str
     query: str
@@ -25,7 +25,7 @@ class Rest:
 
 
 def of_sides(shape: Shape, columns: Mapping[str, Sequence[str]]) -> list[Rest]:
-    """Return the rests of tags, tag versions, identities and natural keys. columns: those of the archive, by table."""
+    """Return the backfills for tags, tag versions, identities and natural keys. `columns` lists the archived columns by table."""
     return [_of_side(shape, table, columns[table.name]) for table in shape.side if table.name in columns]
 
 
@@ -39,7 +39,7 @@ def _of_side(shape: Shape, table: Table, names: Sequence[str]) -> Rest:
 
 
 def _tags(shape: Shape, table: Table, names: Sequence[str]) -> str:
-    """Return the SQL for the tags of events that the store has, under the numbers that the events have there."""
+    """Build a query for the tags of existing events, using the store's sequence numbers."""
     reported = {"seq_id": "k.number", "is_archived": "k.is_archived"}
     values = ", ".join(f"{reported.get(name, f'a.{identifier(name)}')} AS {identifier(name)}" for name in names)
     tenant = ["a.tenant_id = k.tenant_id"] * ("tenant_id" in names and shape.tenancy == "conjoined")
@@ -49,7 +49,7 @@ def _tags(shape: Shape, table: Table, names: Sequence[str]) -> str:
 
 
 def _stream_rows(shape: Shape, table: Table, names: Sequence[str]) -> str:
-    """Return the SQL for identities or natural keys of the store's streams that have none: an application may have changed a key."""
+    """Build a query for identities or natural keys, skipping streams that have one because an application may have changed it."""
     stream = "id" if table.name == IDENTITY else next(name for name in names if name in ("stream_id", "stream_key"))
     tenant = ["tenant_id"] * ("tenant_id" in names and shape.tenancy == "conjoined")
     named = " AND ".join([f"s.id = a.{stream}", *(f"s.{name} = a.{name}" for name in tenant)])
@@ -74,7 +74,7 @@ def _tag_versions(shape: Shape) -> Rest:
 
 
 def of_carried(shape: Shape, table: Table, names: Sequence[str]) -> Rest:
-    """Return the rest of a table that nobody here knows. Rows are compared as texts: not every type can tell what is equal."""
+    """Return the backfill for an unrecognized table. Rows are compared as text, because some types have no equality operator."""
     theirs, ours = (f"ROW({', '.join(f'{alias}.{identifier(name)}' for name in names)})::text" for alias in "ta")
     there = f"SELECT 1 FROM {shape.qualified(table.name)} t WHERE {theirs} = {ours}"
     query = f"SELECT a.* FROM {marten.stage_of(table.name)} a WHERE NOT EXISTS ({there})"
@@ -82,13 +82,13 @@ def of_carried(shape: Shape, table: Table, names: Sequence[str]) -> Rest:
 
 
 def carried_conflicts(shape: Shape, table: Table, names: Sequence[str], append: bool) -> dict[str, str]:
-    """Return the SQL that finds rows of a carried table which can't be taken, by the reason in words."""
+    """Build queries for conflicting rows in a `carry` table, keyed by a description of the conflict."""
     lacking = of_carried(shape, table, names).query
     found = {}
     if append and "seq_id" in names:
-        found["its column seq_id may name events, and the mode append gives events new numbers"] = lacking
+        found["its seq_id column may reference events, which append mode renumbers"] = lacking
     if table.key and set(table.key) <= set(names):
-        found["the store has other rows under the same keys"] = (
+        found["the store has different rows with the same keys"] = (
             f"SELECT 1 FROM ({lacking}) a JOIN {shape.qualified(table.name)} t ON {_same(table.key)}"
         )
     return found
@@ -99,5 +99,5 @@ def _into(shape: Shape, table: Table, names: Sequence[str]) -> str:
 
 
 def _same(names: Sequence[str]) -> str:
-    """Return the SQL condition that a row of the store, called t, and one of the archive, called a, agree in some columns."""
+    """Build a condition that matches store row t to archive row a on the given columns."""
     return " AND ".join(f"t.{identifier(name)} = a.{identifier(name)}" for name in names)

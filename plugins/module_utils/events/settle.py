@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""The end of every import: sequences and HighWaterMark, and the documents that come along."""
+"""Finalize an import by loading documents and advancing the sequences and HighWaterMark."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from .target import APPEND, PRESERVE, Outcome, Target
 
 
 def numbers(target: Target) -> dict[str, int]:
-    """Return what each sequence will have given at least: numbers of the source beyond its last event are spent, too."""
+    """Return the minimum value for each sequence, including numbers that the source allocated after its last event."""
     whole = not any(target.archive.selection.get(name) for name in ("since", "until", "types"))
     highest = target.highest
     return {
@@ -19,7 +19,7 @@ def numbers(target: Target) -> dict[str, int]:
 
 
 def lagging(target: Target) -> list[str]:
-    """Return the names of sequences and of HighWaterMarks that stand below the archive's numbers."""
+    """Return the names of the sequences and high-water marks that are behind the archive."""
     session, shape = target.session, target.shape
     wanted, highest = numbers(target), target.highest
     found = [
@@ -35,7 +35,7 @@ def lagging(target: Target) -> list[str]:
 
 
 def finish(target: Target, outcome: Outcome) -> None:
-    """Set sequences and HighWaterMark, and carry documents. Last of all, so that no daemon sees a store that is half full."""
+    """Load documents and set the sequences and HighWaterMark. This runs last, so that daemons never see a partly loaded store."""
     session, shape = target.session, target.shape
     if target.desired.mode == PRESERVE:
         outcome.sequences = numbers(target)
@@ -60,22 +60,22 @@ def finish(target: Target, outcome: Outcome) -> None:
 
 
 def desired_documents(target: Target, outcome: Outcome) -> str:
-    """Return what becomes of documents and the daemon's rows, in words: `carried`, or why not. Asked before anything is written."""
+    """Return `carried` if documents and daemon progress will be imported, or the reason for skipping them. Call before writing."""
     if not target.archive.of("documents", "daemon"):
         return "none in the archive"
     if not target.desired.documents or target.desired.mode == APPEND:
-        return "left out: projections are built anew by the daemon"
+        return "skipped: the daemon will rebuild the projections"
     if reason := _unfit_archive(target):
-        return f"left out: {reason}; projections are built anew by the daemon"
+        return f"skipped: {reason}; the daemon will rebuild the projections"
     if reason := _unfit_store(target, outcome):
-        return f"left out: {reason}"
+        return f"skipped: {reason}"
     return "carried"
 
 
 def _unfit_archive(target: Target) -> str:
-    """Return why the archive's documents can't come along; progress without them would keep the daemon from ever making them."""
+    """Return why the documents cannot be imported. Importing progress without them would stop the daemon from rebuilding them."""
     if not any(part.rows and part.table != DEAD_LETTERS for part in target.archive.of("documents")):
-        return "the archive has no documents of projections"
+        return "the archive has no projection documents"
     for part in target.archive.of("documents", "daemon"):
         table = target.table(part.table)
         if part.rows and table is None:
@@ -86,15 +86,15 @@ def _unfit_archive(target: Target) -> str:
 
 
 def _unfit_store(target: Target, outcome: Outcome) -> str:
-    """Return why documents and progress of the archive would not be those of the store's events."""
+    """Return why the archived documents and progress would not match the store's events, or an empty string."""
     session, shape = target.session, target.shape
     for table in shape.documents:
         if session.ask(f"SELECT EXISTS (SELECT 1 FROM {shape.qualified(table.name)})") == "t":
-            return f"the store has documents ({table.name})"
+            return f"the store already has documents ({table.name})"
     if reported := target.progress():
-        return f"the store has projections that have seen events ({reported})"
+        return f"the store already has projection progress ({reported})"
     if outcome.skipped:
         return "streams were skipped"
     if session.count(f"SELECT count(*) FROM {shape.qualified(shape.events.name)}") > outcome.present:
-        return "the store has events that the archive lacks"
+        return "the store has events that are not in the archive"
     return ""

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""The shape of a Marten event store, read from PostgreSQL's catalogue. No I/O.
+"""Derive the layout of a Marten event store from the PostgreSQL catalog. No I/O.
 
-Marten has no table that says how a store was configured: identity, tenancy and partitions are told by types and keys of mt_streams
-and mt_events (Marten 9.58.0 and 9.29.0, seen; 7.40 and 8.37, read in their source: src/Marten/Events/Schema).
+Marten does not record its configuration, so stream identity, tenancy and partitioning are inferred from the types and keys of mt_streams
+and mt_events. Tested with Marten 9.58.0 and 9.29.0; 7.40 and 8.37 were checked against the source (src/Marten/Events/Schema).
 """
 
 from __future__ import annotations
@@ -26,14 +26,14 @@ TAG_VERSIONS = "mt_dcb_tag_version"
 TAG_PREFIX = "mt_event_tag_"
 NATURAL_KEY_PREFIX = "mt_natural_key_"
 DOCUMENT_PREFIX = "mt_doc_"
-# Lies beside the events even if the documents of all projections lie in another schema.
+# This table is in the event schema even if all projection documents are in another one.
 DEAD_LETTERS = "mt_doc_deadletterevent"
-# What the daemon keeps of its own work; it goes with the documents of the projections.
+# The daemon's progress tables, which are exported together with the projection documents.
 DAEMON_TABLES = (PROGRESSION, "mt_event_projection_floors", "mt_high_water_skips")
-# Of documents, not of events; they hold no row that an event store needs.
+# Document storage tables that the event store does not need.
 FOREIGN = frozenset({"mt_hilo"})
 IDENTITIES = {"uuid": "guid", "character varying": "string", "text": "string"}
-# Columns of mt_streams that no release ever read or wrote; stores begun before Marten 9 still have them.
+# mt_streams columns that Marten never used. Stores created before Marten 9 still have them.
 DEAD_COLUMNS = frozenset({"snapshot", "snapshot_version"})
 _NEEDED = {
     EVENTS: ("seq_id", "id", "stream_id", "version", "data", "type", "timestamp", "is_archived"),
@@ -44,7 +44,7 @@ _TENANT_BOUND = re.compile(r"^FOR VALUES IN \((.*)\)$")
 
 @dataclass(frozen=True)
 class Column:
-    """A column of a table: name; type as PostgreSQL writes it; whether a row must bring a value."""
+    """A table column. `required` is true if an insert must supply a value."""
 
     name: str
     type: str
@@ -53,7 +53,7 @@ class Column:
 
 @dataclass(frozen=True)
 class Table:
-    """A table of a store: name, columns in their physical order, names of the primary key's columns in the key's order."""
+    """A table, with its columns in physical order and its primary key columns in key order."""
 
     name: str
     columns: tuple[Column, ...]
@@ -61,19 +61,19 @@ class Table:
 
     @property
     def names(self) -> tuple[str, ...]:
-        """Names of the columns."""
+        """The column names."""
         return tuple(column.name for column in self.columns)
 
     def listed(self, prefix: str = "") -> str:
-        """The columns as SQL lists them, always by name: stores that were upgraded have them in another order."""
+        """Return an explicit SQL column list, because column order differs in upgraded stores."""
         return ", ".join(f"{prefix}{identifier(name)}" for name in self.names)
 
 
 @dataclass(frozen=True)
 class Lane:
-    """Events that share one sequence: those of the store, or of one tenant that has a partition of its own.
+    """A set of events that share a sequence: either the whole store or one tenant's partition.
 
-    tenant: its id, empty for the whole store. table: where its events lie. sequence: what numbers them.
+    `tenant` is empty for the whole store.
     """
 
     tenant: str
@@ -83,17 +83,21 @@ class Lane:
 
     @property
     def high_water(self) -> str:
-        """Name of the progression row up to which the daemon has seen a lane."""
+        """The name of the progression row that stores this lane's high-water mark."""
         return f"{HIGH_WATER}:{self.tenant}" if self.tenant else HIGH_WATER
 
 
 @dataclass(frozen=True)
 class Shape:
-    """What a store is.
+    """The layout of an event store.
 
-    identity: `guid` or `string`. tenancy: `single` or `conjoined`. partitions: `none`, `archived` or `tenants`. side: tables that
-    belong to events and streams (tags, tag versions, identities, natural keys). daemon: tables of the daemon. documents: tables of
-    projections and documents in the same schema. other: tables called mt_ that nobody here knows.
+    identity: `guid` or `string`.
+    tenancy: `single` or `conjoined`.
+    partitions: `none`, `archived` or `tenants`.
+    side: auxiliary tables for tags, tag versions, identities and natural keys.
+    daemon: the async daemon's tables.
+    documents: projection and document tables in the same schema.
+    other: unrecognized mt_* tables.
     """
 
     schema: str
@@ -110,7 +114,7 @@ class Shape:
 
     @property
     def stream_key(self) -> tuple[str, ...]:
-        """Columns of mt_streams that name one stream; archived partitions keep an active and an archived stream of one id."""
+        """The mt_streams columns that identify a stream. With archive partitioning, an active and an archived stream can share an ID."""
         names = ["id"]
         if self.tenancy == "conjoined":
             names.insert(0, "tenant_id")
@@ -120,7 +124,7 @@ class Shape:
 
     @property
     def event_key(self) -> tuple[str, ...]:
-        """Columns of mt_events by which an event names its stream, in the order of stream_key."""
+        """The mt_events columns that reference a stream, in the same order as stream_key."""
         return tuple("stream_id" if name == "id" else name for name in self.stream_key)
 
     @property
@@ -131,16 +135,16 @@ class Shape:
 
     @property
     def tags(self) -> tuple[Table, ...]:
-        """Tables of tags, keyed by sequence number."""
+        """The tag tables, which are keyed by sequence number."""
         return tuple(table for table in self.side if table.name.startswith(TAG_PREFIX))
 
     def qualified(self, table: str) -> str:
-        """Return a table of the store as SQL takes it."""
+        """Return the quoted, schema-qualified table name."""
         return f"{identifier(self.schema)}.{identifier(table)}"
 
 
 def catalogue_query(schema: str) -> str:
-    """Return the SQL that tells everything about the tables called mt_ in a schema, as one JSON text."""
+    """Build a query that describes a schema's mt_* tables and sequences as JSON."""
     return f"""
 SELECT json_build_object(
   'schema', (SELECT nspname FROM pg_namespace WHERE nspname = {literal(schema)}),
@@ -164,22 +168,22 @@ SELECT json_build_object(
 
 
 def parse_shape(data: Mapping[str, Any], schema: str, tenants: Mapping[str, str] | None = None) -> Shape:
-    """Return the shape of a store.
+    """Build a Shape from the result of the catalog query.
 
-    Parameters: data, what catalogue_query answered; tenants, rows of mt_tenant_partitions: suffix of a partition by tenant.
-    Raises Refusal for a schema that is missing, no store, or of a shape that nobody here knows.
+    `tenants` maps each tenant to its partition suffix, as in mt_tenant_partitions.
+    Raises Refusal if the schema is missing, contains no event store, or has an unsupported layout.
     """
     if not data.get("schema"):
-        raise Refusal(f"there is no schema {schema}; name the one that holds mt_events")
+        raise Refusal(f"Schema {schema} does not exist. Specify the schema that contains mt_events.")
     rows = {row["name"]: row for row in data["tables"]}
     missing = [name for name in (EVENTS, STREAMS) if name not in rows]
     if missing:
-        raise Refusal(f"schema {schema} has no {' and no '.join(missing)}: it holds no event store of Marten")
+        raise Refusal(f"Schema {schema} has no {' and no '.join(missing)}, so it is not a Marten event store.")
     tables = {name: _table(row) for name, row in rows.items() if not row["parent"]}
     for name, needed in _NEEDED.items():
         lacking = [column for column in needed if column not in tables[name].names]
         if lacking:
-            raise Refusal(f"{schema}.{name} has no column {', '.join(lacking)}: it is not a table of Marten")
+            raise Refusal(f"{schema}.{name} has no column {', '.join(lacking)}, so it is not a Marten table.")
     events, streams = tables.pop(EVENTS), tables.pop(STREAMS)
     partitions = _partitions(schema, rows[EVENTS], rows[STREAMS])
     lanes = _lanes(schema, partitions, rows, data["sequences"], tenants or {})
@@ -229,7 +233,7 @@ def _identity(schema: str, events: Table, streams: Table) -> str:
     }
     if len(types) != 1 or not types <= set(IDENTITIES):
         raise Refusal(
-            f"{schema}: streams are named by {' and '.join(sorted(types))}; known are {' and '.join(sorted(IDENTITIES))}"
+            f"Stream IDs in schema {schema} have type {' and '.join(sorted(types))}. Expected one of {', '.join(sorted(IDENTITIES))}."
         )
     return IDENTITIES[types.pop()]
 
@@ -238,9 +242,10 @@ def _partitions(schema: str, events: Mapping[str, Any], streams: Mapping[str, An
     known = {None: "none", "LIST (is_archived)": "archived", "LIST (tenant_id)": "tenants"}
     keys = {events["partition_key"], streams["partition_key"]}
     if len(keys) != 1 or not keys <= set(known):
-        found = ", ".join(sorted(f"by {key}" if key else "not at all" for key in keys))
+        found = ", ".join(sorted(f"by {key}" if key else "none" for key in keys))
         raise Refusal(
-            f"{schema}: mt_events and mt_streams are partitioned {found}; known are not at all, by LIST (is_archived), by LIST (tenant_id)"
+            f"Unsupported partitioning of mt_events and mt_streams in schema {schema}: {found}. "
+            "Expected none, LIST (is_archived) or LIST (tenant_id) on both tables."
         )
     return known[keys.pop()]
 
@@ -251,8 +256,8 @@ def _lanes(
     if partitions != "tenants":
         if SEQUENCE not in sequences:
             raise Refusal(
-                f"schema {schema} has no sequence {SEQUENCE}, so no application can append there "
-                "(Marten 8 drops it where archived partitions are switched on, marten#3904): let the application make it, then run again"
+                f"Schema {schema} has no sequence {SEQUENCE}, so applications cannot append events. Marten 8 drops it when archived "
+                "stream partitioning is enabled (marten#3904). Start the application to recreate it, then retry."
             )
         return (Lane("", EVENTS, SEQUENCE),)
     lanes = []
@@ -263,14 +268,14 @@ def _lanes(
         suffix = name.removeprefix(f"{EVENTS}_")
         if tenants.get(tenant) != suffix:
             raise Refusal(
-                f"{schema}.{name} holds the tenant {tenant}, but {TENANT_PARTITIONS} says "
-                f"{tenants.get(tenant) or 'nothing'} of it: have the application repair its partitions first"
+                f"{schema}.{name} stores tenant {tenant}, but {TENANT_PARTITIONS} maps that tenant to "
+                f"{tenants.get(tenant) or 'no partition'}. Repair the partitions from the application first."
             )
         sequence = f"{SEQUENCE}_{suffix}"
         if sequence not in sequences:
-            raise Refusal(f"tenant {tenant} has the partition {schema}.{name}, but there is no sequence {sequence}")
+            raise Refusal(f"Tenant {tenant} has partition {schema}.{name} but no sequence {sequence}.")
         if f"{STREAMS}_{suffix}" not in rows:
-            raise Refusal(f"tenant {tenant} has the partition {schema}.{name}, but there is no {STREAMS}_{suffix}")
+            raise Refusal(f"Tenant {tenant} has partition {schema}.{name} but no {STREAMS}_{suffix}.")
         lanes.append(Lane(tenant, name, sequence, f"{STREAMS}_{suffix}"))
     return tuple(lanes)
 
@@ -279,27 +284,31 @@ def _tenant_of(schema: str, row: Mapping[str, Any]) -> str:
     match = _TENANT_BOUND.match(row["bound"] or "")
     values = re.findall(r"'((?:[^']|'')*)'", match[1]) if match else []
     if len(values) != 1:
-        raise Refusal(f"{schema}.{row['name']} is a partition {row['bound']}; known are partitions of one tenant each")
+        raise Refusal(
+            f"Partition {schema}.{row['name']} is defined as {row['bound']}. Expected exactly one tenant per partition."
+        )
     return values[0].replace("''", "'")
 
 
 def require_known(shape: Shape, carried: Sequence[str]) -> tuple[Table, ...]:
-    """Return the tables that nobody here knows and that are to be carried as they are. Raises Refusal for others."""
+    """Return the unrecognized tables to export as is. Raises Refusal unless `carried` lists exactly those tables."""
     unknown = [table.name for table in shape.other if table.name not in carried]
     if unknown:
         raise Refusal(
-            f"schema {shape.schema} has tables that this release does not know: {', '.join(unknown)}. Nothing was written. "
-            "Name them in `carry` to have all their rows carried as they are"
+            f"Schema {shape.schema} contains unrecognized tables: {', '.join(unknown)}. Nothing was written. "
+            "List them in `carry` to export all their rows unchanged."
         )
     there = {table.name for table in shape.other}
     absent = [name for name in carried if name not in there]
     if absent:
-        raise Refusal(f"carry names {', '.join(absent)}, which schema {shape.schema} does not have as unknown tables")
+        raise Refusal(
+            f"Remove {', '.join(absent)} from carry, which may list only unrecognized mt_* tables in schema {shape.schema}."
+        )
     return shape.other
 
 
 def describe(shape: Shape) -> dict[str, Any]:
-    """Return a shape as an archive tells it: what has to be the same in a store that takes the archive."""
+    """Return the layout recorded in an archive, which the target store must match."""
     return {
         "schema": shape.schema,
         "identity": shape.identity,
@@ -310,13 +319,13 @@ def describe(shape: Shape) -> dict[str, Any]:
 
 
 def differences(archived: Mapping[str, Any], target: Shape) -> list[str]:
-    """Return why a store can't take events of another shape, in words; empty where it can."""
+    """Describe each incompatibility between an archived layout and the target store."""
     words = {
         "identity": {"guid": "UUIDs (StreamIdentity.AsGuid)", "string": "strings (StreamIdentity.AsString)"},
-        "tenancy": {"single": "single-tenant events", "conjoined": "conjoined tenants"},
+        "tenancy": {"single": "single-tenant events", "conjoined": "conjoined tenancy"},
         "partitions": {
             "none": "no partitions",
-            "archived": "archived streams apart",
+            "archived": "a partition for archived streams",
             "tenants": "a partition for each tenant",
         },
     }
@@ -325,26 +334,26 @@ def differences(archived: Mapping[str, Any], target: Shape) -> list[str]:
         here = getattr(target, name)
         if archived[name] != here:
             found.append(
-                f"{name}: the archive has {reported.get(archived[name], archived[name])}, the store has {reported[here]}"
+                f"{name}: the archive has {reported.get(archived[name], archived[name])}, but the store has {reported[here]}"
             )
     if not found and target.partitions == "tenants":
         absent = sorted(set(archived["tenants"]) - {lane.tenant for lane in target.lanes})
         if absent:
             found.append(
-                f"the store has no partition for {', '.join(absent)}: let the application add these tenants first"
+                f"the store has no partition for {', '.join(absent)} (add these tenants in the application first)"
             )
     return found
 
 
 def written_columns(names: Sequence[str], target: Table) -> tuple[str, ...]:
-    """Return the columns of an archive that a table has to take: all but the dead ones of mt_streams that it no longer has."""
+    """Return the archived columns to write, omitting obsolete mt_streams columns that the target no longer has."""
     dead = DEAD_COLUMNS - set(target.names) if target.name == STREAMS else frozenset()
     return tuple(name for name in names if name not in dead)
 
 
 def missing_columns(names: Sequence[str], target: Table) -> list[str]:
-    """Return why a table can't take rows with these columns: columns it lacks, columns it demands beside them."""
+    """Describe archived columns missing from the target table, and required columns missing from the archive."""
     lacking = [name for name in written_columns(names, target) if name not in target.names]
     demanded = [column.name for column in target.columns if column.required and column.name not in names]
-    found = [f"{target.name} lacks the column {name} of the archive" for name in lacking]
-    return found + [f"{target.name} demands the column {name}, which the archive does not have" for name in demanded]
+    found = [f"{target.name} is missing column {name}" for name in lacking]
+    return found + [f"{target.name} requires column {name}, which is not in the archive" for name in demanded]

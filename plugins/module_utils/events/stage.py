@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""What of an archive a living store lacks: its rows in temporary tables, compared with the store's."""
+"""Stage an archive in temporary tables and compare it with a live store."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ def copy(target: Target) -> None:
     session, shape = target.session, target.shape
     session.ask("SET temp_buffers = '32MB'")
     session.ask("SET work_mem = '64MB'")
-    # Statistics are for joins by keys: a tenth of the usual sample tells enough, and reads a tenth of the wide rows.
+    # The statistics only serve key joins, so a tenth of the default sample is enough and reads far fewer wide rows.
     session.ask("SET default_statistics_target = 10")
     for statement in marten.staging_events(shape, target.columns.get(shape.events.name, shape.events.names)):
         session.ask(statement)
@@ -50,7 +50,7 @@ def copy(target: Target) -> None:
 
 
 def resolve(target: Target, outcome: Outcome, append: bool) -> None:
-    """Take out streams that can't be taken, or refuse. Raises Refusal."""
+    """Skip conflicting streams or raise Refusal, depending on on_conflict."""
     session, shape = target.session, target.shape
     for reason, query in marten.conflict_queries(shape, append, bool(target.archive.of("cuts"))).items():
         found = [" ".join(row) for row in session.rows(f"SELECT * FROM ({query}) q ORDER BY 1 LIMIT 1000")]
@@ -59,8 +59,8 @@ def resolve(target: Target, outcome: Outcome, append: bool) -> None:
         if target.desired.on_conflict == REFUSE:
             more = f" and {len(found) - NAMED} more" if len(found) > NAMED else ""
             raise Refusal(
-                f"archive {target.archive.name} does not go with the store: {reason}: stream {', '.join(found[:NAMED])}{more}. "
-                "Nothing was written. Import with on_conflict skip to leave such streams as they are"
+                f"Archive {target.archive.name} has conflicts because {reason}. Affected streams: {', '.join(found[:NAMED])}{more}. "
+                "Nothing was written. Set on_conflict=skip to leave these streams unchanged."
             )
         session.ask(marten.drop_streams(shape, query))
         outcome.skipped += [f"{name}: {reason}" for name in found]
@@ -68,13 +68,13 @@ def resolve(target: Target, outcome: Outcome, append: bool) -> None:
     if taken:
         reported = ", ".join(row[0] for row in taken)
         raise Refusal(
-            f"the store has other events under sequence numbers of archive {target.archive.name} ({reported}). Nothing was written. "
-            "Import with the mode append, which draws new numbers"
+            f"The store already uses sequence numbers from archive {target.archive.name} ({reported}). Nothing was written. "
+            "Set mode=append to assign new sequence numbers."
         )
 
 
 def rests(target: Target, outcome: Outcome, append: bool) -> list[Rest]:
-    """Return what the store lacks beside fresh events: rows that go with events which it has, and carried tables. Raises Refusal."""
+    """Return the backfills needed for `carry` tables and for the auxiliary rows of existing events. Raises Refusal."""
     shape, columns = target.shape, target.columns
     found = rest.of_sides(shape, columns)
     for table in shape.other:
@@ -88,24 +88,24 @@ def rests(target: Target, outcome: Outcome, append: bool) -> list[Rest]:
 
 
 def _conflict(target: Target, table: Table, append: bool) -> str:
-    """Return why a carried table is to be skipped, empty if it can be taken. Raises Refusal unless conflicts are skipped."""
+    """Return the reason to skip a `carry` table, or an empty string. A conflict raises Refusal unless on_conflict is `skip`."""
     queries = rest.carried_conflicts(target.shape, table, target.columns[table.name], append)
     reason = next((reason for reason, query in queries.items() if _finds(target, query)), "")
     if reason and target.desired.on_conflict == REFUSE:
         raise Refusal(
-            f"archive {target.archive.name} does not go with the store: table {table.name}: {reason}. Nothing was written",
-            "Import with on_conflict skip to leave that table as it is",
+            f"Archive {target.archive.name} conflicts with table {table.name}: {reason}. Nothing was written",
+            "Set on_conflict=skip to leave that table unchanged.",
         )
     return reason
 
 
 def _finds(target: Target, query: str) -> bool:
-    # Counted, as mostly there is nothing: for EXISTS the planner bets on an early row, and may compare each row with each.
+    # The result is usually empty. With EXISTS, the planner would expect an early match and might choose a quadratic nested loop.
     return target.session.count(f"SELECT count(*) FROM ({query}) q") > 0
 
 
 def passed_by(target: Target) -> list[str]:
-    """Return projections that are past numbers which are to be written: they won't see these events."""
+    """Return the projections that have already passed an imported sequence number and would miss those events."""
     if not target.is_projected:
         return []
     rows = target.session.rows(

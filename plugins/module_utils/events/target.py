@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""The store that an import writes to: how it is reached, what it can take, and who else works in it."""
+"""The import target, with checks for compatibility and concurrent activity."""
 
 # pylint cannot follow the relative import of the exceptions' base class.
 # pylint: disable=bad-exception-cause
@@ -28,13 +28,16 @@ _WIDER = "stage_wider"
 
 @dataclass(frozen=True)
 class DesiredState:
-    """How to import.
+    """Import options.
 
-    schema: of the store. mode: `preserve` keeps sequence numbers, `append` draws new ones. on_conflict: `refuse` or `skip` streams
-    that can't be taken. rebuild_keys: drop keys of an empty store and build them again, all in one transaction. documents: whether
-    tables of projections and the daemon's rows come along where the store has none. accept_locks: advisory locks that are no
-    daemon's. batch: events of one transaction in a living store, at most. parallel: parts at a time in an empty one.
-    identity: opens an encrypted archive.
+    mode: `preserve` keeps sequence numbers, and `append` assigns new ones.
+    on_conflict: `refuse` or `skip` conflicting streams.
+    rebuild_keys: drop and rebuild an empty store's keys in a single transaction.
+    documents: import projection documents and daemon progress if the store has none.
+    accept_locks: advisory lock keys that do not belong to a daemon.
+    batch: maximum number of events per transaction in a live store.
+    parallel: number of parts loaded concurrently into an empty store.
+    identity: private key for an encrypted archive.
     """
 
     schema: str
@@ -50,9 +53,9 @@ class DesiredState:
 
 @dataclass
 class Outcome:
-    """What an import found and did, or would do. Numbers are of events and streams.
+    """The result of an import or dry run. `inserted` and `present` count events.
 
-    completed: tables, sequences and HighWaterMarks that lagged behind the archive in a store that was not empty.
+    `completed` lists the tables, sequences and high-water marks of a non-empty store that were behind the archive.
     """
 
     inserted: int = 0
@@ -66,15 +69,15 @@ class Outcome:
 
     @property
     def changed(self) -> bool:
-        """Whether the store is another than before."""
+        """Whether the import changes the store."""
         return bool(self.inserted or self.streams or self.completed or self.documents == "carried")
 
 
 @dataclass(frozen=True)
 class Target:
-    """An import under way: the way to the store, its session and shape, the archive and its folder, what is wished, columns by table.
+    """An import in progress.
 
-    together: whether streams of events are looked for by one query instead of one for each row, see references.py.
+    `columns` lists the columns to write by table. `together` checks stream references in bulk (see references.py).
     """
 
     reach: Reach
@@ -87,15 +90,15 @@ class Target:
     together: bool = False
 
     def total(self, role: str) -> int:
-        """Return how many rows of a role the archive has."""
+        """Return the archive's row count for a role."""
         return int(self.archive.totals.get(role, 0))
 
     def side(self, table: str) -> list[Part]:
-        """Return the parts of one table beside the events."""
+        """Return the parts of an auxiliary table."""
         return [part for part in self.archive.of("side") if part.table == table]
 
     def copy(self, session: Session, part: Part, into: str = "") -> None:
-        """Copy a part into its table, or into a temporary one. Raises Refusal where it has other rows than it was written with."""
+        """Copy a part into its target table or a staging table. Raises Refusal if the row count differs from the manifest."""
         if not part.rows:
             return
         table = into or self.shape.qualified(part.table)
@@ -104,7 +107,7 @@ class Target:
         if not dead:
             self._read(session, part, table)
             return
-        # COPY can't leave out a column of its input.
+        # COPY cannot skip input columns.
         listed = ", ".join(map(identifier, written))
         session.ask(marten.staging(self.shape, part.table, _WIDER, written))
         session.ask(f"ALTER TABLE {_WIDER} {', '.join(f'ADD {identifier(name)} text' for name in dead)}")
@@ -116,10 +119,10 @@ class Target:
         with psql.decompressed(os.path.join(self.folder, part.file), self.desired.identity) as descriptor:
             rows = session.copy_in(table, ", ".join(map(identifier, part.columns)), descriptor)
         if rows != part.rows:
-            raise Refusal(f"{part.file} gave {rows} rows, not {part.rows}: take another copy of the archive")
+            raise Refusal(f"{part.file} contains {rows} rows instead of {part.rows}. Use another copy of the archive.")
 
     def shut_out(self, session: Session, mode: str, *tables: Table) -> None:
-        """Keep whoever writes to some tables out until the transaction ends; readers are not. Raises Refusal."""
+        """Lock tables against writes until the transaction ends. Reads are not blocked. Raises Refusal."""
         session.ask(f"SET LOCAL lock_timeout = '{LOCK_SECONDS}s'")
         listed = ", ".join(self.shape.qualified(table.name) for table in tables)
         try:
@@ -128,21 +131,21 @@ class Target:
             if error.state != "55P03":
                 raise
             raise Refusal(
-                f"a transaction has been writing events for more than {LOCK_SECONDS} s, so the import stopped between two batches. "
-                "Whatever was written is whole; end that transaction and run again"
+                f"The import stopped between batches because another transaction locked the event tables for more than {LOCK_SECONDS} s. "
+                "The data imported so far is consistent. End that transaction, then retry the import."
             ) from error
 
     def table(self, name: str) -> Table | None:
-        """Return one of the store's tables of projections or of the daemon, None where it has none of that name."""
+        """Return the named projection or daemon table, or None if it does not exist."""
         return next((table for table in (*self.shape.documents, *self.shape.daemon) if table.name == name), None)
 
     @property
     def is_projected(self) -> bool:
-        """Whether the store has the table in which daemons keep how far they are."""
+        """Whether the store has a daemon progression table."""
         return any(table.name == PROGRESSION for table in self.shape.daemon)
 
     def progress(self) -> str:
-        """Return the projections that have seen events and how far each is, in words; empty if there are none."""
+        """Describe the position of each projection that has processed events, or return an empty string."""
         if not self.is_projected:
             return ""
         rows = self.session.rows(
@@ -153,7 +156,7 @@ class Target:
 
     @property
     def highest(self) -> dict[str, int]:
-        """Return the last number of the archive's events by lane."""
+        """The highest archived sequence number in each lane."""
         found: dict[str, int] = {}
         for part in self.archive.of("events"):
             found[part.lane] = max(found.get(part.lane, 0), part.last)
@@ -161,11 +164,11 @@ class Target:
 
 
 def evaluate(shape: Shape, archive: Archive) -> dict[str, tuple[str, ...]]:
-    """Return the columns to write by table. Raises Refusal where the store can't take the archive."""
+    """Return the columns to write by table. Raises Refusal if the store is incompatible with the archive."""
     found = differences(archive.shape, shape)
     if found:
         raise Refusal(
-            f"schema {shape.schema} can't take archive {archive.name}: {'; '.join(found)}. Nothing was written"
+            f"Schema {shape.schema} is incompatible with archive {archive.name}: {'; '.join(found)}. Nothing was written."
         )
     tables = {
         table.name: table
@@ -177,34 +180,34 @@ def evaluate(shape: Shape, archive: Archive) -> dict[str, tuple[str, ...]]:
         if part.role in ("cuts", "daemon", "documents") or (part.table not in tables and not part.rows):
             continue
         if part.table not in tables:
-            lacking.append(f"it has no table {part.table}")
+            lacking.append(f"table {part.table} is missing")
             continue
         if part.table not in columns:
             lacking += missing_columns(part.columns, tables[part.table])
             columns[part.table] = written_columns(part.columns, tables[part.table])
     if lacking:
         raise Refusal(
-            f"schema {shape.schema} can't take archive {archive.name}: {'; '.join(lacking)}. Nothing was written. "
-            "Let an application with the same settings (and a release of Marten not older) make its tables, then run again"
+            f"Schema {shape.schema} is incompatible with archive {archive.name}: {'; '.join(lacking)}. Nothing was written. "
+            "Create the tables by starting an application with the same settings and the same or a newer Marten version, then retry."
         )
     return columns
 
 
 def require_alone(session: Session, schema: str) -> None:
-    """Hold the lock of imports into a schema as long as the session lives; its key has two halves, unlike daemons'. Raises Refusal."""
-    # The server ends the session of an import that just ended, or was killed, a moment after it.
+    """Acquire the schema's import lock for this session. Its two-part key distinguishes it from daemon locks. Raises Refusal."""
+    # The backend of a finished or killed import can take a moment to exit.
     session.ask(f"SET lock_timeout = '{ALONE_SECONDS}s'")
     try:
         session.ask(f"SELECT pg_advisory_lock(hashtext('holdfast-import'), hashtext({literal(schema)}))")
     except SqlError as error:
         if error.state != "55P03":
             raise
-        raise Refusal(f"another import into schema {schema} runs; run again when that is done") from error
+        raise Refusal(f"Another import into schema {schema} is running. Retry when it has finished.") from error
     session.ask("SET lock_timeout = 0")
 
 
 def require_wide(session: Session, shape: Shape, archive: Archive, desired: DesiredState) -> None:
-    """Raise Refusal where the store's functions can't count as far as the archive does."""
+    """Raise Refusal if the archive's sequence numbers would overflow the store's append function."""
     highest = max((part.last for part in archive.of("events")), default=0)
     if (
         desired.mode == PRESERVE
@@ -212,18 +215,18 @@ def require_wide(session: Session, shape: Shape, archive: Archive, desired: Desi
         and session.count(marten.narrow_functions_query(shape.schema))
     ):
         raise Refusal(
-            f"archive {archive.name} has sequence numbers up to {highest}, but the store's mt_quick_append_events counts in 32 bits "
-            "(EnableBigIntEvents is off): no application could append after it. Switch it on, or import with the mode append"
+            f"Archive {archive.name} has sequence numbers up to {highest}, but the store's mt_quick_append_events is limited to 32 bits, "
+            "so later appends would fail. Turn on EnableBigIntEvents, or import with mode=append."
         )
 
 
 def require_quiet(session: Session, shape: Shape, desired: DesiredState) -> None:
-    """Raise Refusal where a daemon leads, or an application writes into a store whose numbers are to be kept."""
+    """Raise Refusal if a daemon or writer is active during an import that preserves sequence numbers."""
     found = session.rows(marten.who_works_query(shape.schema))
     daemons = [row for row in found if row[0] == "daemon" and int(row[5]) not in desired.accept_locks]
     writers = [row for row in found if row[0] == "writer"]
     if desired.mode == APPEND:
-        # Numbers are drawn last and under a lock there: daemons see no hole, writers wait for a batch.
+        # Append mode allocates sequence numbers under a lock, so daemons see no gaps and writers wait for one batch.
         return
     if daemons:
         reported = "; ".join(
@@ -231,21 +234,21 @@ def require_quiet(session: Session, shape: Shape, desired: DesiredState) -> None
             for row in daemons[:NAMED]
         )
         raise Refusal(
-            f"a daemon seems to lead in this database: advisory locks are held by {reported}. "
-            "It would treat the numbers that are still missing as holes and never project them. Nothing was written. "
-            "Stop the applications' daemons, or name a lock that is none of theirs in accept_locks"
+            f"A projection daemon appears to be active in this database: advisory locks are held by {reported}. "
+            "It would treat events not yet imported as gaps and never project them. Nothing was written. "
+            "Stop the daemons, or add unrelated locks to accept_locks."
         )
     heartbeat = marten.heartbeat_query(shape)
     alive = session.rows(heartbeat) if heartbeat else []
     if alive:
         raise Refusal(
-            f"a daemon reported within the last minute ({', '.join(row[0] for row in alive[:NAMED])}). "
-            "Nothing was written. Stop the daemons first"
+            f"A projection daemon sent a heartbeat within the last minute ({', '.join(row[0] for row in alive[:NAMED])}). "
+            "Nothing was written. Stop the daemons first."
         )
     if writers:
         reported = "; ".join(
             f"process {row[1]} ({row[2]}, {row[3] or 'no application name'}, since {row[4]})" for row in writers[:NAMED]
         )
         raise Refusal(
-            f"an application writes events now: {reported}. Nothing was written. Stop it, or import with the mode append"
+            f"An application is writing events: {reported}. Nothing was imported. Stop the application, or import with mode=append."
         )

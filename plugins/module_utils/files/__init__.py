@@ -1,2 +1,2 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Files on a host: what differs from the wish, and how a file is replaced as a whole."""
+"""File drift detection and atomic writes."""

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Content of files: read where there is one, replaced whole or not at all."""
+"""Read files and replace them atomically."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from collections.abc import Callable
 
 
 def read_text(path: str) -> str:
-    """Return the content of a file, nothing where it is not there. Raises OSError."""
+    """Return the contents of a file, or an empty string if it does not exist. Raises OSError."""
     try:
         with open(path, encoding="utf-8") as stream:
             return stream.read()
@@ -21,10 +21,10 @@ def read_text(path: str) -> str:
 def replace_file(
     path: str, content: str, *, mode: int, uid: int = -1, gid: int = -1, evaluate: Callable[[str], None] | None = None
 ) -> None:
-    """Make or replace a file; readers, a killed run and a power loss find the old content or the new one.
+    """Create or replace a file atomically and durably.
 
-    Parameters: mode, permission bits; uid and gid, owner and group, those of this process where -1; judge, called with the path
-    of the new file before it takes its place: what it raises leaves the old one.
+    A `uid` or `gid` of -1 defaults to that of the current process. `evaluate` is called with the temporary path before the rename;
+    if it raises, the original file is kept.
     Raises OSError.
     """
     handle, beside = tempfile.mkstemp(dir=os.path.dirname(path), prefix=".new-")
@@ -46,9 +46,9 @@ def replace_file(
 
 
 def give(path: str, *, mode: int, uid: int = -1, gid: int = -1) -> None:
-    """Give a file or folder its permission bits, and an owner and a group unless they are -1.
+    """Set the mode, owner and group of a file or directory. An ID of -1 is left unchanged.
 
-    Raises OSError, also for a link: who made it may mean any file.
+    Raises OSError on failure or if the path is a symlink, which could point to any file.
     """
     descriptor = os.open(path, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK)
     try:
@@ -59,7 +59,7 @@ def give(path: str, *, mode: int, uid: int = -1, gid: int = -1) -> None:
 
 
 def sync(path: str) -> None:
-    """Have a file, or the names in a folder, on disk. Raises OSError."""
+    """Flush a file or directory to disk. Raises OSError."""
     descriptor = os.open(path, os.O_RDONLY)
     try:
         os.fsync(descriptor)
@@ -68,7 +68,7 @@ def sync(path: str) -> None:
 
 
 def make_folders(path: str, mode: int = 0o755) -> None:
-    """Make a folder and its missing parents, all of that mode whatever the umask is. Raises OSError."""
+    """Create a directory and any missing parents with the given mode, regardless of the umask. Raises OSError."""
     if os.path.isdir(path):
         return
     make_folders(os.path.dirname(path) or ".", mode)

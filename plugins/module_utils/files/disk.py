@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Files as they are on this host."""
+"""Read the actual state of local files."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from .state import Found
 
 
 def read(path: str) -> Found:
-    """Return what is at path."""
+    """Return the type, ownership, mode and contents of a path."""
     try:
         status = os.lstat(path)
     except (FileNotFoundError, NotADirectoryError):

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Locks that the kernel lets go with the process that holds them."""
+"""File locks that are released automatically when the process exits."""
 
 from __future__ import annotations
 
@@ -10,10 +10,7 @@ POLL_SECONDS = 0.2
 
 
 def locked(descriptor: int, seconds: float, *, shared: bool = False) -> bool:
-    """Lock an open file or folder (flock(2)), waiting for whoever holds it; return whether it is locked in time.
-
-    Parameters: seconds to wait; shared, whether others may hold it in the same way. Raises OSError.
-    """
+    """Try to acquire a flock(2) lock within `seconds`, and return whether it succeeded. Raises OSError."""
     kind = fcntl.LOCK_SH if shared else fcntl.LOCK_EX
     deadline = time.monotonic() + seconds
     while True:
@@ -23,5 +20,5 @@ def locked(descriptor: int, seconds: float, *, shared: bool = False) -> bool:
         except BlockingIOError:
             if time.monotonic() >= deadline:
                 return False
-        # The kernel wakes one who waits without end, but knows no wait that ends.
+        # Poll, because flock(2) has no timeout.
         time.sleep(POLL_SECONDS)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""What is mounted on this host."""
+"""Inspect local mounts."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ REMEDY = f"Mount the file system and run site.yml. If the data was moved, remove
 
 
 class Mount(NamedTuple):
-    """A file system: its device, where it is mounted, and its type."""
+    """The device, mount point and type of a file system."""
 
     device: str
     path: str
@@ -26,7 +26,7 @@ class Mount(NamedTuple):
 
 
 def read() -> list[Mount]:
-    """Return all mounts, the oldest first. Raises OSError."""
+    """Return all mounts, oldest first. Raises OSError."""
     with open(TABLE, "rb") as stream:
         return [Mount(*map(_plain, line.split()[:3])) for line in stream]
 
@@ -41,12 +41,12 @@ def containing(path: str) -> str:
 
 
 def missing() -> list[str]:
-    """Return the mount points that held the cluster's data and have nothing mounted now."""
+    """Return the recorded data mount points that are no longer mounted."""
     lines = (line for path in glob.glob(DROP_IN.format("*")) for line in read_text(path).splitlines())
     required = {line.removeprefix(ASSERTION).replace("%%", "%") for line in lines if line.startswith(ASSERTION)}
     return sorted(required - {one.path for one in read()})
 
 
 def _plain(field: bytes) -> str:
-    """Return a field without the octal escapes of blanks and backslashes (fstab(5))."""
+    """Decode the octal escapes for whitespace and backslashes (fstab(5))."""
     return os.fsdecode(re.sub(rb"\\([0-7]{3})", lambda found: bytes([int(found[1], 8)]), field))

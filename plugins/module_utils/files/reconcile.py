@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Brings files and folders on this host to their wishes."""
+"""Reconcile local files and directories with their desired state."""
 
 from __future__ import annotations
 
@@ -31,35 +31,35 @@ FILE = {
 
 
 def to_desired(params: dict) -> DesiredFile:
-    """Return the wish of one element of the option files. Raises Refusal for a mode that is not octal."""
+    """Convert an element of the `files` option to a DesiredFile. Raises Refusal if the mode is not octal."""
     is_folder = params["content"] is None
     try:
         mode = parse_mode(params["mode"] or ("0755" if is_folder else "0644"))
     except ValueError as error:
-        raise Refusal(f"{params['path']}: {error}", "Correct the option mode") from error
+        raise Refusal(f"{params['path']}: {error}", "Correct the mode option.") from error
     owner = params["owner"]
     content = None if is_folder else params["content"].removesuffix(END_OF_CONTENT)
     return DesiredFile(params["path"], content, owner, params["group"] or owner, mode, params["sensitive"])
 
 
 def ids(desired: DesiredFile) -> tuple[int, int]:
-    """Return the numbers of owner and group. Raises Refusal where the host does not know them."""
+    """Return the UID and GID. Raises Refusal if the user or group does not exist."""
     try:
         return pwd.getpwnam(desired.owner).pw_uid, grp.getgrnam(desired.group).gr_gid
     except KeyError as error:
         raise Refusal(
-            f"{desired.path}: its owner should be {desired.owner}:{desired.group}, which this host does not know",
-            "Install the package that brings this user first",
+            f"Cannot set the owner of {desired.path} to {desired.owner}:{desired.group}: the user or group does not exist",
+            "Install the package that creates this user first.",
         ) from error
 
 
 def write(desired: DesiredFile, difference: Difference, evaluate: Callable[[str], None]) -> None:
-    """Bring one path to its wish. judge raises Refusal where the file at a path may not be used.
+    """Apply the desired state to one path. `evaluate` validates the new file and raises Refusal to reject it.
 
     Raises Refusal or OSError.
     """
     if difference.blocker:
-        raise Refusal(f"{desired.path}: {difference.blocker}", "Move it away and run again")
+        raise Refusal(f"{desired.path}: {difference.blocker}", "Move it out of the way and rerun the playbook.")
     user, group = ids(desired)
     make_folders(os.path.dirname(desired.path))
     if desired.content is None:
@@ -77,23 +77,23 @@ def _make_folder(desired: DesiredFile, user: int, group: int) -> None:
 
 
 def evaluator_of(module: AnsibleModule, path: str, command: list[str] | None) -> Callable[[str], None]:
-    """Return what runs the command of the option validate, if any, for a temporary file that is to become path."""
+    """Return a callback that runs the `validate` command, if any, on the temporary file for `path`."""
 
     def evaluate(temporary: str) -> None:
         if not command:
             return
         code, output, errors = module.run_command([argument.replace("%s", temporary) for argument in command])
         if code:
-            found = f"{command[0]} refuses the new content: {(errors or output).strip()}"
-            raise Refusal(f"{path}: {found}", "The file stays as it was")
+            found = f"{command[0]} rejected the new content: {(errors or output).strip()}"
+            raise Refusal(f"{path}: {found}", "The file was not changed.")
 
     return evaluate
 
 
 def keep_files(module: AnsibleModule, elements: list[dict[str, Any]]) -> dict[str, Any]:
-    """Compare, and write where not in check mode. Raises Refusal and OSError.
+    """Write the files that differ, except in check mode. Raises Refusal and OSError.
 
-    Parameters: elements, each with the options of FILE. Returns what the module `files` does.
+    Each element follows the FILE spec. Returns `changed`, `changed_paths`, `reasons` and `diff`.
     """
     desired_items = [to_desired(element) for element in elements]
     evaluators = {

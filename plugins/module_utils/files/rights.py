@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Root's work in folders of services, done with the rights of who decides where the names there lead."""
+"""Drop root privileges in service-owned directories to prevent symlink attacks."""
 
 from __future__ import annotations
 
@@ -13,14 +13,14 @@ from ..refusal import Refusal
 
 
 def decider(folder: str) -> int:
-    """Return the user who can change where names below a folder lead: the first on the way to it who is not root, else root.
+    """Return the UID that controls a directory: the first non-root owner along its path, or 0 if there is none.
 
     Raises OSError.
     """
     way = "/"
     for name in os.path.abspath(folder).split("/"):
         way = os.path.join(way, name)
-        # A link is its maker's word, and what it leads to has an owner, too.
+        # Check the owners of both the symlink and its target.
         for status in (os.lstat(way), os.stat(way)):
             if status.st_uid != 0:
                 return status.st_uid
@@ -29,11 +29,11 @@ def decider(folder: str) -> int:
 
 @contextlib.contextmanager
 def rights_of(folder: str) -> Iterator[None]:
-    """Work on files with the rights of who decides about a folder, where this process is root's.
+    """If running as root, temporarily switch to the user that controls a directory.
 
-    A service's user can put a link in the place of every name below its folders. Root would open, truncate or give away what the link
-    leads to; with the user's own rights nothing is reached that the user could not reach alone.
-    The whole process has these rights, all of its threads. Raises Refusal, OSError.
+    A service user can replace any entry in its directories with a symlink, tricking root into opening, truncating or changing the owner
+    of the target. Dropping privileges limits access to files the user can already reach.
+    This affects all threads of the process. Raises Refusal or OSError.
     """
     user = decider(folder) if os.geteuid() == 0 else 0
     if user == 0:
@@ -42,14 +42,14 @@ def rights_of(folder: str) -> Iterator[None]:
     try:
         account = pwd.getpwuid(user)
     except KeyError:
-        raise Refusal(f"{folder} belongs to the user {user}, who is unknown here", "Give it to its service") from None
+        raise Refusal(f"{folder} is owned by unknown user {user}", "Change its owner to the service user.") from None
     with rights_of_user(account.pw_name):
         yield
 
 
 @contextlib.contextmanager
 def rights_of_user(name: str) -> Iterator[None]:
-    """Work with the rights of a user: any if this process is root's, else one that leave_root kept. Raises OSError."""
+    """Temporarily switch the effective user. After leave_root(), only its two users are available. Raises OSError."""
     account = pwd.getpwnam(name)
     with contextlib.ExitStack() as back:
         if os.geteuid() == 0:
@@ -63,10 +63,10 @@ def rights_of_user(name: str) -> Iterator[None]:
 
 
 def leave_root(user: str, second: str) -> None:
-    """Become a user for good, without any capability. Raises OSError.
+    """Permanently drop root privileges and all capabilities. Raises OSError.
 
-    second stays the real user: a process may change between its real and its saved user, start programs as either, and end them
-    (credentials(7)). running.Process gives a program only one of the two.
+    `second` becomes the real user. A process can switch between its real and saved UIDs, and start or signal children as either
+    (credentials(7)). running.Process restricts each child to one of the two.
     """
     first, other = pwd.getpwnam(user), pwd.getpwnam(second)
     os.setgroups([])
@@ -75,15 +75,15 @@ def leave_root(user: str, second: str) -> None:
 
 
 def hand_over(folder: str, uid: int, gid: int) -> None:
-    """Give a user a folder with its files and folders. No link is followed. Raises OSError."""
+    """Change the ownership of a directory recursively, without following symlinks. Raises OSError."""
     for _path, _folders, names, parent in os.fwalk(folder, topdown=False):
         for name in (*names, "."):
-            # A job may delete what was listed a moment ago.
+            # A running job may delete a file after it has been listed.
             with contextlib.suppress(FileNotFoundError), contextlib.ExitStack() as opened:
                 descriptor = os.open(name, os.O_PATH | os.O_NOFOLLOW, dir_fd=parent)
                 opened.callback(os.close, descriptor)
                 found = os.fstat(descriptor)
-                # A file with a second name may be any file of this disk.
+                # Skip hard links, which could refer to any file on this file system.
                 alone = stat.S_ISDIR(found.st_mode) or (stat.S_ISREG(found.st_mode) and found.st_nlink == 1)
                 if found.st_uid != uid and alone:
                     os.chown(f"/proc/self/fd/{descriptor}", uid, gid)

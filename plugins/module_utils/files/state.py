@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""What differs between the files that are wished and those that are there. No I/O."""
+"""Compare the desired and actual state of files. No I/O."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from dataclasses import dataclass
 
 @dataclass(frozen=True)
 class DesiredFile:
-    """A file as it should be. content is None for a folder. sensitive: its content never shows in a diff."""
+    """The desired state of a file. `content` is None for a directory, and is omitted from diffs if `sensitive` is set."""
 
     path: str
     content: str | None
@@ -21,7 +21,7 @@ class DesiredFile:
 
 @dataclass(frozen=True)
 class Found:
-    """A file as it is. kind: missing, file, folder or other (link, socket, …)."""
+    """The actual state of a file. `kind` is `missing`, `file`, `folder` (a directory) or `other` (such as a symlink or socket)."""
 
     kind: str = "missing"
     content: bytes = b""
@@ -32,7 +32,7 @@ class Found:
 
 @dataclass(frozen=True)
 class Difference:
-    """What must change. reasons: one short text each; blocker: why it cannot be changed, else empty."""
+    """A required change. `reasons` describes each difference; `blocker`, if set, explains why the change is impossible."""
 
     reasons: tuple[str, ...] = ()
     rewrite: bool = False
@@ -43,36 +43,39 @@ class Difference:
 
 
 def parse_mode(text: str) -> int:
-    """Return the permission bits of an octal text such as 0640. Raises ValueError for anything else."""
+    """Parse an octal mode such as 0640. Raises ValueError if it is invalid."""
     try:
         mode = int(text, 8)
     except ValueError:
         mode = -1
     if not 0 <= mode <= 0o7777:
-        raise ValueError(f"mode {text!r} is not octal; write it as text, for example '0640'")
+        raise ValueError(f"mode {text!r} is not octal; expected a quoted string such as '0640'")
     return mode
 
 
 def compare(desired: DesiredFile, found: Found) -> Difference:
-    """Return what of found differs from wish."""
+    """Return the differences between the actual and desired state."""
     expected = "folder" if desired.content is None else "file"
     if found.kind == "missing":
         return Difference(("is missing",), rewrite=True)
     if found.kind != expected and not (expected == "file" and found.kind == "other"):
-        return Difference((f"is a {found.kind}",), blocker=f"it is a {found.kind}, a {expected} is wanted")
+        labels = {"file": "file", "folder": "directory", "other": "symlink or special file"}
+        return Difference(
+            (f"is a {labels[found.kind]}",), blocker=f"expected a {labels[expected]}, found a {labels[found.kind]}"
+        )
     reasons = []
     rewrite = found.kind == "other" or (desired.content is not None and found.content != desired.content.encode())
     if rewrite:
         reasons.append("content differs")
     if (found.owner, found.group) != (desired.owner, desired.group):
-        reasons.append(f"belongs to {found.owner}:{found.group}, not {desired.owner}:{desired.group}")
+        reasons.append(f"is owned by {found.owner}:{found.group}, not {desired.owner}:{desired.group}")
     if found.mode != desired.mode:
         reasons.append(f"has mode {found.mode:04o}, not {desired.mode:04o}")
     return Difference(tuple(reasons), rewrite)
 
 
 def show(desired: DesiredFile, found: Found, difference: Difference) -> str:
-    """Return a unified diff of the content and of what else changes; for a sensitive file only that it changes."""
+    """Return a summary of the changes, followed by a unified diff unless the file is sensitive."""
     lines = [f"# {desired.path} {reason}\n" for reason in difference.reasons]
     if desired.content is not None and difference.rewrite and not desired.sensitive:
         before = found.content.decode(errors="replace").splitlines(keepends=True)

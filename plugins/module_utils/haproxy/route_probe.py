@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Who answers behind the ports of a balancer, as a client finds out."""
+"""Connect through each load balancer port to find out which server clients reach."""
 
 from __future__ import annotations
 
@@ -18,14 +18,14 @@ WHO = "SELECT host(inet_server_addr()), pg_is_in_recovery()"
 SHOW = "SELECT name, current_setting(name) FROM unnest(%s::text[]) AS name"
 
 ARGUMENTS: dict[str, Any] = {
-    # Addresses of balancers and of PostgreSQL's hosts by name, and ports by what they are for.
+    # Load balancer and PostgreSQL addresses by host name, and ports by purpose.
     "balancers": {"type": "dict", "required": True},
     "members": {"type": "dict", "required": True},
     "ports": {"type": "dict", "required": True},
     "login_user": {"type": "str", "default": "pgbouncer"},
     "login_password": {"type": "str", "required": True},
     "login_db": {"type": "str", "default": "postgres"},
-    # Settings of PostgreSQL to return, of the first server that takes writes.
+    # PostgreSQL settings to read from the first writable server.
     "settings": {"type": "list", "elements": "str", "default": []},
     "ca_cert": {"type": "path", "required": True},
     "client_cert": {"type": "path", "required": True},
@@ -34,9 +34,9 @@ ARGUMENTS: dict[str, Any] = {
 
 
 def go_through(params: dict[str, Any]) -> dict[str, Any]:
-    """Connect through each port of each balancer at once; return who answered, and settings of one that takes writes.
+    """Probe all load balancer ports in parallel, and return the servers reached and the primary's settings.
 
-    HAProxy may believe what it likes, this is what clients get. Parameters: params, as ARGUMENTS have them. Raises Refusal.
+    This tests the actual client path instead of relying on HAProxy's status. See ARGUMENTS for `params`. Raises Refusal.
     """
     asker = Asker(params)
     places = [(balancer, port) for balancer in params["balancers"] for port in params["ports"]]
@@ -50,9 +50,9 @@ def go_through(params: dict[str, Any]) -> dict[str, Any]:
 
 @contextmanager
 def ended_after(seconds: float, connection: Any, over: Event) -> Iterator[None]:
-    """End a connection if the block takes longer, and set the event then.
+    """Shut down the connection and set `over` if the block takes longer than `seconds`.
 
-    A pool lets a query wait for a server for minutes (PgBouncer's query_wait_timeout), and libpq has no limit for an answer.
+    PgBouncer can queue a query for minutes (query_wait_timeout), and libpq has no response timeout.
     """
 
     def end() -> None:
@@ -70,14 +70,14 @@ def ended_after(seconds: float, connection: Any, over: Event) -> Iterator[None]:
 
 
 class Asker:
-    """Goes through balancers with options as ARGUMENTS have them. Raises Refusal where no driver is installed."""
+    """Probes load balancer ports. See ARGUMENTS for `params`. Raises Refusal if no PostgreSQL driver is installed."""
 
     def __init__(self, params: dict[str, Any]) -> None:
         self._driver, self._params = find_driver(), params
         self._names = {address: name for name, address in params["members"].items()}
 
     def ask(self, where: tuple[str, str]) -> tuple[dict[str, Any], dict[str, str]]:
-        """Return (who answered behind the balancer's port and in how many seconds, settings where it takes writes)."""
+        """Probe a (load balancer, port) pair, and return the timed result and, for a primary, its settings."""
         begun = time.monotonic()
         answer, settings = self._ask(*where)
         return {**answer, "seconds": round(time.monotonic() - begun, 4)}, settings
@@ -93,7 +93,7 @@ class Asker:
                 password=params["login_password"],
                 dbname=params["login_db"],
                 connect_timeout=params["timeout"],
-                # PostgreSQL's own certificate has its balancers' names.
+                # The PostgreSQL certificate includes the load balancer names.
                 sslmode="verify-full",
                 sslrootcert=params["ca_cert"],
                 sslcert=params["client_cert"],
@@ -104,7 +104,7 @@ class Asker:
                     address, replica, settings = self._who(connection)
             except self._driver.Error:
                 if over.is_set():
-                    return {**answer, "error": f"no server answers within {params['timeout']} s"}, {}
+                    return {**answer, "error": f"no server responded within {params['timeout']} s"}, {}
                 raise
             finally:
                 connection.close()
@@ -113,7 +113,7 @@ class Asker:
         return {**answer, "member": self._names.get(address, address), "replica": replica}, settings
 
     def _who(self, connection: Any) -> tuple[str, bool, dict[str, str]]:
-        """Return the address of the server, whether it is a replica, and its settings if it takes writes."""
+        """Return the server's address, whether it is a replica, and its settings if it is the primary."""
         connection.autocommit = True
         with connection.cursor() as cursor:
             cursor.execute(WHO)

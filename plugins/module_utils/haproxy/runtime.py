@@ -10,7 +10,7 @@ import socket
 
 
 def ask(path: str, command: str, timeout: float) -> str:
-    """Return HAProxy's answer to a command. Raises OSError."""
+    """Send a command to HAProxy and return the response. Raises OSError."""
     with socket.socket(socket.AF_UNIX) as connection:
         connection.settimeout(timeout)
         connection.connect(path)

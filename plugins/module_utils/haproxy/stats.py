@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""HAProxy's statistics, from the CSV of `show stat` to data. No I/O.
+"""Parse the CSV output of HAProxy's `show stat`. No I/O.
 
 Source: HAProxy's Management Guide, "Statistics and monitoring", "CSV format".
 """
@@ -14,13 +14,13 @@ from ..refusal import Refusal
 
 
 def parse_stats(text: str) -> dict[str, Any]:
-    """Return front ends and back ends with their servers by name.
+    """Return the frontends and backends by name, including each backend's servers.
 
-    A server is up when it takes connections: its status is UP (also while going down, such as `UP 1/2`) or `no check`.
+    A server counts as up if its status is `no check` or starts with UP, which includes transitional states such as `UP 1/2`.
     Raises Refusal.
     """
     if not text.startswith("# pxname,"):
-        raise Refusal(f"the answer to 'show stat' is not CSV of statistics: {text[:80]!r}")
+        raise Refusal(f"Expected CSV statistics from 'show stat', got {text[:80]!r}")
     found: dict[str, Any] = {"frontends": {}, "backends": {}}
     for row in csv.DictReader(io.StringIO(text[2:])):
         name, server = row["pxname"], row["svname"]
@@ -50,5 +50,5 @@ def _server(row: dict[str, str]) -> dict[str, Any]:
 
 
 def routes(stats: dict[str, Any], backend: str) -> list[str]:
-    """Return the names of the servers of a back end that take connections."""
+    """Return the names of a backend's servers that are up."""
     return [server["name"] for server in stats["backends"].get(backend, {"servers": []})["servers"] if server["up"]]

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Configuration files of services as data, without their secrets. No I/O.
+"""Parse service configuration files, omitting secrets. No I/O.
 
 Sources: PgBouncer's manual (pgbouncer.ini), HAProxy's configuration manual (sections, bind, httpchk), keepalived.conf(5),
 valkey.conf and "ACL" of Valkey 8.0 to 9.1.
@@ -18,7 +18,7 @@ _SECTIONS = ("global", "defaults", "frontend", "backend", "listen")
 
 
 def pgbouncer(text: str) -> dict[str, Any]:
-    """Return {settings, databases, hidden} of pgbouncer.ini; each database is a dict of the words of its line."""
+    """Parse pgbouncer.ini into {settings, databases, hidden}. Each database is a dict of connection options."""
     found: dict[str, Any] = {"settings": {}, "databases": {}, "hidden": []}
     section = ""
     for line in (line.strip() for line in text.splitlines()):
@@ -90,7 +90,7 @@ def _haproxy_line(section: dict[str, Any], words: list[str]) -> None:
 
 
 def keepalived(text: str) -> dict[str, Any]:
-    """Return {address, prefix, interface, router_id} of the first virtual address, empty where there is none."""
+    """Return {address, prefix, interface, router_id} for the first virtual IP, or an empty dict."""
     lines = "\n".join(line.split("#")[0].split("!")[0] for line in text.splitlines())
     block = re.search(r"virtual_ipaddress\s*\{([^}]*)\}", lines)
     words = block[1].split() if block else []
@@ -120,9 +120,9 @@ def _words(line: str) -> list[str]:
 
 
 def acl_users(lines: Iterable[str]) -> list[dict[str, Any]]:
-    """Return {name, enabled, nopass, passwords, rules} for each line `user NAME RULES`, as of ACL LIST or a file of users.
+    """Return {name, enabled, nopass, passwords, rules} for each `user NAME RULES` line from ACL LIST or an ACL file.
 
-    passwords is how many there are; neither they nor their hashes are kept.
+    `passwords` is a count. Passwords and their hashes are discarded.
     """
     found = []
     for line in lines:
@@ -154,9 +154,9 @@ def _is_state(word: str) -> bool:
 
 
 def rules_key(rules: str) -> tuple[str, ...]:
-    """Return what rules of ACL users mean, as far as the order in which the server lists them plays no part.
+    """Normalize ACL rules so that declared rules can be compared with the server's output.
 
-    The server lists patterns first and commands then, with -@all in front, and resetchannels where a user has fewer than all channels.
+    The server lists patterns before commands, prepends -@all, and adds resetchannels if channel access is restricted.
     """
     words = rules.split()
     patterns = sorted(word for word in words if word[0] in "~%&" or word in ("allkeys", "allchannels"))

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Users and databases of a running PostgreSQL as variables of the inventory. No I/O."""
+"""Convert PostgreSQL users and databases to inventory variables. No I/O."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from . import secrets
 from .model import Note, Part, listing
 
 AREA = "postgresql"
-# Attribute of pg_authid, and the flag that a user gets who has it.
+# Maps pg_authid attributes to user flags.
 _FLAGS = {
     "super": "SUPERUSER",
     "createdb": "CREATEDB",
@@ -24,7 +24,7 @@ _OWN_SCHEMAS = frozenset(("holdfast", "pgbouncer", "public"))
 
 
 def plan(users: Iterable[Mapping[str, Any]], databases: Iterable[Mapping[str, Any]], reserved: Iterable[str]) -> Part:
-    """Return patroni_users and patroni_databases. reserved: names of users that Patroni uses for itself."""
+    """Return patroni_users and patroni_databases, excluding Patroni's internal users (`reserved`)."""
     notes: list[Note] = []
     own = own_users.POSTGRESQL | set(reserved)
     found = [_user(user, notes) for user in users if user["name"] not in own]
@@ -46,7 +46,7 @@ def _user(user: Mapping[str, Any], notes: list[Note]) -> dict[str, Any]:
         found["expires"] = user["expires"]
     if user["limit"] >= 0:
         found["connection_limit"] = user["limit"]
-    own, databases = _settings(user["settings"], f"of the user {user['name']}", notes)
+    own, databases = _settings(user["settings"], f"for user {user['name']}", notes)
     if own:
         found["settings"] = own
     if databases:
@@ -59,8 +59,8 @@ def _user_notes(user: Mapping[str, Any]) -> list[Note]:
     name, notes = user["name"], []
     if user["login"]:
         text = (
-            f"the password of the user {name}: the file postgresql_user_{name} in cluster_secrets_dir, before the first run; "
-            "where it is missing, the user gets a new one and applications are refused"
+            f"Before the first run, save the password for {name} as postgresql_user_{name} in cluster_secrets_dir. "
+            "Otherwise a new password is generated and applications can no longer log in."
         )
         notes.append(Note(AREA, "secret", "patroni_users", text))
     if user["password"] == "md5":
@@ -69,7 +69,7 @@ def _user_notes(user: Mapping[str, Any]) -> list[Note]:
                 AREA,
                 "decide",
                 "patroni_users",
-                f"{name} has an md5 password; the role stores the same password as SCRAM",
+                f"{name} has an md5 password. The role will store the same password as a SCRAM hash.",
             )
         )
     if user["login"] and user["password"] == "none":
@@ -78,7 +78,7 @@ def _user_notes(user: Mapping[str, Any]) -> list[Note]:
                 AREA,
                 "decide",
                 "patroni_users",
-                f"{name} has no password now (another way to log in); the role gives it one",
+                f"{name} currently authenticates without a password. The role will set one.",
             )
         )
     return notes
@@ -87,7 +87,7 @@ def _user_notes(user: Mapping[str, Any]) -> list[Note]:
 def _settings(
     found: Iterable[Mapping[str, Any]], whose: str, notes: list[Note]
 ) -> tuple[dict[str, Any], dict[str, dict[str, Any]]]:
-    """Return (settings everywhere, settings by database) out of {database, values}, values as pg_db_role_setting has them."""
+    """Return (global settings, per-database settings) from {database, values} rows in pg_db_role_setting format."""
     everywhere: dict[str, Any] = {}
     databases: dict[str, dict[str, Any]] = {}
     for row in found:
@@ -98,12 +98,12 @@ def _settings(
             target = databases.setdefault(row["database"], {}) if row["database"] else everywhere
             target[name] = text
         for name in row["hidden"]:
-            notes.append(Note(AREA, "secret", "settings", f"{name} {whose}: declare it, or confirm_revoke resets it"))
+            notes.append(Note(AREA, "secret", "settings", f"Declare {name} {whose}, or confirm_revoke will reset it."))
     return everywhere, {database: values for database, values in databases.items() if values}
 
 
 def settings_without_secrets(values: Iterable[str]) -> tuple[list[str], list[str]]:
-    """Return (name=value without secrets, names of those that are)."""
+    """Return (non-secret name=value pairs, names of secret settings)."""
     kept, hidden = [], []
     for value in values:
         name, _equals, text = value.partition("=")
@@ -119,7 +119,7 @@ def _database(database: Mapping[str, Any], system_users: frozenset[str], notes: 
     found: dict[str, Any] = {"name": name}
     if owner != "postgres":
         found["owner"] = owner
-    # The role creates that one in every cluster.
+    # The role creates this extension in every cluster.
     if extensions := [one for one in database["extensions"] if (name, one) != ("postgres", "pg_stat_statements")]:
         found["extensions"] = extensions
     schemas = [
@@ -129,12 +129,12 @@ def _database(database: Mapping[str, Any], system_users: frozenset[str], notes: 
     ]
     if schemas and name != "postgres":
         found["schemas"] = schemas
-    settings, _none = _settings([{"database": "", **database["settings"]}], f"of the database {name}", notes)
+    settings, _none = _settings([{"database": "", **database["settings"]}], f"for database {name}", notes)
     if settings:
         found["settings"] = settings
     if name == "postgres":
         return found if len(found) > 1 else None
-    # site.yml revokes what the inventory does not declare.
+    # site.yml revokes undeclared privileges.
     if users := [user for user in database.get("users", ()) if user not in {owner, *system_users}]:
         found["users"] = users
     if database.get("limit", -1) >= 0:
@@ -145,6 +145,6 @@ def _database(database: Mapping[str, Any], system_users: frozenset[str], notes: 
         if schema["owner"] not in (owner, "postgres", "pg_database_owner")
     ]
     if others:
-        text = f"{name} has schemas of others than its owner ({listing(others)}); they stay, but nothing declares them"
+        text = f"{name} contains schemas not owned by the database owner ({listing(others)}). They will remain, but unmanaged."
         notes.append(Note(AREA, "lost", "patroni_databases", text))
     return found

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""What an exported inventory is made of. No I/O."""
+"""Data model for an exported inventory. No I/O."""
 
 from __future__ import annotations
 
@@ -7,19 +7,19 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-# What becomes of a thing that the inventory does not simply keep, in the order in which a reader needs it.
+# Note categories and their README headings, in display order.
 KINDS = {
-    "secret": "Secrets that have to be brought",
-    "decide": "To be decided before the first run",
-    "lost": "What this collection does not keep",
+    "secret": "Secrets to provide",
+    "decide": "Review before the first run",
+    "lost": "Configuration that is not preserved",
 }
-# Files of group_vars/all, in the order of a reader.
+# Files in group_vars/all, in display order.
 AREAS = ("cluster", "postgresql", "balancer", "valkey")
 
 
 @dataclass(frozen=True)
 class Note:
-    """A sentence for the operator. area: one of AREAS; kind: one of KINDS; about: a variable of the inventory, or a thing on a host."""
+    """A note for the operator. `area` is one of AREAS, `kind` is one of KINDS, and `about` names a variable or host resource."""
 
     area: str
     kind: str
@@ -29,7 +29,7 @@ class Note:
 
 @dataclass(frozen=True)
 class Part:
-    """What one planner found. variables: for all hosts, by name; hosts: variables of single hosts."""
+    """The result of one planner: shared variables, per-host variables and notes."""
 
     variables: Mapping[str, Any] = field(default_factory=dict)
     hosts: Mapping[str, Mapping[str, Any]] = field(default_factory=dict)
@@ -38,10 +38,10 @@ class Part:
 
 @dataclass(frozen=True)
 class Host:
-    """One host that was looked at.
+    """An inspected host.
 
-    Parameters: name, as the inventory called it; facts, of the module cluster_facts; memory in MiB; cpus; codename of its release;
-    addresses of its interfaces; connection, the variables by which Ansible reaches it.
+    `name` is its name in the source inventory, `facts` is the cluster_facts result, and `memory` is in MiB.
+    `codename` is the OS release, `addresses` lists interface addresses, and `connection` contains Ansible connection variables.
     """
 
     name: str
@@ -54,23 +54,23 @@ class Host:
 
     @property
     def patroni(self) -> Mapping[str, Any]:
-        """What Patroni says, empty where it does not run."""
+        """Patroni facts, empty if Patroni is not running."""
         return self.facts.get("patroni") or {}
 
     @property
     def postgresql(self) -> Mapping[str, Any]:
-        """What PostgreSQL says, empty where it does not run or was not asked."""
+        """PostgreSQL facts, empty if the server is not running or was not queried."""
         return self.facts.get("postgresql") or {}
 
     @property
     def valkey(self) -> Sequence[Mapping[str, Any]]:
-        """Its Valkey servers."""
+        """The Valkey servers on this host."""
         return self.facts.get("valkey") or ()
 
 
 @dataclass(frozen=True)
 class Plan:
-    """The inventory. hosts: variables by host; groups: hosts by group; variables by area; notes for the operator."""
+    """An exported inventory: host variables, group membership, variables by area, and operator notes."""
 
     name: str
     hosts: Mapping[str, Mapping[str, Any]]
@@ -80,17 +80,17 @@ class Plan:
 
 
 def is_template(value: Any) -> bool:
-    """Return whether a default of a role is computed."""
+    """Return whether a role default is a Jinja template."""
     return isinstance(value, str) and "{{" in value
 
 
 def unlike_default(found: Mapping[str, Any], defaults: Mapping[str, Any]) -> dict[str, Any]:
-    """Return the variables whose values are not those of the roles."""
+    """Return the variables that differ from the role defaults."""
     return {name: value for name, value in found.items() if value is not None and value != defaults.get(name)}
 
 
 def common(values: Mapping[str, Mapping[str, Any]]) -> tuple[dict[str, Any], dict[str, dict[str, Any]]]:
-    """Split variables by host into those that all hosts share, and those that remain with each."""
+    """Split per-host variables into shared and host-specific variables."""
     hosts = list(values.values())
     first = hosts[0] if hosts else {}
     shared = {
@@ -101,5 +101,5 @@ def common(values: Mapping[str, Mapping[str, Any]]) -> tuple[dict[str, Any], dic
 
 
 def listing(names: Iterable[Any]) -> str:
-    """Return names as a sentence has them."""
+    """Join names with commas."""
     return ", ".join(str(name) for name in names)

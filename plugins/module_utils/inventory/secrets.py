@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Which parts of a configuration are secrets, so that none of them leaves its host. No I/O."""
+"""Detect secrets in configuration data so that they never leave the host. No I/O."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ _NAME = re.compile(
     r"|conninfo|(^|[._-])(api|private|access)?_?key($|[._-])",
     re.IGNORECASE,
 )
-# Names that look like secrets and say how secrets are kept, or where.
+# These names look sensitive, but only describe how or where secrets are stored.
 _HARMLESS = re.compile(
     r"^(password_encryption|ssl_key_file|keyfile|tls-key-file|tls-client-key-file|pgpass|scram_iterations|wal_segment_key)$"
 )
@@ -23,17 +23,17 @@ _VALUE = re.compile(
 
 
 def is_secret(name: str) -> bool:
-    """Return whether a setting of that name holds a secret."""
+    """Return whether a setting name indicates a secret."""
     return bool(_NAME.search(name)) and not _HARMLESS.match(name)
 
 
 def has_secret(text: str) -> bool:
-    """Return whether a text carries a secret: a URL with a password, or an assignment to one."""
+    """Return whether text contains a secret, such as a URL with a password or a password assignment."""
     return bool(_VALUE.search(text))
 
 
 def without(value: Any, place: str = "") -> tuple[Any, list[str]]:
-    """Return a configuration without its secrets, and the places that are missing, as postgresql.authentication.replication.password."""
+    """Return the configuration without secrets, and the removed paths, such as postgresql.authentication.replication.password."""
     hidden: list[str] = []
     return _clean(value, place, hidden), hidden
 
@@ -57,7 +57,7 @@ def _clean(value: Any, place: str, hidden: list[str]) -> Any:
 
 
 def _is_key_file(name: str, value: Any) -> bool:
-    """Return whether this is the path of a certificate's key, as Patroni has it for etcd."""
+    """Return whether the value is a private key path, as in Patroni's etcd settings."""
     return name == "key" and isinstance(value, str) and value.startswith("/")
 
 

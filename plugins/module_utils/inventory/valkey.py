@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""A running Valkey cluster as variables of the inventory. No I/O."""
+"""Convert a running Valkey cluster to inventory variables. No I/O."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ _SERVER_DEFAULTS = {
     "appendfsync": "everysec",
     "save": "3600 1 300 100 60 10000",
 }
-# What the role writes itself, because its units, certificates and users stand on it.
+# The role manages these settings because its units, certificates and users depend on them.
 _ROLES_OWN = frozenset(
     (
         "aclfile",
@@ -85,21 +85,21 @@ _ROLES_OWN = frozenset(
         "save",
     )
 )
-# What is asked of a server, beside what its file declares.
+# Settings to query in addition to those in the server's configuration file.
 ASKED = frozenset((*_ROLES_OWN, "cluster-announce-hostname")) - {"user", "include"}
-# What the role's template sets beside its variables.
+# Values hardcoded in the role's template.
 _TEMPLATE = {"latency-monitor-threshold": "100", "shutdown-timeout": "10"}
 
 
 def plan(hosts: Mapping[str, Host], defaults: Mapping[str, Any]) -> Part:
-    """Return the variables of one Valkey cluster; hosts: those with servers, by their names in the inventory. Raises Refusal."""
+    """Return the variables for one Valkey cluster, given its hosts by inventory name. Raises Refusal."""
     servers = [(name, server) for name, host in hosts.items() for server in host.valkey if server["cluster_enabled"]]
     notes = [
         Note(
             AREA,
             "lost",
             "valkey_instances",
-            f"{name}:{server['port']} belongs to no cluster; only clusters are kept",
+            f"{name}:{server['port']} is not part of a cluster. Only clusters are exported.",
         )
         for name, host in hosts.items()
         for server in host.valkey
@@ -122,33 +122,33 @@ def plan(hosts: Mapping[str, Host], defaults: Mapping[str, Any]) -> Part:
 
 
 def _view(servers: list[tuple[str, Mapping[str, Any]]], hosts: Mapping[str, Host]) -> View:
-    """Return the cluster as the first server sees it. Raises Refusal where it has members whose hosts were not looked at."""
+    """Return the first server's view of the cluster. Raises Refusal if a node's host was not inspected."""
     views = [parse_nodes(str(server["nodes"])) for _name, server in servers]
     ids = [{node.id for node in view.nodes if not node.failed and node.has_address} for view in views]
     for (name, server), own in zip(servers[1:], ids[1:], strict=True):
         if not own & ids[0]:
             first, port = servers[0][0], servers[0][1]["port"]
             raise Refusal(
-                f"{first}:{port} and {name}:{server['port']} belong to two Valkey clusters, one is allowed in an inventory",
-                "Give the hosts of one cluster",
+                f"{first}:{port} and {name}:{server['port']} belong to different Valkey clusters",
+                "Specify the hosts of a single cluster.",
             )
     seen = {node.id for view in views for node in view.nodes if node.myself}
     missing = [_where(node) for node in views[0].nodes if node.id not in seen and not node.failed and node.has_address]
     if missing:
         raise Refusal(
-            f"the Valkey cluster has members that were not looked at: {listing(missing)}; found were {listing(hosts)}",
-            "Give their hosts, too",
+            f"Some Valkey nodes were not inspected: {listing(missing)} (inspected hosts: {listing(hosts)})",
+            "Add the missing hosts to the inventory.",
         )
     return views[0]
 
 
 def _where(node: Node) -> str:
-    """Return address:port of a member. Through a socket a server tells the port without TLS, which is 0 where there is none."""
+    """Return a node's address:port. Over a Unix socket, Valkey reports the plaintext port, which is 0 if disabled."""
     return endpoint_text(node.address or node.hostname, node.port or node.bus_port - BUS_PORT_OFFSET)
 
 
 def _value(server: Mapping[str, Any], name: str, missing: str = "") -> str:
-    """Return a setting as the server has it; as its file declares it where nobody could ask, or where both mean the same."""
+    """Return a setting's live value, or the file's value if the live one is unavailable or equivalent."""
     live, declared = server["live"].get(name), server["declared"].get(name)
     if live is None:
         return str(missing if declared is None else declared)
@@ -168,7 +168,7 @@ def _size_text(text: str) -> str:
 
 
 def _settings(server: Mapping[str, Any], defaults: Mapping[str, Any]) -> dict[str, Any]:
-    """Return the variables that the settings of one server make."""
+    """Convert one server's settings to inventory variables."""
     found: dict[str, Any] = {}
     for name, variable in _BOOLEANS.items():
         found[variable] = _value(server, name, _SERVER_DEFAULTS[name]) == "yes"
@@ -205,7 +205,7 @@ def _replica_limit(server: Mapping[str, Any]) -> str:
 
 
 def _shape(view: View, servers: list[tuple[str, Mapping[str, Any]]]) -> tuple[dict[str, Any], list[Note]]:
-    """Return (valkey_replicas, notes about where members are)."""
+    """Return (valkey_replicas, notes about node placement)."""
     notes = []
     home = {
         node.id: name for name, server in servers for node in parse_nodes(str(server["nodes"])).nodes if node.myself
@@ -221,11 +221,11 @@ def _shape(view: View, servers: list[tuple[str, Mapping[str, Any]]]) -> tuple[di
                 AREA,
                 "decide",
                 "valkey_instances",
-                f"members that are gone and not forgotten: {listing(gone)}; they are not in the inventory",
+                f"Failed nodes are still registered in the cluster and were not exported: {listing(gone)}.",
             )
         )
     if len(set(counts)) > 1:
-        text = f"primaries have {listing(sorted(set(counts)))} replicas; the role gives each the same number"
+        text = f"Replica counts differ between primaries ({listing(sorted(set(counts)))}). The role will equalize them."
         notes.append(Note(AREA, "decide", "valkey_replicas", text))
     together = [
         _where(node)
@@ -233,7 +233,9 @@ def _shape(view: View, servers: list[tuple[str, Mapping[str, Any]]]) -> tuple[di
         if node.is_replica and home.get(node.id) == home.get(node.primary_id or "", "")
     ]
     if together:
-        text = f"replicas on their primary's host: {listing(together)}; the role moves them to other hosts"
+        text = (
+            f"Some replicas run on their primary's host: {listing(together)}. The role will move them to other hosts."
+        )
         notes.append(Note(AREA, "decide", "valkey_replicas", text))
     covered = sum(ranges.count(node.slots) for node in primaries)
     if covered != ranges.SLOT_COUNT:
@@ -242,7 +244,7 @@ def _shape(view: View, servers: list[tuple[str, Mapping[str, Any]]]) -> tuple[di
                 AREA,
                 "decide",
                 "valkey_instances",
-                f"{ranges.SLOT_COUNT - covered} slots have no owner: repair the cluster first",
+                f"{ranges.SLOT_COUNT - covered} slots have no owner. Repair the cluster first.",
             )
         )
     return {"valkey_replicas": number}, notes
@@ -253,14 +255,14 @@ def _server_notes(servers: list[tuple[str, Mapping[str, Any]]]) -> list[Note]:
 
     def note(kind: str, about: str, text: str, found: list[str]) -> None:
         if found:
-            notes.append(Note(AREA, kind, about, f"{text} ({listing(found)})"))
+            notes.append(Note(AREA, kind, about, f"{text} Affected: {listing(found)}."))
 
     where = {f"{name}:{server['port']}": server for name, server in servers}
     plain = [name for name, server in where.items() if _value(server, "port", "0") != "0"]
     note(
         "decide",
         "valkey_settings",
-        "clients come without TLS; the role opens a TLS port only, under the same number",
+        "Clients can connect without TLS. The role will require TLS on the same port.",
         plain,
     )
     demanding = [
@@ -271,14 +273,14 @@ def _server_notes(servers: list[tuple[str, Mapping[str, Any]]]) -> list[Note]:
     note(
         "decide",
         "valkey_client_certificates",
-        "clients have to show certificates; the role asks for passwords over TLS and refuses certificates of clients, unless this is true",
+        "Client certificates are required. Unless this variable is true, the role uses passwords over TLS and rejects client certificates.",
         demanding,
     )
     redis = [name for name, server in where.items() if server["program"] == "redis-server"]
     note(
         "decide",
         "valkey_instances",
-        "this is Redis; the role runs Valkey, which takes data of Redis up to 7.2 over",
+        "The cluster runs Redis. The role deploys Valkey, which can load data from Redis 7.2 and earlier.",
         redis,
     )
     moved = [
@@ -289,25 +291,25 @@ def _server_notes(servers: list[tuple[str, Mapping[str, Any]]]) -> list[Note]:
     note(
         "decide",
         "valkey_instances",
-        "data lies elsewhere than in /var/lib/valkey/PORT, where the role expects it: join new instances, then let the old ones go",
+        "The data directory is not /var/lib/valkey/PORT, as the role requires. Add new instances, then remove the old ones.",
         moved,
     )
     blind = [f"{name}: {server['error']}" for name, server in where.items() if server["error"]]
     note(
         "decide",
         "valkey_settings",
-        "nobody could log in, so files were read: what was set at run time is not seen",
+        "Login failed, so settings were read from files and do not include runtime changes.",
         blind,
     )
     modules = [name for name, server in where.items() if "loadmodule" in server["declared"]]
-    note("decide", "valkey_settings", "modules are loaded; they have to be installed on every host", modules)
+    note("decide", "valkey_settings", "Loaded modules must be installed on every host.", modules)
     return notes
 
 
 def _users(
     servers: list[tuple[str, Mapping[str, Any]]], defaults: Mapping[str, Any]
 ) -> tuple[dict[str, Any], list[Note]]:
-    """Return (valkey_users, notes), of the first server; a cluster needs the same users everywhere."""
+    """Return (valkey_users, notes) from the first server. All nodes must have the same users."""
     first_name, first = servers[0]
     notes = []
     order = [user["name"] for user in first["declared_users"]]
@@ -320,7 +322,7 @@ def _users(
                     AREA,
                     "decide",
                     "valkey_users",
-                    f"{name}:{server['port']} has other users than {first_name}:{first['port']}",
+                    f"{name}:{server['port']} and {first_name}:{first['port']} have different users.",
                 )
             )
     found = []
@@ -329,7 +331,7 @@ def _users(
             notes += _own_user(user)
             continue
         if not user["enabled"]:
-            notes.append(Note(AREA, "lost", "valkey_users", f"{user['name']} is switched off"))
+            notes.append(Note(AREA, "lost", "valkey_users", f"{user['name']} is disabled."))
             continue
         written = next(
             (each["rules"] for each in first["declared_users"] if each["name"] == user["name"]), user["rules"]
@@ -338,8 +340,8 @@ def _users(
         rules = {} if rules_key(text) == rules_key(str(defaults["valkey_user_rules"])) else {"rules": text}
         found.append({"name": user["name"], **rules})
         text = (
-            f"the password of the user {user['name']}: the file valkey_user_{user['name']} in cluster_secrets_dir, before the first run; "
-            "where it is missing, the user gets a new one and applications are refused"
+            f"Before the first run, save the password for {user['name']} as valkey_user_{user['name']} in cluster_secrets_dir. "
+            "Otherwise a new password is generated and applications can no longer log in."
         )
         notes.append(Note(AREA, "secret", "valkey_users", text))
         if user["passwords"] > 1:
@@ -348,22 +350,27 @@ def _users(
                     AREA,
                     "secret",
                     "valkey_previous_passwords",
-                    f"{user['name']} has {user['passwords']} passwords: all but the newest",
+                    f"{user['name']} has {user['passwords']} passwords. List all but the newest here.",
                 )
             )
         if user["nopass"]:
             notes.append(
-                Note(AREA, "decide", "valkey_users", f"{user['name']} needs no password now; from then on it does")
+                Note(
+                    AREA,
+                    "decide",
+                    "valkey_users",
+                    f"{user['name']} currently needs no password. The role will require one.",
+                )
             )
     return ({"valkey_users": found} if found else {}), notes
 
 
 def _own_user(user: Mapping[str, Any]) -> list[Note]:
     if user["name"] == "default":
-        text = "clients log in as the user default (without a name); the role switches it off: give them a user in valkey_users first"
+        text = "Clients can log in as the default user, which the role disables. Add a named user for them to valkey_users first."
         return [Note(AREA, "decide", "valkey_users", text)] if user["enabled"] else []
     if user["name"] in ("admin", "replication"):
-        text = f"the password of the user {user['name']}: the file valkey_{user['name']} in cluster_secrets_dir"
+        text = f"Save the password for {user['name']} as valkey_{user['name']} in cluster_secrets_dir."
         return [Note(AREA, "secret", f"cluster_valkey_{user['name']}_password", text)]
     return []
 
@@ -390,7 +397,7 @@ def _instances(
                 ),
                 None,
             )
-            # Variables that not all servers share can only be settings of one instance.
+            # Values that differ between servers must be exported as per-instance settings.
             settings = _as_settings(single.get(f"{name}:{port}", {}))
             entry = {"port": port, "maxmemory": fixed.get(port), "weight": own, "settings": settings or None}
             instances.append({key: value for key, value in entry.items() if value is not None})
@@ -398,7 +405,7 @@ def _instances(
         found[name] = {"valkey_instances": instances, **memory}
         unlimited = [f"{name}:{server['port']}" for server in servers if _value(server, "maxmemory", "0") == "0"]
         if unlimited:
-            text = f"without maxmemory: {listing(unlimited)}; the role sets it from valkey_memory_fraction"
+            text = f"maxmemory is not set on {listing(unlimited)}. The role will derive it from valkey_memory_fraction."
             notes.append(Note(AREA, "decide", "valkey_memory_fraction", text))
     return found, notes
 
@@ -412,7 +419,7 @@ def _port_notes(name: str, server: Mapping[str, Any]) -> list[Note]:
             AREA,
             "lost",
             "valkey_instances",
-            f"{name}:{server['port']} has its bus on {me.bus_port}; the role takes the port + {BUS_PORT_OFFSET}",
+            f"{name}:{server['port']} uses cluster bus port {me.bus_port}. The role uses the client port + {BUS_PORT_OFFSET}.",
         )
     ]
 
@@ -428,9 +435,9 @@ def _as_settings(single: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def _memory(host: Host, servers: list[Mapping[str, Any]]) -> tuple[dict[str, Any], dict[int, str]]:
-    """Return (valkey_memory_fraction where it explains maxmemory, else maxmemory by port).
+    """Return (variables, maxmemory by port), preferring a valkey_memory_fraction that reproduces the current limits.
 
-    The role's own default is 0.2 on a host with PostgreSQL, else 0.6.
+    The role default is 0.2 on PostgreSQL hosts and 0.6 elsewhere.
     """
     sizes = {int(server["port"]): parse_size(_value(server, "maxmemory", "0")) or 0 for server in servers}
     if not any(sizes.values()):
@@ -453,14 +460,14 @@ def _explains(fraction: float, total: int, sizes: Mapping[int, int]) -> bool:
 
 
 def _weights(view: View) -> tuple[dict[str, float], list[Note]]:
-    """Return the weight of each primary where slots are not spread evenly, so that none has to move."""
+    """Return primary weights that preserve an uneven slot distribution."""
     counts = {
         node.id: ranges.count(node.slots) for node in view.nodes if node.is_primary and not node.failed and node.slots
     }
     if not counts or max(counts.values()) - min(counts.values()) <= 1:
         return {}, []
     even = ranges.SLOT_COUNT / len(counts)
-    text = "slots are not spread evenly; weights keep them nearly where they are, and without them site.yml spreads them evenly"
+    text = "Slots are unevenly distributed. The weights roughly preserve this distribution; without them, site.yml rebalances the slots."
     return {node: round(count / even, 3) for node, count in counts.items()}, [
         Note(AREA, "decide", "valkey_instances", text)
     ]

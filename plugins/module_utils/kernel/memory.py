@@ -29,7 +29,7 @@ def headroom(minimum: int, proc: Path = PROC) -> int:
 def large_sessions(unit: str, proc: Path = PROC) -> Iterator[tuple[int, int]]:
     """Yield the private memory and process ID of each session in a systemd unit that is worth terminating.
 
-    It must hold more than is still available, so ordinary sessions survive on a host that is always near the threshold.
+    A session must use more memory than is still available, so ordinary sessions survive on a host that is always near the threshold.
     """
     smallest = max(SMALLEST_VICTIM, headroom(0, proc))
     for process in proc.glob("[0-9]*"):

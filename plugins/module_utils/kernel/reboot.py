@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Whether this host needs a reboot."""
+"""Detect whether this host needs a reboot."""
 
 from __future__ import annotations
 
@@ -12,13 +12,13 @@ REQUESTED = "requested with reboot.yml"
 
 
 def reasons(root: Path = Path("/")) -> list[str]:
-    """Return why the host needs a reboot, if it does.
+    """Return the reasons the host needs a reboot, if any.
 
     Debian's kernels create /run/reboot-required only if unattended-upgrades is installed. Comparing kernel versions instead of times
     would reboot a host whose boot loader selects an older kernel in every run.
     """
     booted = time.time() - time.clock_gettime(time.CLOCK_BOOTTIME)
-    # A container does not boot the kernels that it has installed.
+    # Kernels installed in a container are never booted.
     kernels = [] if (root / "run/systemd/container").exists() else sorted(root.glob("boot/vmlinu[xz]-*"))
     markers = {REQUEST: REQUESTED, "/run/reboot-required": "/run/reboot-required exists"}
     return [

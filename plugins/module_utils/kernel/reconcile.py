@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Applies settings to the running kernel."""
+"""Apply settings to the running kernel."""
 
 from __future__ import annotations
 
@@ -14,13 +14,13 @@ from .settings import REFUSALS, Setting, current, explain, to_setting
 
 
 def read(setting: Setting) -> str:
-    """Return the value in force. Raises OSError."""
+    """Return the current value. Raises OSError."""
     with open(setting.path, encoding="utf-8") as stream:
         return current(stream.read())
 
 
 def write(setting: Setting, check_mode: bool) -> None:
-    """Write the desired value, or in check mode only see whether the file is writable. Raises OSError."""
+    """Write the desired value. In check mode, only verify that the file is writable. Raises OSError."""
     if check_mode:
         os.close(os.open(setting.path, os.O_WRONLY))
         return
@@ -31,7 +31,7 @@ def write(setting: Setting, check_mode: bool) -> None:
 def keep_settings(module: AnsibleModule, settings: Mapping[str, object]) -> dict[str, Any]:
     """Write the settings that differ, and return `changed` and `diff`.
 
-    Settings that the machine does not allow to change, as in a container, cause one warning. Raises Refusal for an invalid name or value.
+    Settings that cannot be changed, as in a container, produce a single warning. Raises Refusal for an invalid name or value.
     """
     before: dict[str, str] = {}
     after: dict[str, str] = {}
@@ -44,12 +44,12 @@ def keep_settings(module: AnsibleModule, settings: Mapping[str, object]) -> dict
                 continue
             write(setting, module.check_mode)
         except ValueError as error:
-            raise Refusal(str(error), "Correct host_sysctl or host_sysctl_extra") from None
+            raise Refusal(str(error), "Correct host_sysctl or host_sysctl_extra.") from None
         except OSError as error:
             if error.errno not in REFUSALS:
                 raise Refusal(
-                    f"{name}: the kernel rejects the value {setting.value!r}: {error.strerror}",
-                    "Correct host_sysctl or host_sysctl_extra",
+                    f"{name}: the kernel rejected the value {setting.value!r}: {error.strerror}",
+                    "Correct host_sysctl or host_sysctl_extra.",
                 ) from error
             skipped[name] = REFUSALS[error.errno]
             continue

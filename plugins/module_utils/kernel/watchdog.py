@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""The state of a watchdog device, which is found without opening it, because that would arm it."""
+"""Inspect a watchdog device without opening it, because opening would arm it."""
 
 from __future__ import annotations
 

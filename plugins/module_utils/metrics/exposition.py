@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Samples in the text format that Prometheus reads. No I/O.
+"""Render samples in the Prometheus text exposition format. No I/O.
 
 Source: https://prometheus.io/docs/instrumenting/exposition_formats/ (text format 0.0.4).
 """
@@ -12,7 +12,7 @@ from dataclasses import dataclass, field
 
 @dataclass(frozen=True)
 class Family:
-    """All samples of one name. text: what they say, with the unit; labels: the names of their labels; counts: whether they only grow."""
+    """A metric family with its help text and label names. `counts` is true for a counter and false for a gauge."""
 
     text: str
     labels: tuple[str, ...] = ()
@@ -21,7 +21,7 @@ class Family:
 
 @dataclass(frozen=True)
 class Sample:
-    """One value. name: of its family; labels: the values of all labels of the family."""
+    """A metric value. `labels` must contain every label defined by the named family."""
 
     name: str
     value: float
@@ -29,14 +29,16 @@ class Sample:
 
 
 def render(families: Mapping[str, Family], samples: Iterable[Sample]) -> str:
-    """Return the samples by family, in the families' order; a family without a sample is left out.
+    """Render samples in family order, omitting empty families.
 
-    Raises ValueError for a sample whose labels are not those of its family: Prometheus would take it for another series.
+    Raises ValueError if a sample's labels do not match its family, because that would create a different series.
     """
     found: dict[str, list[Sample]] = {name: [] for name in families}
     for sample in samples:
         if set(sample.labels) != set(families[sample.name].labels):
-            raise ValueError(f"{sample.name} has the labels {', '.join(families[sample.name].labels)}, not {sample}")
+            raise ValueError(
+                f"{sample.name} requires the labels {', '.join(families[sample.name].labels)}, got {sample}."
+            )
         found[sample.name].append(sample)
     return "".join(_family(name, families[name], lines) for name, lines in found.items() if lines)
 

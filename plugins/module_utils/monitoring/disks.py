@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Disks that node exporter cannot measure: those that are mounted within a closed folder, as a disk for WAL in a data directory is.
+"""Measure file systems that node exporter cannot access, such as a WAL volume mounted inside a data directory.
 
-The exporter has no rights, and should get none, since it listens on the network.
+The exporter listens on the network, so it must remain unprivileged.
 """
 
 from __future__ import annotations
@@ -15,23 +15,23 @@ from pathlib import PurePath
 from ..files import mounts
 from ..metrics.exposition import Sample
 
-# Local ones: a server that does not answer would hold up all other metrics.
+# Local file systems only, because an unresponsive file server would block all other metrics.
 KINDS = ("ext4", "xfs", "btrfs", "zfs", "tmpfs")
-# No data of a tier lies there.
+# These paths contain no cluster data.
 FOREIGN = ("/dev/", "/proc/", "/run/", "/sys/", "/var/lib/docker/", "/var/lib/containers/")
 
 
 def is_closed(path: str) -> bool:
-    """Return whether a user without rights cannot reach a path. Raises OSError."""
+    """Return whether a path is inaccessible to unprivileged users. Raises OSError."""
     return any(not os.stat(folder).st_mode & stat.S_IXOTH for folder in PurePath(path).parents)
 
 
 def closed() -> Iterator[Sample]:
-    """Yield room and size of each such disk. Raises OSError."""
+    """Yield the available space and size of each inaccessible file system. Raises OSError."""
     for mount in {mount.path: mount for mount in mounts.read()}.values():
         if mount.kind not in KINDS or mount.path.startswith(FOREIGN):
             continue
-        # Another mount may cover it, or it has just gone.
+        # The mount may be hidden by another one, or may have just been removed.
         with contextlib.suppress(FileNotFoundError):
             if is_closed(mount.path):
                 found, labels = os.statvfs(mount.path), {"device": mount.device, "mountpoint": mount.path}

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Which host speaks for an engine as a whole. One does, or none: a host that is cut off would call all others lost. No I/O."""
+"""Select at most one host to run an engine's cluster-wide checks. An isolated host would report all others as down. No I/O."""
 
 from __future__ import annotations
 
@@ -10,21 +10,20 @@ from ..valkey.topology import View
 
 
 def speaks_for_postgresql(cluster: Cluster | None, member: str) -> bool:
-    """Return whether the member of this host holds the leader lock."""
+    """Return whether the local member holds the leader lock."""
     return cluster is not None and cluster.leader is not None and cluster.leader.name == member
 
 
 def speaks_for_valkey(views: Iterable[View]) -> bool:
-    """Return whether the first primary that is well runs on this host.
+    """Return whether the first healthy primary runs on this host, given the local servers' views.
 
-    Parameters: views, of the servers of this host. Nobody speaks where no majority of primaries is seen: each server then says for
-    itself that the cluster does not serve.
+    No host is selected unless a majority of primaries is visible. Each server still reports the failed cluster state.
     """
     return any(_is_first(view) for view in views)
 
 
 def speaks_for_valkey_group(infos: Iterable[Mapping[str, str]]) -> bool:
-    """Return the same in replication mode, given the INFO of this host's server. A connected replica leaves it to its primary."""
+    """Return whether this host runs the checks in replication mode, given the local INFO. Connected replicas defer to the primary."""
     return all(info.get("master_link_status") != "up" for info in infos)
 
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Findings in one line, as plugins of Nagios and its like print them. No I/O.
+"""Format findings as a Nagios-compatible status line. No I/O.
 
 Source: https://www.monitoring-plugins.org/doc/guidelines.html, "Plugin Output for Nagios" and "Plugin Return Codes".
 """
@@ -12,14 +12,14 @@ from ..findings import Finding, by_severity
 
 OK, WARNING, CRITICAL, UNKNOWN = range(4)
 WORDS = ("OK", "WARNING", "CRITICAL", "UNKNOWN")
-# Longer lines are cut by some of those who read them.
+# Some monitoring systems truncate long lines.
 MOST = 3
 
 
 def line_of(findings: Sequence[Finding], errors: Mapping[str, str]) -> tuple[int, str]:
-    """Return exit status and line.
+    """Return the exit status and the status line.
 
-    Parameters: errors, by name of what could not be read why: where nothing worse is known, the status is unknown.
+    `errors` maps failed collectors to their messages. Any error results in UNKNOWN unless a finding is critical.
     """
     counts = {
         severity: sum(finding.severity == severity for finding in findings) for severity in ("critical", "warning")
@@ -32,7 +32,7 @@ def line_of(findings: Sequence[Finding], errors: Mapping[str, str]) -> tuple[int
     ]
     reported += [f"{name} could not be read: {error}" for name, error in errors.items()]
     more = f"; {len(reported) - MOST} more" if len(reported) > MOST else ""
-    text = " ".join("; ".join(reported[:MOST]).split()).replace("|", "/") or "every rule holds"
+    text = " ".join("; ".join(reported[:MOST]).split()).replace("|", "/") or "all checks passed"
     return (
         status,
         f"HOLDFAST {WORDS[status]} - {text}{more} | critical={counts['critical']} warning={counts['warning']}",

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Which rules of check.yml a host judges by itself, and what becomes of their findings. No I/O."""
+"""List the check.yml rules that hosts evaluate locally, and convert findings to metrics. No I/O."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from ..findings import Finding
 from ..metrics.exposition import Sample
 from ..postgresql.replication import REMEDIES
 
-# By engine. Those of host, member and balancer are checked on each host, those of the others on the one that speaks for the engine.
+# Rules by engine. The host, member and balancer rules run on each host; the rest run on one designated host per engine.
 RULES: dict[str, frozenset[str]] = {
     "host": frozenset({"service_runs", "restarts_held", "certificate_lasts", "firewall_loaded"}),
     "member": frozenset(
@@ -103,8 +103,8 @@ RULES: dict[str, frozenset[str]] = {
         }
     ),
 }
-# What needs the controller, all hosts at once, or the journal: check.yml alone judges these.
-# Prometheus sees a silent host, and who holds the address.
+# Only check.yml evaluates these rules, because they need the controller, all hosts or the journal.
+# Prometheus detects unreachable hosts and virtual IP ownership from other metrics.
 ELSEWHERE = frozenset(
     {
         "address_held",
@@ -128,20 +128,20 @@ ELSEWHERE = frozenset(
     }
 )
 SEVERITIES = ("warning", "critical")
-# Each finding with its place is a series; a host with more of them than this has one trouble, not many.
+# Limit cardinality, since each finding location is a series. More findings than this likely share one cause.
 MOST_PLACES = 100
 LONGEST_PLACE = 120
 
 
 def engine_of(finding: Finding) -> str:
-    """Return the engine whose rule it is, empty for a rule that is judged elsewhere."""
+    """Return the engine for a finding's rule, or an empty string if the rule is not evaluated locally."""
     return next((engine for engine, rules in RULES.items() if finding.rule in rules), "")
 
 
 def samples(findings: Sequence[Finding], evaluated: Iterable[str]) -> Iterator[Sample]:
-    """Yield how many findings each rule has, 0 for one that holds, and where they are.
+    """Yield the number of findings per rule (0 if it passes) and their locations.
 
-    Parameters: judged, engines of RULES that this host has looked at: of the others it says nothing.
+    Counts are reported only for the engines in `evaluated`, which are keys of RULES.
     """
     counts = Counter((finding.rule, finding.severity) for finding in findings)
     for engine in evaluated:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""From what was read on a host to samples. No I/O."""
+"""Convert collected host state to metric samples. No I/O."""
 
 from __future__ import annotations
 
@@ -14,24 +14,24 @@ from ..valkey import ranges
 from ..valkey.topology import View
 
 DAY = 86400
-# Slots, databases and pools have names that others choose; more than these of a kind would be a flood of series.
+# Limit cardinality, since slot, database and pool names are user-defined.
 MOST_NAMES = 50
 
 
 def host(units: Iterable[Mapping[str, str]], certificates: Iterable[Mapping[str, Any]], now: float) -> Iterator[Sample]:
-    """Yield units and certificates. now: seconds since 1970."""
+    """Yield unit and certificate samples. `now` is a Unix timestamp."""
     for unit in units:
         yield Sample("holdfast_unit_active", unit["state"].split()[0] == "active", {"unit": unit["name"]})
     for certificate in certificates:
-        # From whole days, so that the value stays the same from one look to the next.
+        # Round to whole days to keep the value stable between collections.
         end = (now // DAY + certificate["days_left"]) * DAY
         yield Sample("holdfast_certificate_end_timestamp_seconds", end, {"file": certificate["file"]})
 
 
 def operation(note: Mapping[str, str]) -> Iterator[Sample]:
-    """Yield the playbook that changes the cluster, if there is one.
+    """Yield a sample for the playbook that is modifying the cluster, if any.
 
-    Parameters: note, of the module run_lock; its `who` is made for people, such as `root on desk (site.yml, process 4711)`.
+    `note` is the run_lock record. Its `who` field is free text, such as `root on desk (site.yml, process 4711)`.
     """
     if note:
         found = re.search(r"\((\S+)", note["who"])
@@ -39,7 +39,7 @@ def operation(note: Mapping[str, str]) -> Iterator[Sample]:
 
 
 def work(pieces: Sequence[Work]) -> Iterator[Sample]:
-    """Yield how far long work is. Parameters: pieces, the oldest first, which stands for all of its name."""
+    """Yield progress samples for the oldest operation of each name. `pieces` must be sorted oldest first."""
     for piece in {piece.operation: piece for piece in reversed(pieces[:MOST_NAMES])}.values():
         labels = {"operation": piece.operation}
         yield Sample("holdfast_work_seconds", piece.seconds, labels)
@@ -99,7 +99,7 @@ def _primary(server: Server) -> Iterator[Sample]:
 
 
 def lags(members: Iterable[Mapping[str, Any]]) -> Iterator[Sample]:
-    """Yield how far members are behind, of what `replication.summarize` returned."""
+    """Yield replication lag samples from the result of `replication.summarize`."""
     for member in members:
         for unit in ("bytes", "seconds"):
             if member[f"lag_{unit}"] is not None:
@@ -107,7 +107,7 @@ def lags(members: Iterable[Mapping[str, Any]]) -> Iterator[Sample]:
 
 
 def routes(answers: Iterable[Mapping[str, Any]]) -> Iterator[Sample]:
-    """Yield who answered behind the ports of this balancer, and in how long."""
+    """Yield the availability, latency and responding member for each balancer port."""
     for answer in answers:
         labels = {"port": answer["port"]}
         yield Sample("holdfast_route_up", not answer["error"], labels)
@@ -117,7 +117,7 @@ def routes(answers: Iterable[Mapping[str, Any]]) -> Iterator[Sample]:
 
 
 def pools(answer: Mapping[str, Any]) -> Iterator[Sample]:
-    """Yield the pools and databases of PgBouncer."""
+    """Yield samples for PgBouncer's pools and databases."""
     for pool in answer["pools"][:MOST_NAMES]:
         labels = {"database": pool["database"], "user": pool["user"]}
         yield Sample("holdfast_pool_wait_seconds", pool["longest_wait"], labels)
@@ -129,9 +129,9 @@ def pools(answer: Mapping[str, Any]) -> Iterator[Sample]:
 
 
 def valkey(port: int, info: Mapping[str, str], state: str = "", view: View | None = None) -> Iterator[Sample]:
-    """Yield the state of a server of this host.
+    """Yield the state of a local Valkey server.
 
-    Parameters: info, of INFO; state, of the cluster as CLUSTER INFO has it; view, of CLUSTER NODES. Replication mode has only info.
+    `info`, `state` and `view` come from INFO, CLUSTER INFO and CLUSTER NODES. Replication mode provides only `info`.
     """
     role: dict[str, float] = {"primary": info.get("role") == "master"}
     if view:
@@ -156,7 +156,7 @@ def valkey(port: int, info: Mapping[str, str], state: str = "", view: View | Non
 
 
 def guard(record: Mapping[str, Any], since_boot: float) -> Iterator[Sample]:
-    """Yield what the guard of this host remembers. since_boot: seconds, as its record counts."""
+    """Yield samples from the guard's state record. `since_boot` is in seconds, like the record's timestamps."""
     left: Sequence[float] = record.get("left", ())
     yield Sample("holdfast_guard_out", record.get("phase") == "out")
     yield Sample("holdfast_guard_left", sum(since_boot - moment < 3600 for moment in left))

@@ -1,2 +1,2 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Patroni's cluster: its state, configuration and switchover, and what the programs beside it decide."""
+"""Patroni cluster state, configuration and switchover, and the decision logic of the helper agents."""

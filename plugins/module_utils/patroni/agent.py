@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""What programs on PostgreSQL's hosts share: Patroni's own configuration, its store, and the other members' REST API."""
+"""Access to Patroni's configuration, etcd keys and REST API for the agents on PostgreSQL hosts."""
 
 from __future__ import annotations
 
@@ -22,14 +22,14 @@ MEMBERS = "members/"
 
 @dataclass(frozen=True)
 class View:
-    """The cluster as a member sees it, and whether it commits synchronously."""
+    """One member's view of the cluster, including whether synchronous mode is enabled."""
 
     cluster: Cluster
     synchronous: bool
 
 
 def keys_of(config: Mapping[str, Any], timeout: float) -> Keys:
-    """Return Patroni's keys in etcd, by its own account; the member on this host is asked first. Raises EtcdError."""
+    """Connect to Patroni's etcd keyspace with its credentials, trying the local etcd member first. Raises EtcdError."""
     store = config["etcd3"]
     own = address_of(config["restapi"]["connect_address"])
     hosts = sorted(store["hosts"], key=lambda host: address_of(host) != own)
@@ -53,18 +53,18 @@ def address_of(host: str) -> str:
 
 
 def api_urls(keys: Keys) -> dict[str, str]:
-    """Return where each member's REST API is. Raises EtcdError."""
+    """Return each member's REST API URL. Raises EtcdError."""
     found = {name: json.loads(entry.value) for name, entry in keys.list(MEMBERS).items()}
     return {name: member.get("api_url", "").removesuffix("/patroni") for name, member in sorted(found.items())}
 
 
 def is_synchronous(configuration: Mapping[str, Any]) -> bool:
-    """Return whether a dynamic configuration makes commits wait for a replica."""
+    """Return whether the dynamic configuration enables synchronous mode."""
     return str(configuration.get("synchronous_mode", False)).lower() not in ("false", "off", "no", "0", "none")
 
 
 def ask_members(config: Mapping[str, Any], urls: Iterable[str], timeout: float) -> View:
-    """Return how the first member that answers sees the cluster. Raises PatroniError with what the last one said."""
+    """Return the cluster view of the first member to respond. Raises PatroniError with the last error if none does."""
     rest = config["restapi"]
     problem: Exception | None = None
     for url in urls:
@@ -73,4 +73,4 @@ def ask_members(config: Mapping[str, Any], urls: Iterable[str], timeout: float) 
             return View(parse_cluster(client.get("/cluster")), is_synchronous(client.get("/config")))
         except (PatroniError, Refusal) as error:
             problem = error
-    raise PatroniError("/cluster", f"no other member answers ({problem or 'there is none'})", "Look at the other hosts")
+    raise PatroniError("/cluster", f"no other member responded ({problem or 'none found'})", "Check the other hosts")

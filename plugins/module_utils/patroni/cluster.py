@@ -1,11 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""What Patroni's REST API says about a cluster, as data with verdicts. No I/O.
+"""Parse and evaluate the cluster state reported by Patroni's REST API. No I/O.
 
-Sources: patroni/utils.py (cluster_as_json) and patroni/api.py of Patroni 3.0.2, 4.0.7 and 4.1.5. What differs between them:
+Sources: patroni/utils.py (cluster_as_json) and patroni/api.py in Patroni 3.0.2, 4.0.7 and 4.1.5. Version differences:
 
-- 3.0 gives a streaming replica the state ``running``, later versions ``streaming``; 3.0 has no ``scope``.
-- 4.0 brought the role ``quorum_standby`` and, beside ``pending_restart``, ``pending_restart_reason``.
-- 4.1 gives ``receive_lag`` and ``replay_lag`` beside ``lag``.
+- 3.0 reports a streaming replica as ``running`` instead of ``streaming``, and omits ``scope``.
+- 4.0 adds the ``quorum_standby`` role and ``pending_restart_reason``.
+- 4.1 adds ``receive_lag`` and ``replay_lag``.
 """
 
 from __future__ import annotations
@@ -19,20 +19,19 @@ from ..refusal import Refusal
 LEADER_ROLES = frozenset({"leader", "standby_leader"})
 REPORTING_TAGS = {"nofailover": True, "nosync": True, "noloadbalance": True}
 SYNCHRONOUS_ROLES = frozenset({"sync_standby", "quorum_standby"})
-# The states of a member that does its work: a leader is `running`; a replica is `streaming`, or `running` in Patroni 3.0,
-# or replays from the archive.
+# Healthy states. Patroni 3.0 reports a streaming replica as `running`.
 LEADER_STATES = frozenset({"running"})
 REPLICA_STATES = frozenset({"streaming", "running", "in archive recovery"})
 
 
 def unknown(path: str, found: object) -> Refusal:
-    """Return the refusal of an answer of Patroni that this code does not know. path: of the request."""
-    return Refusal(f"{path} answered something unknown: {found!r}")
+    """Build the error for an unexpected response from the given API path."""
+    return Refusal(f"{path} returned an unexpected response: {found!r}")
 
 
 @dataclass(frozen=True)
 class Member:
-    """One member of a cluster. Lags are bytes behind the leader's last known position, None where unknown."""
+    """A cluster member. Lag is measured in bytes from the leader's last known position, and is None if unknown."""
 
     name: str
     role: str
@@ -50,32 +49,32 @@ class Member:
 
     @property
     def is_leader(self) -> bool:
-        """Whether it holds the leader lock."""
+        """Whether the member holds the leader lock."""
         return self.role in LEADER_ROLES
 
     @property
     def is_synchronous(self) -> bool:
-        """Whether a commit may count on it: a synchronous or quorum standby."""
+        """Whether the member is a synchronous or quorum standby."""
         return self.role in SYNCHRONOUS_ROLES
 
     @property
     def is_promotable(self) -> bool:
-        """Whether its tags allow a failover to it."""
+        """Whether the member's tags allow it to be promoted."""
         excluded = str(self.tags.get("nofailover")).lower() in ("true", "yes", "on", "1")
         return not excluded and str(self.tags.get("failover_priority")) != "0"
 
     @property
     def is_reporting(self) -> bool:
-        """Whether it is never promoted, counted for a commit, or routed to."""
+        """Whether the member is excluded from failover, synchronous replication and load balancing."""
         return all(self.tags.get(tag) for tag in REPORTING_TAGS)
 
     @property
     def is_healthy(self) -> bool:
-        """Whether it does its work: a leader runs, a replica follows, the leader of a standby cluster too."""
+        """Whether the member is a running primary or is replicating. A standby leader counts as a replica."""
         return self.state in (LEADER_STATES if self.role == "leader" else REPLICA_STATES)
 
     def as_dict(self) -> dict[str, Any]:
-        """Return what modules return of a member."""
+        """Return the member as a dict for module results."""
         return {
             "name": self.name,
             "role": self.role,
@@ -95,7 +94,7 @@ class Member:
 
 @dataclass(frozen=True)
 class Cluster:
-    """The answer to GET /cluster. scope is empty for Patroni 3.0."""
+    """A parsed GET /cluster response. `scope` is empty on Patroni 3.0."""
 
     members: tuple[Member, ...] = ()
     scope: str = ""
@@ -109,7 +108,7 @@ class Cluster:
 
     @property
     def is_standby(self) -> bool:
-        """Whether it follows a primary elsewhere."""
+        """Whether this is a standby cluster."""
         return self.leader is not None and self.leader.role == "standby_leader"
 
     @property
@@ -124,7 +123,7 @@ class Cluster:
 
     @property
     def pending_restart(self) -> tuple[Member, ...]:
-        """The members whose settings wait for a restart."""
+        """The members with a pending restart."""
         return tuple(member for member in self.members if member.pending_restart)
 
     @property
@@ -133,13 +132,13 @@ class Cluster:
         return self.leader.timeline if self.leader else None
 
     def member(self, name: str) -> Member | None:
-        """Return the member of that name."""
+        """Return the named member, or None."""
         return next((member for member in self.members if member.name == name), None)
 
 
 @dataclass(frozen=True)
 class Promotion:
-    """One line of GET /history: timeline ended at lsn (bytes); Patroni 3.0 and later add the time and the new leader."""
+    """A GET /history entry: `timeline` ended at `lsn` (in bytes). Patroni 3.0 and later include the time and the new leader."""
 
     timeline: int
     lsn: int
@@ -149,7 +148,7 @@ class Promotion:
 
 
 def parse_cluster(data: Any) -> Cluster:
-    """Return the cluster of the JSON value that GET /cluster answers. Raises Refusal."""
+    """Parse a GET /cluster response. Raises Refusal."""
     if not isinstance(data, Mapping) or not isinstance(data.get("members"), Sequence):
         raise unknown("/cluster", data)
     return Cluster(
@@ -181,12 +180,12 @@ def _parse_member(data: Any) -> Member:
 
 
 def _bytes(value: Any) -> int | None:
-    """Patroni writes the word ``unknown`` where it has no position of a member."""
+    """Return a lag in bytes, or None if Patroni reports it as ``unknown``."""
     return value if isinstance(value, int) else None
 
 
 def parse_history(data: Any) -> tuple[Promotion, ...]:
-    """Return the promotions of the JSON value that GET /history answers, oldest first. Raises Refusal."""
+    """Parse a GET /history response into promotions, oldest first. Raises Refusal."""
     if not isinstance(data, Sequence) or isinstance(data, str):
         raise unknown("/history", data)
     return tuple(_parse_promotion(line) for line in data)
@@ -200,7 +199,7 @@ def _parse_promotion(line: Any) -> Promotion:
 
 @dataclass(frozen=True)
 class Expectation:
-    """What a cluster should look like. members must be there and work; maximum_lag is bytes, None for any."""
+    """The expected cluster state. `members` must be present and healthy. `maximum_lag` is in bytes, or None for no limit."""
 
     members: tuple[str, ...] = ()
     minimum_synchronous: int = 0
@@ -209,7 +208,7 @@ class Expectation:
 
 
 def unmet(cluster: Cluster, desired: Expectation) -> tuple[str, ...]:
-    """Return what of the wish is not so, one sentence each; nothing means that all is well."""
+    """Return a message for each unmet expectation."""
     lines: list[str] = []
     if desired.leader and cluster.leader is None:
         lines.append("there is no leader")
@@ -218,10 +217,10 @@ def unmet(cluster: Cluster, desired: Expectation) -> tuple[str, ...]:
     for name in desired.members:
         lines.extend(_unmet_of_member(cluster, name, desired.maximum_lag))
     synchronous = [member for member in cluster.synchronous if member.is_healthy]
-    # No commit waits for anybody in a standby cluster, as it makes none.
+    # A standby cluster accepts no writes, so it needs no synchronous standbys.
     if len(synchronous) < desired.minimum_synchronous and not cluster.is_standby:
         names = ", ".join(member.name for member in synchronous) or "none"
-        lines.append(f"synchronous standbys: {names}; at least {desired.minimum_synchronous} wanted")
+        lines.append(f"synchronous standbys: {names} (expected at least {desired.minimum_synchronous})")
     return tuple(lines)
 
 
@@ -235,15 +234,15 @@ def _unmet_of_member(cluster: Cluster, name: str, maximum_lag: int | None) -> li
         return []
     lines = []
     if cluster.timeline is not None and member.timeline not in (None, cluster.timeline):
-        lines.append(f"{name} is on timeline {member.timeline}, the leader on {cluster.timeline}")
+        lines.append(f"{name} is on timeline {member.timeline}, but the leader is on {cluster.timeline}")
     if maximum_lag is not None and (member.lag is None or member.lag > maximum_lag):
         shown = "unknown" if member.lag is None else f"{member.lag} bytes"
-        lines.append(f"the lag of {name} is {shown}, allowed are {maximum_lag}")
+        lines.append(f"replication lag on {name} is {shown} (maximum {maximum_lag})")
     return lines
 
 
 def describe(cluster: Cluster, history: list[dict]) -> dict[str, object]:
-    """Return what the module returns of a cluster."""
+    """Return the cluster as a dict for module results."""
     return {
         "scope": cluster.scope,
         "leader": cluster.leader.name if cluster.leader else "",

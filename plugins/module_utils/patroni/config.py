@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Patroni's dynamic configuration: which patch leads from what is there to what is declared, and what is refused. No I/O.
+"""Validate Patroni's dynamic configuration and compute patches for it. No I/O.
 
 Sources: patroni/utils.py (patch_config), patroni/config.py (_validate_and_adjust_timeouts) and docs/dynamic_configuration.rst of
 Patroni 3.0.2, 4.0.7 and 4.1.5.
@@ -86,17 +86,17 @@ STANDBY_CLUSTER_KEYS = frozenset(
         "restore_command",
     }
 )
-# Purging leaves these alone unless they are declared: without `pause` Patroni takes up its work again, and without
-# `standby_cluster` it promotes a standby cluster.
+# Purging keeps these keys unless they are set explicitly. Removing `pause` would end maintenance mode, and removing
+# `standby_cluster` would promote the cluster.
 KEPT_KEYS = frozenset({"pause", "standby_cluster"})
-# In ignore_slots while a copy follows that an upgrade of PostgreSQL makes: Patroni drops slots that it does not know.
+# Added to ignore_slots during a logical replication upgrade, because Patroni drops slots that it does not manage.
 COPY_SLOTS = {"type": "logical", "plugin": "pgoutput"}
 
 
 def with_copy(current: Mapping[str, Any], desired: Mapping[str, Any]) -> Mapping[str, Any]:
-    """Return a wish that leaves a copy what it needs, where one follows. Only ignore_slots as null ends that.
+    """Add the settings required by a running logical replication upgrade, unless ignore_slots is explicitly null.
 
-    With a lower wal_level PostgreSQL would not start while the copy's slots are there.
+    PostgreSQL would not start with a lower wal_level while the upgrade's slots exist.
     """
     ends = "ignore_slots" in desired and desired["ignore_slots"] is None
     if ends or COPY_SLOTS not in (current.get("ignore_slots") or []):
@@ -124,9 +124,9 @@ def with_logical_slots(current: Mapping[str, Any], desired: Mapping[str, Any]) -
 
 
 def patch_for(current: Mapping[str, Any], desired: Mapping[str, Any], *, purge: bool = False) -> dict[str, Any]:
-    """Return the smallest body of PATCH /config that leads from current to wish; empty if all is as wished.
+    """Return the minimal PATCH /config body that turns `current` into `desired`, or an empty dict if they match.
 
-    A null in wish removes the key. With purge every key that wish does not have is removed, except KEPT_KEYS.
+    A null in `desired` removes the key. `purge` also removes all keys absent from `desired`, except KEPT_KEYS.
     """
     patch = _patch(current, desired, purge)
     if purge:
@@ -137,7 +137,7 @@ def patch_for(current: Mapping[str, Any], desired: Mapping[str, Any], *, purge: 
 def _patch(current: Mapping[str, Any], desired: Mapping[str, Any], purge: bool) -> dict[str, Any]:
     patch: dict[str, Any] = {}
     for key, value in desired.items():
-        # A stored null counts as missing: Patroni's PATCH can't tell the two apart.
+        # Treat a stored null as missing, because Patroni's PATCH does not distinguish the two.
         there = current.get(key)
         if value is None:
             if there is not None:
@@ -153,7 +153,7 @@ def _patch(current: Mapping[str, Any], desired: Mapping[str, Any], purge: bool) 
 
 
 def _same(there: Any, requested: Any) -> bool:
-    """Patroni compares by the text of values: it ignores a patch from 5 to "5", so that is no difference here either.
+    """Compare values as strings, because Patroni does so and would ignore a change from 5 to "5".
 
     A mapping and a scalar always differ.
     """
@@ -169,7 +169,7 @@ def _without_nulls(value: Any) -> Any:
 
 
 def apply_patch(current: Mapping[str, Any], patch: Mapping[str, Any]) -> dict[str, Any]:
-    """Return what Patroni stores after PATCH /config with that body."""
+    """Return the configuration that Patroni would store after applying the patch."""
     result = dict(current)
     for key, value in patch.items():
         there = result.get(key)
@@ -183,9 +183,9 @@ def apply_patch(current: Mapping[str, Any], patch: Mapping[str, Any]) -> dict[st
 
 
 def check(desired: Mapping[str, Any], result: Mapping[str, Any]) -> None:
-    """Refuse a wish with keys that Patroni doesn't know, and a result with timings that Patroni would silently change.
+    """Reject unknown keys in `desired`, and timing values in `result` that Patroni would silently adjust.
 
-    Raises Refusals with every problem.
+    Raises Refusals listing all problems.
     """
     problems = (*_unknown_keys(desired), *timing_problems(result))
     if problems:
@@ -196,7 +196,7 @@ def _unknown_keys(desired: Mapping[str, Any]) -> Iterator[str]:
     yield from _unknown_in(desired, TOP_KEYS, "")
     postgresql = desired.get("postgresql")
     if isinstance(postgresql, Mapping):
-        # Each method to make a replica has a section of its own name.
+        # Each replica creation method can have a section named after it.
         methods = postgresql.get("create_replica_methods") or ()
         yield from _unknown_in(postgresql, POSTGRESQL_KEYS | frozenset(methods), "postgresql.")
     standby_cluster = desired.get("standby_cluster")
@@ -209,26 +209,26 @@ def _unknown_in(section: Mapping[str, Any], known: frozenset[str], prefix: str) 
         if key in known:
             continue
         close = difflib.get_close_matches(str(key), sorted(known), n=1, cutoff=0.6)
-        hint = f", did you mean {prefix}{close[0]}?" if close else f"; known are {', '.join(sorted(known))}"
-        yield f"{prefix}{key} is not a key of Patroni's dynamic configuration{hint}"
+        hint = f", did you mean {prefix}{close[0]}?" if close else f" (valid keys: {', '.join(sorted(known))})"
+        yield f"{prefix}{key} is not a Patroni dynamic configuration key{hint}"
 
 
 def timing_problems(config: Mapping[str, Any]) -> Iterator[str]:
-    """Yield what is illegal about ttl, loop_wait and retry_timeout (seconds): Patroni would change them without a word."""
+    """Yield a message for each invalid ttl, loop_wait or retry_timeout value, which Patroni would silently adjust."""
     values: dict[str, int] = {}
     for key, default in TIMING_DEFAULTS.items():
         try:
             values[key] = int(config.get(key, default))
         except (TypeError, ValueError):
-            yield f"{key} is {config[key]!r}, allowed is a whole number of seconds"
+            yield f"{key} is {config[key]!r} but must be a whole number of seconds"
             continue
         if values[key] < TIMING_MINIMA[key]:
-            yield f"{key} is {values[key]} s, allowed is {TIMING_MINIMA[key]} s or more"
+            yield f"{key} is {values[key]} s but must be at least {TIMING_MINIMA[key]} s"
     if len(values) < len(TIMING_DEFAULTS):
         return
     needed = values["loop_wait"] + 2 * values["retry_timeout"]
     if needed > values["ttl"]:
         yield (
             f"loop_wait + 2 * retry_timeout is {values['loop_wait']} + 2 * {values['retry_timeout']} = {needed} s, "
-            f"allowed is at most ttl = {values['ttl']} s: raise ttl, or lower loop_wait or retry_timeout"
+            f"which exceeds ttl = {values['ttl']} s (increase ttl, or reduce loop_wait or retry_timeout)"
         )

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""How modules reach Patroni: the options of the documentation fragment `patroni`, and the client made of them."""
+"""Connection options from the `patroni` documentation fragment, and a client factory that uses them."""
 
 from __future__ import annotations
 
@@ -10,12 +10,12 @@ from ansible.module_utils.common.yaml import HAS_YAML, yaml_load
 
 from .rest import Client, PatroniError, login_of
 
-# Longer than the longest loop_wait of the profiles.
+# Must exceed the largest loop_wait of any profile.
 PATIENCE_SECONDS = 15
 
 
 def argument_spec(**options: Any) -> dict[str, Any]:
-    """Return the connection options and those of a module."""
+    """Return the connection options merged with a module's own options."""
     return {
         "url": {"type": "str", "required": True},
         "ca_cert": {"type": "path", "required": True},
@@ -27,7 +27,7 @@ def argument_spec(**options: Any) -> dict[str, Any]:
 
 
 def client_of(params: Mapping[str, Any], url: str | None = None) -> Client:
-    """Return a client for the options of a module, or for another member's url. Raises PatroniError."""
+    """Create a client from module options, optionally for another member's URL. Raises PatroniError."""
     where = url or params["url"]
     login = read_login(params["config_file"], where)
     files = params["ca_cert"], params["client_cert"]
@@ -35,14 +35,14 @@ def client_of(params: Mapping[str, Any], url: str | None = None) -> Client:
 
 
 def read_login(path: str, url: str) -> str:
-    """Return what login_of finds in this host's configuration, empty without one. Raises PatroniError where it can't be read."""
+    """Read the REST API credentials from the local configuration file, if it exists. Raises PatroniError if it is unreadable."""
     try:
         with open(path, encoding="utf-8") as stream:
             text = stream.read()
     except FileNotFoundError:
         return ""
     except OSError as error:
-        raise PatroniError(url, f"{path} cannot be read: {error}", "Run it as root") from error
+        raise PatroniError(url, f"{path} cannot be read: {error}", "Run the task as root") from error
     if not HAS_YAML:
         raise PatroniError(
             url, f"{path} cannot be read without PyYAML", "Install python3-yaml for the host's interpreter"

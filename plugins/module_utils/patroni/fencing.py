@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""When a silent primary's host may be powered off, and when its lease may be ended after that. No I/O.
+"""Decide when to power off an unresponsive primary and when to release its leader lock. No I/O.
 
-Ending a lease lets another member lead at once. It is safe only where the old primary cannot take a write any more: its power is
-off, as the command says, and nothing of it answers, as the network says. Each alone is not enough.
+Releasing the lock allows an immediate failover, which is safe only if the old primary can no longer accept writes. Two conditions must
+both hold: the fencing command confirms the power-off, and the host does not respond on the network.
 """
 
 from __future__ import annotations
@@ -13,14 +13,14 @@ from dataclasses import dataclass, replace
 from .cluster import Cluster
 from .switchover import DesiredState, unfitness
 
-# Keys below Patroni's in etcd: who finds the leader's host silent, by member; and by lease who powers a host off.
+# Prefixes in Patroni's etcd keyspace: one fencing vote per member, and one fencing token per etcd lease.
 VOTES = "fencing/silent/"
 TOKEN = "fencing/at-work/"
 
 
 @dataclass(frozen=True)
 class Leader:
-    """Who leads: member, and the lease that its leader key hangs on."""
+    """The leader's name and the etcd lease attached to its leader key."""
 
     name: str
     lease: str
@@ -28,16 +28,16 @@ class Leader:
 
 @dataclass(frozen=True)
 class Memory:
-    """What one look leaves for the next: the leader, and since when nothing of its host answers, None where something does."""
+    """State kept between checks. `silent_since` is when the leader's host stopped responding, or None if it is reachable."""
 
     leader: Leader | None = None
     silent_since: float | None = None
 
 
 def observe(memory: Memory, leader: Leader | None, answered: bool, now: float) -> Memory:
-    """Return the memory after a look. answered: whether anything of the leader's host answered, a refusal too."""
+    """Update the state after a probe. `answered` is true for any response from the host, including a refused connection."""
     if leader != memory.leader:
-        # The silence of one says nothing about another, nor about one that has taken the lock anew since then.
+        # Restart the timer if the leader has changed or has reacquired the lock.
         memory = Memory(leader)
     if leader is None or answered:
         return replace(memory, silent_since=None)
@@ -45,55 +45,55 @@ def observe(memory: Memory, leader: Leader | None, answered: bool, now: float) -
 
 
 def is_silent(memory: Memory, seconds: float, now: float) -> bool:
-    """Return whether the leader's host has been silent for that long."""
+    """Return whether the leader's host has been unresponsive for at least `seconds`."""
     return memory.silent_since is not None and now - memory.silent_since >= seconds
 
 
 def obstacle(cluster: Cluster, name: str, leader: Leader, synchronous: bool, votes: Mapping[str, str]) -> str:
-    """Return why the leader's host must not be powered off by this one, empty where it may.
+    """Return why member `name` must not fence the leader, or an empty string if it may.
 
-    Parameters: cluster as a surviving member sees it; name of the member that would act; leader; synchronous, whether only a
-    synchronous standby has every acknowledged commit; votes, by member the lease whose holder it finds silent.
+    `cluster` is a surviving member's view. If `synchronous` is set, only a synchronous standby can take over. `votes` maps each voter
+    to the etcd lease of the leader it cannot reach.
     """
     if name == leader.name:
-        return "a host does not power itself off"
+        return "a host cannot fence itself"
     if cluster.paused:
         return "Patroni is paused (maintenance mode)"
     if cluster.leader is None or cluster.leader.name != leader.name:
-        return f"{leader.name} does not lead any more"
+        return f"{leader.name} is no longer the leader"
     others = {member.name for member in cluster.replicas}
     silent = {voter for voter, lease in votes.items() if lease == leader.lease} & others
     if 2 * len(silent) <= len(others):
-        return f"{len(silent)} of {len(others)} other members find {leader.name} silent, a majority of them is needed"
+        return f"only {len(silent)} of {len(others)} other members report {leader.name} as unreachable, and a majority is required"
     old = cluster.leader
     reasons = {
         member.name: unfitness(member, old, DesiredState(synchronous=synchronous))
         for member in cluster.replicas
-        # A silent replica would win nothing.
+        # A replica that has not voted may be down too, so it cannot be relied on to take over.
         if member.name in silent
     }
     if any(not reason for reason in reasons.values()):
         return ""
-    return "nobody could take over: " + "; ".join(f"{other} {reason}" for other, reason in sorted(reasons.items()))
+    return "no member can take over: " + "; ".join(f"{other} {reason}" for other, reason in sorted(reasons.items()))
 
 
 def refusal(status: int | None, answered: bool, leader: Leader, after: Leader | None) -> str:
-    """Return why the lease must not be ended after the command, empty where it may.
+    """Return why the leader lock must not be released after the fencing command, or an empty string if it is safe.
 
-    Parameters: status, with which the command ended, None where it didn't in time; answered, whether anything of the host answered
-    since then; leader, whose lease it is; after, who leads now.
+    `status` is the exit status, or None on timeout. `answered` is true if the host has responded since. `leader` is the fenced leader,
+    and `after` the current one.
     """
     if status is None:
-        return "the command did not end in time, so nothing says that the power is off"
+        return "the fencing command timed out, so the power-off is unconfirmed"
     if status != 0:
-        return f"the command failed (exit status {status}), so nothing says that the power is off"
+        return f"the fencing command failed (exit status {status}), so the power-off is unconfirmed"
     if answered:
-        return f"the command says that {leader.name} is off, but its host still answers"
+        return f"the fencing command succeeded, but {leader.name} is still responding"
     if after != leader:
-        return f"{leader.name} does not hold that lease any more"
+        return f"{leader.name} no longer holds the same leader lock"
     return ""
 
 
 def words_of(command: Sequence[str], host: str, address: str) -> list[str]:
-    """Return the command's words with {host} and {address} filled in."""
+    """Substitute {host} and {address} in the command's arguments."""
     return [word.replace("{host}", host).replace("{address}", address) for word in command]

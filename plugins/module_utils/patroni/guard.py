@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""When a host gives up PostgreSQL's leadership although Patroni sees nothing wrong, and when it comes back. No I/O.
+"""Decide when a primary steps down because of a fault that Patroni cannot detect, and when it rejoins. No I/O.
 
-Patroni keeps its connections to PostgreSQL open and asks no disk: a postmaster that takes no new connection, and a file system
-that takes no write, look well to it (patroni/postgresql/__init__.py and patroni/ha.py of 3.0.2, 4.0.7 and 4.1.5).
+Patroni reuses its PostgreSQL connections and does not probe the disk, so it misses a postmaster that stops accepting connections and a
+file system that stops accepting writes (patroni/postgresql/__init__.py and patroni/ha.py in 3.0.2, 4.0.7 and 4.1.5).
 """
 
 from __future__ import annotations
@@ -13,14 +13,17 @@ from dataclasses import dataclass, field, replace
 from .cluster import Cluster
 from .switchover import DesiredState, unfitness
 
-# How far back leaving counts for the length of the next rest, and the longest one, in seconds.
+# The window for counting step-downs and the cap on the rejoin backoff, in seconds.
 HOUR = 3600.0
 
 
 @dataclass(frozen=True)
 class Rules:
-    """failures: how many looks in a row have to find the same subject bad. rest: seconds for which all has to be well before a
-    host comes back; doubled for each time that it left within the last hour."""
+    """Guard thresholds.
+
+    failures: number of consecutive failed checks after which a subject is unhealthy.
+    rest: seconds a host must stay healthy before rejoining, doubled for each additional step-down in the last hour.
+    """
 
     failures: int = 3
     rest: float = 30.0
@@ -28,10 +31,10 @@ class Rules:
 
 @dataclass(frozen=True)
 class Finding:
-    """What one look found of one subject: the server, or a file system. problem: empty if it is well.
+    """The result of checking the server or a file system. `problem` is empty if the check passed.
 
-    stuck: whether what was asked didn't answer at all, so that an orderly stop would not end either.
-    gone: whether nobody was there to answer, which is Patroni's matter.
+    stuck: the probe hung, so a clean shutdown would hang too.
+    gone: the server is not running, which Patroni handles.
     """
 
     subject: str
@@ -42,8 +45,12 @@ class Finding:
 
 @dataclass(frozen=True)
 class Memory:
-    """What one look leaves for the next. failures: bad looks in a row by subject; well_since: since when all is well, None while
-    it is not; left: when this host left, oldest first. Times are seconds of one clock."""
+    """State kept between checks. All times are in seconds on the same clock.
+
+    failures: consecutive failures by subject.
+    well_since: start of the current healthy period, or None while unhealthy.
+    left: times at which this host stepped down, oldest first.
+    """
 
     failures: Mapping[str, int] = field(default_factory=dict)
     well_since: float | None = None
@@ -52,14 +59,14 @@ class Memory:
 
 @dataclass(frozen=True)
 class Verdict:
-    """sick: what is bad for long enough, in words, empty where nothing is. stuck: whether it has to be killed."""
+    """The host's health. `sick` describes any persistent failures, and `stuck` is true if PostgreSQL must be killed."""
 
     sick: str = ""
     stuck: bool = False
 
 
 def observe(memory: Memory, findings: Sequence[Finding], rules: Rules, now: float) -> tuple[Memory, Verdict]:
-    """Return the memory after a look, and what it means."""
+    """Return the updated state and the verdict after a round of checks."""
     counts = {found.subject: memory.failures.get(found.subject, 0) + 1 for found in findings if found.problem}
     well_since = None if counts else now if memory.well_since is None else memory.well_since
     bad = [found for found in findings if counts.get(found.subject, 0) >= rules.failures]
@@ -71,41 +78,41 @@ def observe(memory: Memory, findings: Sequence[Finding], rules: Rules, now: floa
 
 
 def obstacle(cluster: Cluster, name: str, synchronous: bool, sick: Collection[str], token: str) -> str:
-    """Return why this host must not leave, empty where it may.
+    """Return why member `name` must not step down, or an empty string if it may.
 
-    Parameters: cluster as another member sees it; name of this host's member; synchronous, whether only a synchronous standby has
-    every acknowledged commit; sick, the members whose own guard calls them that; token, the member that is out, empty if none is.
+    `cluster` is another member's view. If `synchronous` is set, only a synchronous standby can take over. `sick` lists the members
+    reported unhealthy by their guards, and `token` names the member that has already stepped down, if any.
     """
     if token not in ("", name):
-        return f"{token} is out already, one host at a time"
+        return f"{token} has already stepped down, and only one host may be out of service at a time"
     leader = cluster.leader
     if leader is None or leader.name != name:
-        return f"it does not lead, {leader.name if leader else 'nobody'} does"
+        return f"this host is not the leader (current leader: {leader.name if leader else 'none'})"
     if cluster.paused:
         return "Patroni is paused (maintenance mode)"
     desired = DesiredState(synchronous=synchronous)
     reasons = {
-        member.name: "is sick itself" if member.name in sick else unfitness(member, leader, desired)
+        member.name: "is also unhealthy" if member.name in sick else unfitness(member, leader, desired)
         for member in cluster.replicas
     }
     if any(not reason for reason in reasons.values()):
         return ""
-    return "nobody could take over: " + (
+    return "no member can take over: " + (
         "; ".join(f"{other} {reason}" for other, reason in sorted(reasons.items())) or "there is no replica"
     )
 
 
 def leave(memory: Memory, now: float) -> Memory:
-    """Return the memory of a host that leaves now."""
+    """Return the state with a step-down recorded at `now`."""
     return replace(memory, well_since=None, left=(*(at for at in memory.left if now - at < HOUR), now))
 
 
 def rest_of(memory: Memory, rules: Rules, now: float) -> float:
-    """Return for how long all has to be well before this host comes back, in seconds."""
+    """Return the number of seconds this host must stay healthy before rejoining."""
     times = sum(now - at < HOUR for at in memory.left)
     return min(rules.rest * 2.0 ** max(0, times - 1), max(HOUR, rules.rest))
 
 
 def may_return(memory: Memory, rules: Rules, now: float) -> bool:
-    """Return whether a host that left can come back."""
+    """Return whether a host that stepped down may rejoin."""
     return memory.well_since is not None and now - memory.well_since >= rest_of(memory, rules, now)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""What one Patroni member says about itself, and its tags in its configuration file. No I/O.
+"""Parse a Patroni member's status and edit the tags in its configuration file. No I/O.
 
 Sources: patroni/api.py (get_postgresql_status, do_POST_restart, do_POST_reinitialize) and patroni/patroni.py (Patroni.tags) of
 Patroni 3.0.2, 4.0.7 and 4.1.5.
@@ -16,16 +16,16 @@ from typing import Any
 from .cluster import unknown
 
 LEADERS = frozenset({"primary", "master", "standby_leader"})
-# 3.0 does not say whether a replica streams.
+# Patroni 3.0 does not report the replication state.
 FOLLOWING = frozenset({"streaming", "in archive recovery", None})
-# Patroni leaves these out where they are not set.
+# Patroni omits these tags unless they are enabled.
 OWN_TAGS = frozenset({"clonefrom", "nofailover", "noloadbalance", "nosync", "nostream"})
 TAGS_BLOCK = re.compile(r"^tags:.*(?:\n(?:[ \t#].*)?)*(?:\n|\Z)", re.MULTILINE)
 
 
 @dataclass(frozen=True)
 class Member:
-    """One member's own state. started is when its postmaster started, as Patroni writes it, empty where none runs."""
+    """A member's self-reported state. `started` is the postmaster start time, or empty if PostgreSQL is not running."""
 
     name: str
     state: str
@@ -39,17 +39,17 @@ class Member:
 
     @property
     def leads(self) -> bool:
-        """Whether its PostgreSQL is the primary, or leads a standby cluster."""
+        """Whether the member is the primary or a standby leader."""
         return self.role in LEADERS
 
     @property
     def works(self) -> bool:
-        """Whether it runs, and follows where it is a replica."""
+        """Whether the member is running and, if it is a replica, replicating."""
         return self.state == "running" and (self.leads or self.replication_state in FOLLOWING)
 
 
 def parse_member(data: Any) -> Member:
-    """Return the member of the JSON value that GET /patroni answers. Raises Refusal."""
+    """Parse a GET /patroni response. Raises Refusal."""
     if not isinstance(data, Mapping) or "state" not in data or not isinstance(data.get("patroni"), Mapping):
         raise unknown("/patroni", data)
     return Member(
@@ -66,12 +66,12 @@ def parse_member(data: Any) -> Member:
 
 
 def effective_tags(tags: Mapping[str, Any]) -> dict[str, Any]:
-    """Return tags as Patroni tells them: without those of its own that are off."""
+    """Return the tags as Patroni reports them, omitting disabled built-in tags."""
     return {name: value for name, value in tags.items() if name not in OWN_TAGS or value}
 
 
 def with_tags(text: str, tags: Mapping[str, Any]) -> str:
-    """Return a configuration file with these tags and no others; the rest of it stays as it is."""
+    """Replace the tags block in a configuration file's text, leaving the rest unchanged."""
     line = f"tags: {json.dumps(dict(tags))}\n"
     if TAGS_BLOCK.search(text):
         return TAGS_BLOCK.sub(lambda _match: line, text, count=1)
@@ -79,7 +79,7 @@ def with_tags(text: str, tags: Mapping[str, Any]) -> str:
 
 
 def describe_pending(member: Member) -> list[str]:
-    """Return which settings wait for a restart, as `name: old -> new`; Patroni before 4.0 only tells that there are any."""
+    """List the settings pending a restart as `name: old -> new`. Patroni versions before 4.0 do not report the details."""
     if not member.pending_restart:
         return []
     return [

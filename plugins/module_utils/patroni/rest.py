@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""HTTPS client for Patroni's REST API: mutual TLS, the server's certificate is always verified."""
+"""A mutual TLS client for Patroni's REST API. The server certificate is always verified."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ PAUSE_SECONDS = 0.5
 class PatroniError(Exception):
     """A request to Patroni failed.
 
-    Parameters: url; found, what happened; remedy, what to do next; status, the HTTP status where there was an answer.
+    `found` describes the failure, and `status` is the HTTP status, if any. `remedy` has no final period, because callers embed the message.
     """
 
     def __init__(self, url: str, found: str, remedy: str, status: int | None = None) -> None:
@@ -31,22 +31,23 @@ class PatroniError(Exception):
 
 
 class UntrustedError(PatroniError):
-    """The member's certificate is not good: waiting doesn't help."""
+    """The member's certificate failed verification, so retrying will not help."""
 
 
 def login_of(config: Mapping[str, Any]) -> str:
-    """Return USER:PASSWORD that members demand of whoever changes something, or are about to demand; empty where there is none."""
+    """Return the current or upcoming USER:PASSWORD for write requests, or an empty string if none is configured."""
     found = (config.get("restapi") or {}).get("authentication") or {}
     return f"{found['username']}:{found['password']}" if found else str((config.get("ctl") or {}).get("auth") or "")
 
 
 class Client:
-    """One Patroni member.
+    """A REST API client for one Patroni member. Raises PatroniError if the certificates cannot be loaded.
 
-    Parameters: url, for example https://192.0.2.11:8008; ca_cert and client_cert, paths of PEM files (client_cert holds the key
-    and the certificate); timeout of each request in seconds; login, of login_of, for requests that change something; patience, seconds
-    for which a request is repeated after a conflict, or while the member reloads its password or certificate.
-    Raises PatroniError where the files cannot be read.
+    url: base URL, such as https://192.0.2.11:8008.
+    ca_cert, client_cert: PEM file paths. client_cert contains both the key and the certificate.
+    timeout: request timeout in seconds.
+    login: credentials from login_of(), used for write requests.
+    patience: seconds to keep retrying after a conflict, or while the member reloads its password or certificate.
     """
 
     def __init__(
@@ -63,27 +64,27 @@ class Client:
             raise PatroniError(
                 self.url,
                 f"cannot load {ca_cert} and {client_cert}: {error}",
-                "Run the role tls, or correct ca_cert and client_cert",
+                "Run the tls role, or correct ca_cert and client_cert",
             ) from error
-        # No proxy of the environment: members are reached directly.
+        # Ignore proxy environment variables and connect to members directly.
         self._opener = urllib.request.build_opener(
             urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=context)
         )
 
     def get(self, path: str) -> Any:
-        """Return the JSON answer to GET. Raises PatroniError for any status but 200 and for no answer."""
+        """Send a GET request and return the JSON response. Raises PatroniError on an HTTP or connection error."""
         return self._request("GET", path, None, frozenset())
 
     def get_state(self, path: str = "/patroni") -> Any:
-        """Return the JSON answer to GET also where the member says 503, as it does while PostgreSQL doesn't run."""
+        """Like get(), but also accept status 503, which Patroni returns while PostgreSQL is down."""
         return self._request("GET", path, None, frozenset({503}))
 
     def patch(self, path: str, body: Any) -> Any:
-        """Return the JSON answer to PATCH with that body. Raises PatroniError as get()."""
+        """Send a PATCH request and return the JSON response. Raises PatroniError."""
         return self._request("PATCH", path, body, frozenset())
 
     def post(self, path: str, body: Any, timeout: float) -> str:
-        """Return the text that answers POST with that body, within timeout seconds. Raises PatroniError as get()."""
+        """Send a POST request and return the response text. `timeout` is in seconds. Raises PatroniError."""
         return self._exchange("POST", path, body, frozenset(), timeout).decode(errors="replace").strip()
 
     def _request(self, method: str, path: str, body: Any, also: frozenset[int]) -> Any:
@@ -92,7 +93,9 @@ class Client:
             return json.loads(text)
         except ValueError as error:
             raise PatroniError(
-                self.url + path, f"answered no JSON: {text[:200]!r}", "Is this the address of Patroni's REST API?"
+                self.url + path,
+                f"the response is not JSON: {text[:200]!r}",
+                "Check that the URL points to Patroni's REST API",
             ) from error
 
     def _exchange(self, method: str, path: str, body: Any, also: frozenset[int], timeout: float) -> bytes:
@@ -128,10 +131,14 @@ class Client:
         except (OSError, http.client.HTTPException) as error:
             if isinstance(getattr(error, "reason", None), ssl.SSLCertVerificationError):
                 raise UntrustedError(
-                    url, f"its certificate is not trusted: {_reason(error)}", "Run the role tls, or correct ca_cert"
+                    url,
+                    f"the server certificate is not trusted: {_reason(error)}",
+                    "Run the tls role, or correct ca_cert",
                 ) from error
             raise PatroniError(
-                url, f"no answer: {_reason(error)}", "Is Patroni running there (journalctl -u patroni)?"
+                url,
+                f"no response: {_reason(error)}",
+                "Check that Patroni is running on that host (journalctl -u patroni)",
             ) from error
 
 
@@ -141,13 +148,13 @@ def _reason(error: Exception) -> str:
 
 def _refused(url: str, method: str, status: int, text: bytes) -> PatroniError:
     remedies = {
-        401: "The member demands another password than restapi of /etc/patroni/config.yml on this host has: run site.yml",
-        403: "The member refuses this address or certificate: run it on a host of the group postgresql",
-        409: "Somebody else changed the configuration at the same moment: run again",
-        502: "The configuration is not in etcd: is the cluster bootstrapped?",
-        503: "The configuration is not in etcd, or etcd can't be reached: is the cluster bootstrapped?",
+        401: "The member rejected the restapi password from this host's /etc/patroni/config.yml. Run site.yml",
+        403: "The member rejected this address or certificate. Run the task on a host in the postgresql group",
+        409: "The configuration was modified concurrently. Rerun the playbook",
+        502: "The configuration is not in etcd. Check that the cluster has been bootstrapped",
+        503: "Check that etcd is reachable and that the cluster has been bootstrapped",
     }
     remedy = remedies.get(status, "See the member's journal (journalctl -u patroni)")
     return PatroniError(
-        url, f"{method} answered {status}: {text[:200].decode(errors='replace').strip()}", remedy, status
+        url, f"{method} returned {status}: {text[:200].decode(errors='replace').strip()}", remedy, status
     )

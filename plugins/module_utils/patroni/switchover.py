@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Which member may take over from the leader, and which one should: decided from what Patroni says. No I/O.
+"""Choose a switchover candidate from Patroni's cluster state. No I/O.
 
 Sources: patroni/ha.py (process_manual_failover_from_leader, is_failover_possible) and docs/rest_api.rst of Patroni 3.0.2, 4.0.7
-and 4.1.5. Patroni checks a candidate again; what is refused here would have cost a pause of the pools first.
+and 4.1.5. Patroni also validates the candidate, but rejecting it here avoids pausing the pools unnecessarily.
 """
 
 from __future__ import annotations
@@ -16,11 +16,13 @@ from .cluster import Cluster, Member
 
 @dataclass(frozen=True)
 class DesiredState:
-    """What is asked for.
+    """Switchover requirements.
 
-    candidate, the member that shall lead, empty to choose; maximum_lag in bytes; synchronous, whether the cluster commits
-    synchronously, so that only a synchronous standby has every acknowledged commit; other_zone, whether the new leader has to be
-    in another zone than the old one, by zones, the zone of each member (empty where unknown).
+    candidate: the member to promote, or empty to choose automatically.
+    maximum_lag: maximum replication lag in bytes.
+    synchronous: require a synchronous standby, because other replicas may be missing acknowledged commits.
+    other_zone: require a candidate outside the current leader's zone.
+    zones: each member's zone, or empty if unknown.
     """
 
     candidate: str = ""
@@ -32,7 +34,7 @@ class DesiredState:
 
 @dataclass(frozen=True)
 class Plan:
-    """The leader, who shall follow it (the leader itself if there is nothing to do), and why each other member may not lead."""
+    """The leader, its successor (the same member if there is nothing to do), and the reason each ineligible member was rejected."""
 
     leader: str
     candidate: str
@@ -45,7 +47,7 @@ class Plan:
 
 
 def plan(cluster: Cluster, desired: DesiredState) -> Plan:
-    """Return who takes over. Raises Refusals where nobody may, or not the wished one, or not now."""
+    """Choose the new leader. Raises Refusals if there is no eligible candidate or the cluster is not ready for a switchover."""
     leader = _leader_of(cluster)
     if desired.candidate and desired.candidate == leader.name:
         return Plan(leader.name, leader.name)
@@ -62,7 +64,7 @@ def plan(cluster: Cluster, desired: DesiredState) -> Plan:
 
 
 def may_pass(cluster: Cluster, desired: DesiredState) -> bool:
-    """Return whether the wish could be met once every replica has caught up, so that waiting may help."""
+    """Return whether the switchover would be possible once all replicas have caught up."""
     members = tuple(
         member
         if member.is_leader
@@ -85,55 +87,53 @@ def may_pass(cluster: Cluster, desired: DesiredState) -> bool:
 def _leader_of(cluster: Cluster) -> Member:
     leader = cluster.leader
     if leader is None:
-        raise Refusals(
-            ("the cluster has no leader: this is a case for a failover, which Patroni does by itself, see its journal",)
-        )
+        raise Refusals(("the cluster has no leader (Patroni should fail over automatically, so check its journal)",))
     return leader
 
 
 def _untimely(cluster: Cluster, leader: Member) -> Iterator[str]:
     if leader.role == "standby_leader":
-        yield f"{leader.name} leads a standby cluster, which has no primary: switch over on the primary site"
+        yield f"{leader.name} is the leader of a standby cluster (run the switchover on the primary site)"
     if not leader.is_healthy:
-        yield f"the leader {leader.name} is in state '{leader.state}', allowed is 'running'"
+        yield f"the leader {leader.name} is in state '{leader.state}' instead of 'running'"
     if cluster.paused:
-        yield "Patroni is paused (maintenance mode): resume it first (patronictl resume)"
+        yield "Patroni is paused (end maintenance mode with patronictl resume)"
     if cluster.scheduled_switchover:
         when = cluster.scheduled_switchover.get("at", "a later time")
-        yield f"another switchover is scheduled for {when}: wait for it, or remove it (patronictl flush {cluster.scope} switchover)"
+        yield f"another switchover is scheduled for {when} (wait for it, or cancel it with patronictl flush {cluster.scope} switchover)"
 
 
 def _requested(cluster: Cluster, desired: DesiredState, unfit: Mapping[str, str]) -> str:
     if cluster.member(desired.candidate) is None:
         names = ", ".join(member.name for member in cluster.replicas) or "none"
-        raise Refusals((f"{desired.candidate} is not a member, replicas are: {names}",))
+        raise Refusals((f"{desired.candidate} is not a member (available replicas: {names})",))
     if desired.candidate in unfit:
         raise Refusals((f"{desired.candidate} {unfit[desired.candidate]}",))
     return desired.candidate
 
 
 def unfitness(member: Member, leader: Member, desired: DesiredState) -> str:
-    """Return why a member may not take over, empty where it may."""
+    """Return why a member is ineligible for promotion, or an empty string if it is eligible."""
     return next(_defects(member, leader, desired), "")
 
 
 def _defects(member: Member, leader: Member, desired: DesiredState) -> Iterator[str]:
     if not member.is_healthy:
-        yield f"is in state '{member.state}', wanted is 'streaming'"
+        yield f"is in state '{member.state}' instead of 'streaming'"
     if _says(member, "nofailover"):
         yield "has the tag nofailover"
     if member.tags.get("failover_priority") in (0, "0"):
         yield "has the tag failover_priority 0"
     if desired.synchronous and not member.is_synchronous:
-        yield "is not a synchronous standby, so it may miss acknowledged commits"
+        yield "is not a synchronous standby, so it may be missing acknowledged commits"
     if None not in (member.timeline, leader.timeline) and member.timeline != leader.timeline:
-        yield f"is on timeline {member.timeline}, the leader on {leader.timeline}"
+        yield f"is on timeline {member.timeline}, but the leader is on {leader.timeline}"
     if member.lag is None:
-        yield "has an unknown lag"
+        yield "has unknown replication lag"
     elif member.lag > desired.maximum_lag:
-        yield f"lags {member.lag} bytes, allowed are {desired.maximum_lag}"
+        yield f"is {member.lag} bytes behind (maximum {desired.maximum_lag})"
     if desired.other_zone and _zone(member, desired) in ("", _zone(leader, desired)):
-        yield f"is in zone '{_zone(member, desired)}', wanted is another than '{_zone(leader, desired)}' of {leader.name}"
+        yield f"is in zone '{_zone(member, desired)}' but must be in a zone other than '{_zone(leader, desired)}', where {leader.name} runs"
 
 
 def _says(member: Member, tag: str) -> bool:
@@ -145,7 +145,7 @@ def _zone(member: Member, desired: DesiredState) -> str:
 
 
 def _preference(member: Member) -> tuple[bool, int, int, str]:
-    """Order: synchronous first, then Patroni's own priority, the least lag, the name."""
+    """Return a sort key that ranks synchronous standbys first, then by failover priority, lag and name."""
     try:
         priority = int(member.tags.get("failover_priority", 1))
     except (TypeError, ValueError):

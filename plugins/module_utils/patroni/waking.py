@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Wake members of Patroni that sleep until their next turn, while commits wait for them.
+"""Trigger Patroni's HA loop early, so that commits do not block on a member that is sleeping between cycles.
 
-A change of the dynamic configuration wakes a member, also one that changes nothing (`do_PATCH_config` of 3.0 to 4.1).
+Any PATCH to the dynamic configuration wakes a member, even a no-op (`do_PATCH_config` in 3.0 to 4.1).
 """
 
 from __future__ import annotations
@@ -15,14 +15,14 @@ from .rest import Client, PatroniError
 
 
 def call_of(config: Mapping[str, Any]) -> dict[str, Any]:
-    """Return the change that changes nothing, empty where the dynamic configuration (of GET /config) holds nothing to repeat."""
+    """Return a no-op patch for the dynamic configuration, or an empty dict if loop_wait is not set."""
     return {"loop_wait": config["loop_wait"]} if config.get("loop_wait") is not None else {}
 
 
 def wake(members: Iterable[Client], call: Mapping[str, Any]) -> int:
-    """Wake all members at the same time; return how many took the call, none where it is empty.
+    """Wake all members in parallel and return the number that accepted the patch. An empty patch is not sent.
 
-    A member that does not answer is down, or wakes by itself.
+    Errors are ignored, because the member is either down or will wake on its next cycle.
     """
     taken: list[str] = []
 
@@ -31,7 +31,7 @@ def wake(members: Iterable[Client], call: Mapping[str, Any]) -> int:
             client.patch("/config", call)
             taken.append(client.url)
 
-    # Threads that nobody has to wait for at the end of the process.
+    # Daemon threads do not block process exit.
     threads = [threading.Thread(target=take, args=(client,), daemon=True) for client in members if call]
     for thread in threads:
         thread.start()

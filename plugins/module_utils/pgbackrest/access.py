@@ -24,9 +24,9 @@ def storage_options(entry: Entry) -> dict[str, Any]:
 
 
 def environment(entries: Iterable[Entry], **options: object) -> dict[str, str]:
-    """Return the variables with which pgBackRest reads these repositories and no configuration file.
+    """Return the environment variables that configure these repositories without a configuration file.
 
-    Each entry also has its `number` and `path`. options are further options of pgBackRest.
+    Each entry must include its `number` and `path`. options are additional pgBackRest options.
     """
     options |= {"config": "/dev/null", "log_level_file": "off"}
     for entry in entries:
@@ -39,9 +39,9 @@ def environment(entries: Iterable[Entry], **options: object) -> dict[str, str]:
 
 
 def without(members: Mapping[int, Mapping[str, str]], down: Collection[int]) -> list[str]:
-    """Return the command-line options that leave PostgreSQL hosts out. The others move up, because pg1 is mandatory.
+    """Return the command-line options that exclude the hosts in down. The others are renumbered because pg1 is mandatory.
 
-    members has the options pgN-NAME of the configuration file, by N and NAME.
+    members contains the pgN-NAME options from the configuration file, keyed by N and NAME.
     """
     running = [options for number, options in members.items() if number not in down]
     arguments: list[str] = []

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Makes a running primary archive its current WAL segment."""
+"""Force a running primary to archive its current WAL segment."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ _WAITING = "SELECT count(*) FROM pg_ls_archive_statusdir() WHERE name = '{segmen
 def flush(query: Callable[[str], str]) -> int:
     """Commit a transaction, switch to a new segment, and wait for the archiver. Returns the LSN of the switch in bytes.
 
-    query runs a psql script as a superuser. A return does not prove that the segment was archived; only the repository does.
+    query runs a psql script as a superuser. The wait can time out, so check the repository to confirm that the segment was archived.
     """
     segment, position = query(_SWITCH).split("|")
     deadline = time.monotonic() + WAIT_SECONDS

@@ -22,10 +22,10 @@ UNREADABLE = (
 
 @dataclass(frozen=True)
 class Catalog:
-    """What the repositories hold.
+    """The contents of the repositories.
 
-    archives has the WAL by repository number and system identifier. versions has the major version of each system identifier.
-    errors has the reason for each repository that cannot be used, and current the system identifier that each one accepts, by number.
+    archives is keyed by repository number and system identifier. versions maps system identifiers to major versions. errors and current
+    map repository numbers to their read errors and their current system identifiers.
     """
 
     backups: tuple[Backup, ...] = ()
@@ -35,7 +35,7 @@ class Catalog:
     current: Mapping[int, int] = field(default_factory=dict)
 
     def archive(self, system_identifier: int) -> timelines.Archive:
-        """Return the timelines of a system identifier in all repositories together."""
+        """Return the timelines of a system identifier, merged across all repositories."""
         return timelines.merge(found for key, found in self.archives.items() if key[1] == system_identifier)
 
 
@@ -50,7 +50,7 @@ def info(run: Run, stanza: str, number: int) -> Stanza:
 
 
 def read(run: Run, stanza: str, numbers: Iterable[int]) -> Catalog:
-    """Return the contents of the repositories with these numbers. One that fails does not hide the others."""
+    """Return the contents of the given repositories. An error in one does not prevent reading the others."""
     backups: list[Backup] = []
     archives: dict[tuple[int, int], timelines.Archive] = {}
     versions: dict[int, str] = {}

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""What turns restored data into a cluster that is independent of its source. No I/O."""
+"""Helpers that detach a restored clone from its source cluster. No I/O."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from dataclasses import dataclass
 
 from ..refusal import Refusal
 
-# A file in the data directory, so that replicas and backups have it too. clone.yml replaces no data without it.
+# Stored in the data directory so that replicas and backups inherit it. clone.yml replaces only data that has this marker.
 MARKER = "holdfast.clone"
 # The source's settings for a database or role must not stop these statements. Only a prepared transaction can hold a lock for long.
 SESSION = "SET default_transaction_read_only = off; SET statement_timeout = 0; SET lock_timeout = '1min';\n"
@@ -34,7 +34,7 @@ _CONTROL_BYTES, _CASTAGNOLI, _ONES = 512, 0x82F63B78, 0xFFFFFFFF
 
 @dataclass(frozen=True)
 class Clone:
-    """source is the source's stanza. Each entry of sql has a database and a query. spool_dir is pgBackRest's spool-path."""
+    """Clone options. source is the source stanza. Each sql entry has a database and a query. spool_dir is pgBackRest's spool-path."""
 
     source: str
     sql: Sequence[Mapping[str, str]]
@@ -42,7 +42,7 @@ class Clone:
 
     @property
     def request(self) -> dict[str, str]:
-        """What a clone adds to the request of a restore. A run with other SQL must not resume one that has already masked the data."""
+        """Extra restore request fields. They keep a run with different SQL from resuming one that has already masked the data."""
         return {"source": self.source, "sql": hashlib.sha256(json.dumps(self.sql, sort_keys=True).encode()).hexdigest()}
 
 
@@ -60,7 +60,7 @@ def with_identifier(control: bytes, system_identifier: int) -> bytes:
 
 
 def _checksum(data: bytes) -> bytes:
-    # Python's standard library has no CRC-32C, and hosts have no other.
+    # Python's standard library has no CRC-32C, and no other implementation is installed on the hosts.
     crc = _ONES
     for byte in data:
         crc ^= byte

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""A PostgreSQL host as the state machine of a restore sees it (steps.Machine)."""
+"""The implementation of steps.Machine for the local PostgreSQL host."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ if TYPE_CHECKING:
 
 USER = "postgres"
 PATRONI_CONFIG = "/etc/patroni/config.yml"
-# Longer than the leader lock of any timing profile.
+# Longer than the leader lock TTL of any timing profile.
 LEADER_SECONDS = 90
 QUICK_SHUTDOWN_SECONDS = 5
 POLL_SECONDS = 0.03
@@ -50,7 +50,7 @@ _AS_USER = ("setpriv", f"--reuid={USER}", f"--regid={USER}", "--init-groups", "-
 _ARCHIVING = re.compile(r"^\s*(archive_(?:mode|command|library))\b.*\n?", re.MULTILINE | re.IGNORECASE)
 _RECOVERY = re.compile(r"^(?:restore_command|recovery_target\w*) =.*\n?", re.MULTILINE)
 _POSITION = "SELECT pg_walfile_name(pg_current_wal_lsn()), pg_current_wal_lsn() - '0/0'"
-# On the command line, these override whatever the configuration files in the backup say.
+# These are passed on the command line to override the configuration files in the backup.
 _ISOLATED = {
     "listen_addresses": "",
     "ssl": "off",
@@ -98,7 +98,7 @@ class Settings:
 
 
 def run(*command: str, given: str | None = None) -> str:
-    """Run a program as PostgreSQL's user and return its output. It ends with this process. Raises Refusal."""
+    """Run a command as postgres and return its output. The command is killed if this process exits. Raises Refusal."""
     done = finished([*_AS_USER, "env", "LC_ALL=C.UTF-8", "PGCONNECT_TIMEOUT=10", *command], given, cwd="/")
     if done.returncode:
         raise Refusal(f"{os.path.basename(command[0])} failed: {(done.stderr.strip() or done.stdout.strip())[-1000:]}")
@@ -106,7 +106,7 @@ def run(*command: str, given: str | None = None) -> str:
 
 
 class Server:
-    """PostgreSQL in the data directory, reached through the socket in a directory."""
+    """The local PostgreSQL server, accessed through the socket in socket_dir."""
 
     def __init__(self, settings: Settings, socket_dir: str) -> None:
         self._settings, self._socket_dir = settings, socket_dir
@@ -126,7 +126,7 @@ class Server:
             return "".join(read_text(f"{self._settings.data_dir}/postmaster.pid").splitlines()[7:8]).strip()
 
     def is_running(self) -> bool:
-        """Return whether a postmaster runs in the data directory."""
+        """Return whether a postmaster is running in the data directory."""
         if not os.path.exists(f"{self._settings.data_dir}/postmaster.pid"):
             return False
         try:
@@ -136,7 +136,7 @@ class Server:
         return True
 
     def stop(self) -> None:
-        """Stop the server if it runs. Raises Refusal."""
+        """Stop the server if it is running. Raises Refusal."""
         try:
             if self.is_running():
                 self.pg_ctl("--mode=fast", f"--timeout={self._settings.timeout}", "stop")
@@ -149,7 +149,7 @@ class Server:
 @contextlib.contextmanager
 def _dcs() -> Iterator[Keys]:
     """Yield Patroni's keys in etcd. Raises Refusal."""
-    # At the top of the file, these would slow down every step.
+    # Imported lazily to avoid slowing down every step.
     from ansible.module_utils.common.yaml import yaml_load  # noqa: PLC0415
 
     from ..etcd.client import EtcdError  # noqa: PLC0415
@@ -158,14 +158,12 @@ def _dcs() -> Iterator[Keys]:
     try:
         yield keys_of(yaml_load(read_text(PATRONI_CONFIG)), 10)
     except EtcdError as error:
-        remedy = (
-            "Restore its quorum, or run reclaim_etcd.yml if it has an alarm (NOSPACE), then run this playbook again"
-        )
+        remedy = "Restore its quorum, or run reclaim_etcd.yml if it has a NOSPACE alarm, then rerun the playbook"
         raise Refusal(f"Cannot use etcd: {error}", remedy) from error
 
 
 def require_writable_dcs() -> None:
-    """Raise Refusal unless etcd grants a lease, as it must for Patroni to start. The lease expires by itself."""
+    """Raise Refusal unless etcd grants a lease, which Patroni needs in order to start. The lease expires automatically."""
     with _dcs() as keys:
         keys.grant(5)
 
@@ -219,7 +217,7 @@ class Trial:
         self._server = Server(settings, self._directory)
 
     def reset(self) -> None:
-        """Create the directory of the socket and the log, and empty the log."""
+        """Create the socket and log directory, and truncate the log."""
         account = pwd.getpwnam(USER)
         make_folders(self._directory, 0o700)
         replace_file(self._point, "", mode=0o600)
@@ -231,14 +229,14 @@ class Trial:
 
     def verify(self, state: State) -> None:
         """Recover to the target, run the probes, set the current passwords, and prepare the data for Patroni. Raises Refusal."""
-        # PostgreSQL takes the first timeline without a history file, and a member may have used one that was never archived.
+        # PostgreSQL picks the first timeline without a history file, and a member may have used one that was never archived.
         numbers = range(state.plan["timeline"] + 1, state.plan["last_timeline"] + 1)
         placeholders = [f"{self._data}/pg_wal/{timelines.history_name(number)}" for number in numbers]
         try:
             if not self._server.is_running():
                 self._start(placeholders, state.plan["end"] - state.plan["start"])
             self._wait(state)
-            # Only the server that performed the recovery knows where it ended.
+            # Only the server that performed the recovery can report where it ended.
             point = read_text(self._point) or self._server.query(_REPLAYED) or f"see {self._log}"
             replace_file(self._point, point, mode=0o600)
             _set_passwords(self._server, self._settings)
@@ -291,15 +289,15 @@ class Trial:
                 if time.monotonic() > deadline:
                     raise Refusal(
                         f"Recovery did not finish within restore_timeout ({self._settings.timeout} s)",
-                        "Run the playbook again with a higher value, or roll back with restore_action=back",
+                        "Rerun the playbook with a higher value, or roll back with restore_action=back",
                     )
                 note.publish(max(0, recovery.replayed(self._read_log(8192)) - start))
                 time.sleep(2 * POLL_SECONDS)
-        # PostgreSQL takes a failed restore_command for the end of the archive.
+        # PostgreSQL treats a failed restore_command as the end of the archive.
         if state.request["type"] == "latest" and (reached := recovery.replayed(self._read_log())) < end:
             raise steps.IncompleteRecovery(
                 f"Recovery ended at LSN {repository.format_lsn(reached)}, but the archive reaches {repository.format_lsn(end)}",
-                f"See {self._log}. Repair the repository and run the playbook again, or roll back with restore_action=back",
+                f"See {self._log}. Repair the repository and rerun the playbook, or roll back with restore_action=back",
             )
 
     def _read_log(self, last: int = 0) -> str:
@@ -325,7 +323,7 @@ class Trial:
             )
 
     def _change_identifier(self, options: Clone) -> None:
-        """Make the data a cluster that neither the source nor its repositories accept, and discard the WAL with the unmasked rows."""
+        """Assign a new system identifier so that the source and its repositories reject the clone, and discard the unmasked WAL."""
         timeline = repository.timeline_of(self._server.query(_POSITION).partition("|")[0])
         self._server.stop()
         with rights_of_user(USER):
@@ -353,7 +351,7 @@ def _set_passwords(server: Server, settings: Settings) -> None:
         elif name in stored and settings.clone:
             raise Refusal(
                 f"The role {name} would have the same password in the clone as in {settings.source}",
-                "Give the role another password. If the clusters share cluster_secrets_dir, start again with bare hosts and a new one",
+                "Set a different password. If the clusters share cluster_secrets_dir, start over with fresh hosts and a separate directory",
             )
     if settings.clone:
         inherited = [name for name in stored if stored[name] and name not in settings.passwords]
@@ -362,7 +360,7 @@ def _set_passwords(server: Server, settings: Settings) -> None:
 
 
 def _detach(server: Server, options: Clone) -> None:
-    """Turn off what would act on the outside world, and run the operator's SQL."""
+    """Disable subscriptions and scheduled jobs, and run clone_sql."""
     query = server.query
     query(clone.SESSION + clone.DETACH_SUBSCRIPTIONS)
     # A connection limit of -2 marks a database whose DROP was interrupted.
@@ -372,7 +370,7 @@ def _detach(server: Server, options: Clone) -> None:
             if not available:
                 raise Refusal(
                     f"The database {database} has the extension {extension}, which is not installed, so the clone was not opened",
-                    "Declare it in patroni_databases and run clone.yml again",
+                    "Declare it in patroni_databases and rerun clone.yml",
                 )
             if extension in clone.DISABLE_JOBS:
                 query(clone.SESSION + clone.DISABLE_JOBS[extension].format(schema=schema), database)
@@ -384,7 +382,7 @@ def _detach(server: Server, options: Clone) -> None:
         except Refusal as error:
             raise Refusal(
                 f"clone_sql[{index}] failed, so the clone was not opened: {error}",
-                "Correct it and run clone.yml again, or roll back with restore_postgresql.yml -e restore_action=back",
+                "Fix the SQL and rerun clone.yml, or roll back with restore_postgresql.yml -e restore_action=back",
             ) from error
     for database in dict.fromkeys(script["database"] for script in options.sql):
         with Note(f"Analyzing {database}"):
@@ -410,7 +408,7 @@ class LocalHost:
         return lock.value if lock else ""
 
     def inspect(self, name: str, promotable: bool) -> steps.Host:
-        """Return what this host reports to the state machine. Raises Refusal."""
+        """Return this host's facts for the state machine. Raises Refusal."""
         state = self.load()
         replaced = state.phase in steps.REPLACED and not self.opened()
         kept = self._data + _suffix(state)
@@ -429,7 +427,7 @@ class LocalHost:
         try:
             lines = run(f"{self.settings.bin_dir}/pg_controldata", data).splitlines()
         except Refusal:
-            # A damaged control file is a reason to restore, and only costs the evidence.
+            # A damaged control file must not block the restore. The planner can work without these facts.
             return {}
         control = {key: value.strip() for key, _colon, value in (line.partition(":") for line in lines)}
         positions = (control["Latest checkpoint location"], control["Minimum recovery ending location"])
@@ -444,7 +442,7 @@ class LocalHost:
         if control["Database cluster state"] == "in production":
             # A primary that has crashed has never archived its last segment.
             facts["position"] = UNKNOWN_POSITION
-        # The control file lags behind a running server. One that does not answer counts as stopped.
+        # The control file lags behind a running server. An unresponsive server is treated as stopped.
         if data == self._data and self.server.is_running():
             with contextlib.suppress(Refusal):
                 if facts["primary"]:
@@ -480,13 +478,13 @@ class LocalHost:
         return Directories(self._data, state.locations or self.locations(state), _suffix(state))
 
     def validate(self, state: State) -> None:
-        """Raise Refusal if this host lacks a directory or the disk space for a restore."""
+        """Raise Refusal if a required directory is missing or there is not enough disk space."""
         self.directories(state).validate(state.plan["size"], keep=not state.delta, declared=self._declared)
 
     def set_aside(self, state: State) -> None:
-        # PostgreSQL outlives a Patroni that is paused, and a trial that was interrupted.
+        # PostgreSQL can still be running if Patroni was paused or a trial recovery was interrupted.
         self.server.stop()
-        # create-replica would take the restored WAL and tablespaces for those of its interrupted copy.
+        # create-replica would mistake the restored WAL and tablespaces for those of its interrupted copy.
         self.directories(state).remove(f"{self._data}.incomplete")
         if self.settings.clone:
             # The previous clone's WAL segments can have the same names as those of the next.
@@ -525,7 +523,7 @@ class LocalHost:
             while lock := keys.get("leader"):
                 if time.monotonic() > deadline:
                     raise Refusal(
-                        f"{lock.value} still holds the leader lock", "Stop Patroni there and run the playbook again"
+                        f"{lock.value} still holds the leader lock", "Stop Patroni on that host and rerun the playbook"
                     )
                 time.sleep(1)
             keys.clear()
@@ -533,7 +531,7 @@ class LocalHost:
     def put_back(self, state: State) -> None:
         self.server.stop()
         if state.locations:
-            with Note("Putting the original data back"):
+            with Note("Rolling back to the original data"):
                 self.directories(state).put_back()
 
 

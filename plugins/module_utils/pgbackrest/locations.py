@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
 """Sets the directories of a PostgreSQL instance aside and puts them back: the data directory, the WAL directory and tablespaces.
 
-A directory is kept alongside itself under a name with a suffix. It is renamed, or copied if it is a mount point. Every function can be
+Each directory is renamed with a suffix in the same parent directory, or copied if it is a mount point. Every function can be
 interrupted at any point and called again. Locations map each directory to its link in the data directory, such as pg_wal, or to "".
 
-The paths of tablespaces are under the control of PostgreSQL's user. Root therefore only touches directories that this user owns.
+The PostgreSQL user controls the tablespace paths, so root modifies only directories owned by that user.
 """
 
 from __future__ import annotations
@@ -64,7 +64,7 @@ class Directories:
             if _entries(os.path.join(path, _LOST)):
                 raise Refusal(f"{path}/{_LOST} is not empty", "Move its contents to another directory")
         used = {path: _size(path) for path in self._locations}
-        # A backup does not record the size of each tablespace, so the current one stands in for it.
+        # A backup does not record the size of each tablespace, so use the current size as an estimate.
         expected = {path: used[path] if link.startswith("pg_tblspc") else 0 for path, link in self._locations.items()}
         expected[self._data] = max(0, size - sum(expected.values())) + MARGIN_BYTES
         needed: Counter[int] = Counter()
@@ -101,7 +101,7 @@ class Directories:
             os.rename(path + self._suffix + _PARTIAL, path)
 
     def set_aside(self, declared: tuple[str, ...]) -> None:
-        """Keep the contents of every location, unless they are kept already, and leave it empty."""
+        """Preserve the contents of every location, unless that has already been done, and leave it empty."""
         for path in self._locations:
             kept = path + self._suffix
             if not os.path.exists(kept):
@@ -109,7 +109,7 @@ class Directories:
                 self._keep(path, kept)
             self.create(path, declared=path in declared)
             self.empty(path)
-        # Someone who starts the kept copy must not reach the restored WAL and tablespaces.
+        # A server started on the preserved copy must not access the restored WAL and tablespaces.
         self._point(self._data + self._suffix, self._suffix)
 
     def put_back(self) -> None:
@@ -129,12 +129,12 @@ class Directories:
         with rights_of_user(self._owner.pw_name):
             for entry in _entries(path):
                 (shutil.rmtree if entry.is_dir(follow_symlinks=False) else os.unlink)(entry.path)
-            # pgBackRest and pg_basebackup need an empty directory. fsck creates this one again when it has a use for it.
+            # pgBackRest and pg_basebackup need an empty directory. fsck recreates lost+found when needed.
             with contextlib.suppress(FileNotFoundError):
                 os.rmdir(os.path.join(path, _LOST))
 
     def remove(self, path: str) -> None:
-        """Delete a directory if it exists. Its contents are deleted with the rights of PostgreSQL's user."""
+        """Delete a directory if it exists. Its contents are deleted as the PostgreSQL user."""
         if os.path.isdir(path):
             if self._owns(path):
                 self.empty(path)

@@ -18,7 +18,7 @@ Members = dict[int, dict[str, str]]
 
 
 def parse(text: str) -> Members:
-    """Return the options pgN-NAME of a configuration file, by N and NAME."""
+    """Return the pgN-NAME options in a configuration file, keyed by N and NAME."""
     members: Members = {}
     for number, name, value in re.findall(r"^pg(\d+)-([\w-]+)=(.*)$", text, re.MULTILINE):
         members.setdefault(int(number), {})[name] = value
@@ -26,7 +26,7 @@ def parse(text: str) -> Members:
 
 
 def reachable_only() -> list[str]:
-    """Return the options that leave out the hosts that do not respond. Raises OSError if the configuration cannot be read."""
+    """Return the options that exclude unreachable hosts. Raises OSError if the configuration cannot be read."""
     members = parse(read_text(CONFIG))
     return without(members, [number for number, options in members.items() if not _responds(options)])
 

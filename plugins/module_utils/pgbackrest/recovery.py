@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
 """Plans a restore: chooses the system identifier, timeline and backup for a recovery target. No I/O.
 
-The repositories decide. Data directories only add evidence, so a plan also works when all of them are lost.
+The repositories are authoritative. Data directories only add evidence, so planning works even if all of them are lost.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ _PAGE_BYTES = 8192
 
 @dataclass(frozen=True)
 class Target:
-    """Where recovery ends. moment is in seconds since 1970 for a time, position in bytes for an LSN."""
+    """A recovery target. moment is the Unix time of a time target, and position is the byte offset of an LSN target."""
 
     kind: str
     value: str = ""
@@ -43,7 +43,7 @@ class Target:
 
 @dataclass(frozen=True)
 class Request:
-    """What the operator asks for. label, timeline and system_identifier narrow the choice; empty or 0 leaves it to the planner."""
+    """A restore request. label, timeline and system_identifier narrow the selection. If they are empty or 0, the planner chooses."""
 
     target: Target
     exclusive: bool = False
@@ -56,7 +56,7 @@ class Request:
 class Member:
     """Evidence from one data directory.
 
-    primary is true for a running primary. position is how far its WAL reaches. pending is the position up to which it will archive WAL
+    primary is true for a running primary. position is the end of its WAL. pending is the position up to which it will archive WAL
     before the restore reads any.
     """
 
@@ -70,9 +70,9 @@ class Member:
 
 @dataclass(frozen=True)
 class Plan:
-    """A restore.
+    """A restore plan.
 
-    arguments are those of `pgbackrest restore`. end is the position at which recovery will end, or 0 if only the server can know.
+    arguments are passed to `pgbackrest restore`. end is the position at which recovery will end, or 0 if it is not known in advance.
     last_timeline is the highest timeline that any repository or member has used.
     """
 
@@ -86,7 +86,7 @@ class Plan:
 
 @dataclass(frozen=True)
 class Window:
-    """A period, in Unix times, to any point of which the cluster can be restored."""
+    """A point-in-time recovery window, in Unix times."""
 
     start: float
     end: float
@@ -97,20 +97,20 @@ class ChoiceRequired(Refusal):
 
 
 def parse_target(kind: str, value: str) -> Target:
-    """Return the target an operator means.
+    """Parse a recovery target.
 
-    Parameters: kind, one of KINDS; value, what belongs to it: a time with its offset from UTC (ISO 8601), an LSN, a transaction
-    number, the name of a restore point, the label of a backup; empty for the latest state. Raises Refusal.
+    kind is one of KINDS. Depending on it, value is an ISO 8601 time with a UTC offset, an LSN, a transaction ID, a restore point name,
+    a backup label, or empty for the latest state. Raises Refusal.
     """
     text = value.strip()
     if kind not in KINDS:
         raise Refusal(f"Unknown restore_type {kind!r}", f"Choose from {', '.join(KINDS)}")
     if kind == "latest":
         if text:
-            raise Refusal(f"restore_target {text!r} does not go with restore_type latest: leave it out")
+            raise Refusal(f"restore_target {text!r} cannot be used with restore_type=latest. Omit restore_target")
         return Target(kind)
     if not text:
-        raise Refusal(f"restore_type {kind} needs restore_target")
+        raise Refusal(f"restore_type={kind} requires restore_target")
     if kind == "time":
         return _time(text)
     if kind == "lsn":
@@ -120,11 +120,13 @@ def parse_target(kind: str, value: str) -> Target:
             raise Refusal(f"restore_target {error}") from error
         return Target(kind, format_lsn(position), position=position)
     if kind == "xid" and not (text.isascii() and text.isdigit() and _FIRST_XID <= int(text) <= _LARGEST_XID):
-        raise Refusal(f"restore_target {text!r} is not a transaction number: {_FIRST_XID} to {_LARGEST_XID}")
+        raise Refusal(f"restore_target {text!r} is not a transaction ID between {_FIRST_XID} and {_LARGEST_XID}")
     if kind == "name" and (len(text.encode()) > _LONGEST_NAME or not text.isprintable()):
-        raise Refusal(f"restore_target {text!r} is not a restore point: at most {_LONGEST_NAME} printable characters")
+        raise Refusal(
+            f"restore_target {text!r} is not a restore point name. Use at most {_LONGEST_NAME} printable characters"
+        )
     if kind == "backup" and not _LABEL.match(text):
-        raise Refusal(f"restore_target {text!r} is not a label of a backup, such as 20260131-120000F")
+        raise Refusal(f"restore_target {text!r} is not a backup label, such as 20260131-120000F")
     return Target(kind, text)
 
 
@@ -132,9 +134,9 @@ def _time(text: str) -> Target:
     try:
         moment = datetime.datetime.fromisoformat(re.sub(r"[zZ]$", "+00:00", text))
     except ValueError as error:
-        raise Refusal(f"restore_target {text!r} is not a time such as 2026-01-31 12:00:00.5+00:00") from error
+        raise Refusal(f"restore_target {text!r} is not a timestamp such as 2026-01-31 12:00:00.5+00:00") from error
     if moment.tzinfo is None:
-        raise Refusal(f"restore_target {text!r} has no offset from UTC: write {text}+00:00 if UTC is meant")
+        raise Refusal(f"restore_target {text!r} has no UTC offset. For UTC, write {text}+00:00")
     moment = moment.astimezone(datetime.UTC)
     return Target("time", moment.strftime("%Y-%m-%d %H:%M:%S.%f+00"), moment=moment.timestamp())
 
@@ -143,7 +145,7 @@ def plan(catalog: Catalog, request: Request, *, version: str, now: float, member
     """Return the restore that reaches the target with the least WAL to replay.
 
     version is the installed major version of PostgreSQL. The position of a transaction or restore point is unknown before recovery,
-    so those start from the newest backup. Raises ChoiceRequired, which lists the histories, or Refusal, which says what can be restored.
+    so those start from the newest backup. Raises ChoiceRequired with the candidate histories, or Refusal with the recoverable range.
     """
     backups = _eligible(catalog, request, version)
     if request.target.kind == "time" and request.target.moment > now:
@@ -162,7 +164,7 @@ def plan(catalog: Catalog, request: Request, *, version: str, now: float, member
         raise errors[0]
     if len(plans) > 1:
         raise ChoiceRequired(
-            f"The repositories hold backups of {len(plans)} different clusters with this name: "
+            f"The repositories contain backups of {len(plans)} different clusters with this name: "
             + "; ".join(_describe_system(one.backup, members) for one in plans),
             "Choose one with restore_system_identifier",
         )
@@ -170,7 +172,7 @@ def plan(catalog: Catalog, request: Request, *, version: str, now: float, member
     warnings = [f"Repository {number} was not considered: {error}" for number, error in catalog.errors.items()]
     others = [one.name for one in members if one.system_identifier != chosen.backup.system_identifier]
     if others:
-        warnings.append(f"The data on {', '.join(others)} has another system identifier than the backup.")
+        warnings.append(f"The data on {', '.join(others)} has a different system identifier than the backup.")
     return replace(chosen, warnings=(*chosen.warnings, *warnings))
 
 
@@ -181,7 +183,7 @@ def _eligible(catalog: Catalog, request: Request, version: str) -> list[Backup]:
             reasons = "; ".join(f"Cannot read repository {number}: {text}" for number, text in catalog.errors.items())
             raise Refusal(reasons, f"{UNREADABLE}. The stanza is named after cluster_name")
         raise Refusal(
-            "The repositories hold no backup of this cluster", "Check cluster_name and pgbackrest_repositories"
+            "The repositories contain no backup of this cluster", "Check cluster_name and pgbackrest_repositories"
         )
     backups = sorted(catalog.backups, key=lambda backup: (backup.stop, -backup.repository))
     label = request.target.value if request.target.kind == "backup" else request.label
@@ -192,7 +194,7 @@ def _eligible(catalog: Catalog, request: Request, version: str) -> list[Backup]:
     named = [one for one in backups if label in ("", one.label) and system in (0, one.system_identifier)]
     if not named:
         wanted = " ".join(filter(None, ["backup", label, f"of system identifier {system}" if system else ""]))
-        raise Refusal(f"The repositories hold no {wanted}", _range(backups))
+        raise Refusal(f"The repositories contain no {wanted}", _range(backups))
     matching = [backup for backup in named if catalog.versions[backup.system_identifier] == version]
     if not matching:
         needed = catalog.versions[named[-1].system_identifier]
@@ -204,7 +206,7 @@ def _eligible(catalog: Catalog, request: Request, version: str) -> list[Backup]:
     if not clean:
         raise Refusal(
             "All backups have page checksum errors",
-            f"To restore one anyway, name it: restore_label={matching[-1].label}",
+            f"To restore one anyway, set restore_label={matching[-1].label}",
         )
     return clean
 
@@ -233,7 +235,7 @@ def _plan(catalog: Catalog, request: Request, backups: Sequence[Backup], members
         )
 
     def rank(pair: tuple[Backup, Replay]) -> tuple[float, int, int]:
-        # A repository that has fallen behind must not cost transactions that another one has.
+        # Prefer the repository with the most WAL, so that a lagging one does not cause data loss.
         complete = target.kind in ("time", "lsn", "backup") or (pending and not pair[1].gaps)
         return math.inf if complete else pair[1].end, pair[0].stop, -pair[0].repository
 
@@ -263,7 +265,7 @@ def _loss(route: Replay, members: Sequence[Member]) -> str:
     if not route.gaps and not ahead:
         return ""
     missing = "; ".join(map(str, route.gaps)) or f"the latest WAL of {ahead}"
-    return f"The archive lacks {missing}, so transactions committed after {stamp(route.time)} cannot be restored"
+    return f"The archive is missing {missing}, so transactions committed after {stamp(route.time)} cannot be restored"
 
 
 def _precedes(backup: Backup, target: Target) -> bool:
@@ -281,21 +283,21 @@ def _timeline(archive: timelines.Archive, request: Request, newest: Backup, memb
     current = max((member.timeline for member in members), default=0)
     if request.target.kind == "time":
         candidates = timelines.in_use(archive, request.target.moment)
-        # A repository that was copied has lost the times of its files, but its backups still record theirs.
+        # Copying a repository resets its file modification times, but the backup metadata keeps its timestamps.
         if newest.stop_timeline in archive and max(candidates, default=0) < newest.stop_timeline:
             candidates = [timelines.continuation(archive, newest.stop_timeline)]
     else:
         candidates = timelines.in_use(archive)
         if current and current not in archive:
             raise ChoiceRequired(
-                f"The cluster is on timeline {current}, of which the archive has nothing, so its latest transactions cannot be restored",
+                f"The cluster is on timeline {current}, which is not in the archive, so its latest transactions cannot be restored",
                 f"Repair archiving first, or accept the loss and set restore_timeline to one of {_list(archive, candidates)}",
             )
         candidates = sorted({*candidates, current} - {0})
     if current in candidates and any(member.primary and member.timeline == current for member in members):
         return current
     if not candidates:
-        raise Refusal("The archive has no WAL of this cluster", "Check the repository's archive directory")
+        raise Refusal("The archive has no WAL for this cluster", "Check the repository's archive directory")
     if len(candidates) > 1:
         raise ChoiceRequired(
             f"More than one timeline could be the cluster's history: {_list(archive, candidates, members)}",
@@ -327,7 +329,7 @@ def _no_route(archive: timelines.Archive, number: int, backups: Sequence[Backup]
     if number in archive and not archive[number].history_archived:
         name = timelines.history_name(number)
         return (
-            f"The archive lacks {name}, so no backup can be recovered to timeline {number}",
+            f"The archive is missing {name}, so no backup can be recovered to timeline {number}",
             f"If a member still has pg_wal/{name}, add it with `pgbackrest archive-push`. {remedy}",
         )
     return f"No backup with complete WAL leads to timeline {number}", remedy
@@ -337,7 +339,7 @@ def _arguments(request: Request, backup: Backup, timeline: timelines.Timeline) -
     target = request.target
     options = [f"--repo={backup.repository}", f"--set={backup.label}"]
     if target.kind == "backup":
-        # pgBackRest rejects --target-timeline here (error 031) and stays on the backup's timeline by itself.
+        # pgBackRest rejects --target-timeline here (error 031) and stays on the backup's timeline anyway.
         return (*options, "--type=immediate", "--target-action=promote")
     # PostgreSQL accepts a number only if it finds the history file.
     options.append(f"--target-timeline={timeline.number if timeline.history_archived else 'current'}")

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""The answer of `pgbackrest info --output=json` as data. No I/O."""
+"""Parse the output of `pgbackrest info --output=json`. No I/O."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 
 from ..refusal import Refusal
 
-# Status codes of a repository in which the stanza isn't yet: no folder, no archive.info, no backup.info.
+# Status codes for a stanza that has not been created: its directory, archive.info or backup.info is missing.
 _MISSING = frozenset({1, 3})
 _NO_BACKUP = 2
 
@@ -18,8 +18,8 @@ _NO_BACKUP = 2
 class Backup:
     """One backup in one repository.
 
-    start and stop are in seconds since 1970, start_lsn and stop_lsn in bytes; the timelines are those of the WAL it begins
-    and ends in; size is that of the database in bytes, stored what the repository took for it; annotations are what whoever made it said.
+    start and stop are Unix times, and the LSNs are byte offsets. The timelines are those of the first and last WAL segment. size is the
+    database size and stored is the size in the repository, both in bytes. annotations are the key-value pairs set at backup time.
     """
 
     label: str
@@ -50,7 +50,7 @@ class Archive:
 
 @dataclass(frozen=True)
 class Stanza:
-    """What all repositories hold of a stanza. statuses maps the number of each repository to pgBackRest's code."""
+    """A stanza across all repositories. statuses maps repository numbers to pgBackRest's status code and message."""
 
     name: str
     statuses: dict[int, tuple[int, str]]
@@ -62,28 +62,28 @@ class Stanza:
     systems: Mapping[int, str] = field(default_factory=dict)
 
     def is_older(self, version: str) -> bool:
-        """Return whether the cluster that the stanza accepts now has a lower major version."""
+        """Return whether the stanza's current cluster has a lower major version."""
         return self.current in self.systems and float(self.systems[self.current]) < float(version)
 
     @property
     def missing(self) -> list[int]:
-        """Numbers of the repositories that don't know the stanza."""
+        """Numbers of the repositories in which the stanza does not exist."""
         return sorted(number for number, (code, _text) in self.statuses.items() if code in _MISSING)
 
     @property
     def broken(self) -> dict[int, str]:
-        """Repositories that can't be used, with pgBackRest's word for it."""
+        """pgBackRest's error message for each unusable repository."""
         usable = {0, _NO_BACKUP} | _MISSING
         return {number: text for number, (code, text) in self.statuses.items() if code not in usable}
 
 
 def parse(text: str, name: str) -> Stanza:
-    """Return what `pgbackrest --stanza=name info --output=json` printed. Raises Refusal."""
+    """Parse the output of `pgbackrest --stanza=name info --output=json`. Raises Refusal."""
     try:
         # With a wrong passphrase, pgBackRest 2.55 quotes decrypted bytes without escaping them.
         stanzas = [entry for entry in json.loads(text, strict=False) if entry["name"] == name]
         if len(stanzas) != 1:
-            raise Refusal(f"pgBackRest reported {len(stanzas)} stanzas {name}, expected is one")
+            raise Refusal(f"pgBackRest reported {len(stanzas)} stanzas named {name} instead of one")
         entry = stanzas[0]
         identities = {(item["repo-key"], item["id"]): int(item["system-id"]) for item in entry.get("db", [])}
         return Stanza(
@@ -105,7 +105,7 @@ def parse(text: str, name: str) -> Stanza:
         )
     except (ValueError, KeyError, TypeError) as error:
         raise Refusal(
-            f"pgBackRest's answer can't be understood ({type(error).__name__}: {error}): {text[:200]!r}"
+            f"Cannot parse the pgBackRest output ({type(error).__name__}: {error}): {text[:200]!r}"
         ) from error
 
 
@@ -132,17 +132,21 @@ def _backup(item: dict, identities: dict[tuple[int, int], int]) -> Backup:
 
 
 def parse_lsn(text: str) -> int:
-    """Return a position such as 0/3000028 in bytes. Raises ValueError."""
+    """Convert an LSN such as 0/3000028 to a byte offset. Raises ValueError."""
     high, slash, low = text.partition("/")
     if not slash or not 1 <= len(high) <= 8 or not 1 <= len(low) <= 8:
-        raise ValueError(f"{text!r} is not an LSN: two hexadecimal numbers with a slash, such as 0/3000028")
+        raise ValueError(
+            f"{text!r} is not an LSN. Expected two hexadecimal numbers separated by a slash, such as 0/3000028"
+        )
     if not all(character in "0123456789abcdefABCDEF" for character in high + low):
-        raise ValueError(f"{text!r} is not an LSN: two hexadecimal numbers with a slash, such as 0/3000028")
+        raise ValueError(
+            f"{text!r} is not an LSN. Expected two hexadecimal numbers separated by a slash, such as 0/3000028"
+        )
     return (int(high, 16) << 32) + int(low, 16)
 
 
 def format_lsn(position: int) -> str:
-    """Return a position in bytes as PostgreSQL writes it."""
+    """Format a byte offset as an LSN."""
     return f"{position >> 32:X}/{position & 0xFFFFFFFF:X}"
 
 
@@ -152,27 +156,31 @@ def timeline_of(segment: str) -> int:
 
 
 def end_of(segment: str) -> int:
-    """Return the position in bytes behind a WAL segment of 16 MiB, by its name. Raises ValueError."""
-    # The name holds the timeline, the upper half of the position, and the number of the segment in it.
+    """Return the byte offset of the end of a 16 MiB WAL segment, given its name. Raises ValueError."""
+    # The name consists of the timeline, the upper 32 bits of the LSN, and the segment number within that range.
     return (int(segment[8:16], 16) << 32) + ((int(segment[16:24], 16) + 1) << 24)
 
 
 def newest(backups: Iterable[Backup]) -> Backup | None:
-    """Return the backup that ended last and is whole, or None."""
+    """Return the most recently completed backup without errors, or None."""
     return max((item for item in backups if not item.faulty), key=lambda item: item.stop, default=None)
 
 
 def reason_against_copy(stanza: Stanza, system_identifier: int, timeline: int) -> str:
-    """Return why a replica must not be made of the newest backup, or an empty string.
+    """Return the reason a replica cannot be created from the newest backup, or an empty string.
 
-    A backup of another timeline than the primary's may lie beyond the point at which the primary's history left it; the replica
-    would never follow. After a failover or a restore the next backup makes it usable again.
+    A backup from a different timeline may be past the point at which the primary's history diverged, in which case the replica could
+    never stream from the primary. After a failover or a restore, this method is available again once a new backup has been taken.
     """
     backup = newest(stanza.backups)
     if backup is None:
         return "there is no backup"
     if backup.system_identifier != system_identifier:
-        return f"the newest backup {backup.label} is of the cluster {backup.system_identifier}, not {system_identifier}"
+        return (
+            f"the newest backup {backup.label} belongs to cluster {backup.system_identifier}, not {system_identifier}"
+        )
     if backup.stop_timeline != timeline:
-        return f"the newest backup {backup.label} is of timeline {backup.stop_timeline}, the primary is on {timeline}"
+        return (
+            f"the newest backup {backup.label} is on timeline {backup.stop_timeline}, but the primary is on {timeline}"
+        )
     return ""

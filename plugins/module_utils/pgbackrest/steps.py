@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
 """The state machine of an in-place restore. No I/O.
 
-`decide` tells every host which steps remain, given what all hosts report. The playbook runs them in the order of STEPS, and finishes each
+`decide` computes each host's remaining steps from the facts of all hosts. The playbook runs them in the order of STEPS, and finishes each
 step on all hosts before it starts the next, except that a replica stops as soon as it has recorded the plan itself.
 `perform` carries out the steps that change data. Any step can be interrupted and repeated.
 
@@ -41,7 +41,7 @@ STEPS = (
 PLANNED, RESTORING, RESTORED, VERIFIED = "planned", "restoring", "restored", "verified"
 # A replica stays PLANNED until its data has been set aside.
 REBUILDING = "rebuilding"
-# All members run. What remains, such as a backup, must not block other playbooks if it fails.
+# All members are running. A failure in the remaining work, such as a backup, must not block other playbooks.
 SERVING = "serving"
 ROLLING_BACK, ROLLED_BACK, DONE = "rolling back", "rolled back", "done"
 # In these phases, the data directory does not hold the original data.
@@ -50,10 +50,10 @@ REPLACED = (RESTORING, RESTORED, VERIFIED, ROLLING_BACK)
 
 @dataclass(frozen=True)
 class State:
-    """A restore as one host records it.
+    """One host's record of a restore.
 
-    serial orders restores. id names the kept directories. host is the restore host. request holds the operator's options, and plan what
-    the planner chose for them. locations maps this host's directories to their links in the data directory.
+    serial orders restores. id names the preserved directories. host is the restore host. request contains the operator's options, and
+    plan is the planner's result. locations maps this host's directories to their links in the data directory.
     """
 
     serial: int = 0
@@ -69,7 +69,7 @@ class State:
 
 @dataclass(frozen=True)
 class Host:
-    """What one host reports.
+    """The facts reported by one host.
 
     system_identifier, timeline, position (an LSN in bytes) and primary describe the original data, also after it has been set aside;
     all are zero if there is none. opened is true once Patroni has started PostgreSQL on the verified data. overrides lists the archiving
@@ -120,7 +120,7 @@ def unfinished(hosts: Sequence[Host]) -> State | None:
 def decide(
     action: str, hosts: Sequence[Host], request: Mapping[str, Any], *, delta: bool = False, new_id: str = ""
 ) -> Decision:
-    """Return what remains of the action `restore`, `back` or `cleanup` on the reachable hosts. Raises Refusal."""
+    """Return the remaining steps of the `restore`, `back` or `cleanup` action on the reachable hosts. Raises Refusal."""
     state = unfinished(hosts)
     if action == "restore":
         _reject_stranded(state, hosts)
@@ -138,9 +138,9 @@ def require_finished(hosts: Sequence[Host]) -> None:
     if state and state.phase != SERVING:
         raise Refusal(
             f"The restore {state.id} to {describe(state.request)} is not finished (phase: {state.phase})",
-            "Run clone.yml again with the same target and clone_sql, or restore_postgresql.yml with restore_action=back"
+            "Rerun clone.yml with the same target and clone_sql, or run restore_postgresql.yml with restore_action=back"
             if "source" in state.request
-            else "Run restore_postgresql.yml again with the same target, or with restore_action=back",
+            else "Rerun restore_postgresql.yml with the same target, or with restore_action=back",
         )
 
 
@@ -221,7 +221,7 @@ def _restore(
 
 
 def _resume_opened(state: State, hosts: Sequence[Host], request: Mapping[str, Any]) -> Decision | None:
-    """Return the rest of a restore that clients can use already, or None if a new restore is to replace it."""
+    """Return the remaining steps of a restore that is already open to clients, or None if a new restore should replace it."""
     names, own = _names(hosts), [host for host in hosts if host.state.id == state.id]
     serving = any(host.running and host.primary for host in hosts)
     if state.request != request:
@@ -258,7 +258,7 @@ def _back(state: State | None, hosts: Sequence[Host]) -> Decision:
     if state.delta and state.phase != PLANNED:
         raise Refusal(
             f"The restore {state.id} is a delta restore, which has overwritten the data on {state.host}",
-            "Run the restore again, with the same or another target",
+            "Rerun the restore with the same or a different target",
         )
     names, best = _names(hosts), _most_advanced(hosts).name
     steps: dict[str, Sequence[str]] = {"finish": names}
@@ -281,7 +281,7 @@ _EARLIER = "To return to the state before a restore, restore to a time just befo
 def _too_late(state: State) -> Refusal:
     return Refusal(
         f"The restore {state.id} cannot be rolled back, because the restored cluster has been open to clients",
-        f"Run the restore again to finish it. {_EARLIER}",
+        f"Rerun the restore to finish it. {_EARLIER}",
     )
 
 
@@ -344,7 +344,7 @@ def perform(step: str, machine: Machine, decided: State) -> bool:
         phase = SERVING if step == "serve" else DONE
         machine.save(replace(state if known else replace(decided, locations={}), phase=phase))
     elif not known:
-        raise Refusal(f"This host has no record of the restore {decided.id}", "Run the playbook again")
+        raise Refusal(f"This host has no record of the restore {decided.id}", "Rerun the playbook")
     else:
         return _advance(step, machine, state)
     return True

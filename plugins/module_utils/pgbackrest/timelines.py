@@ -73,7 +73,7 @@ class Gap:
 
 @dataclass(frozen=True)
 class Replay:
-    """How far recovery gets: to the position `end`, which was archived at `time`. It stops at the first of `gaps`."""
+    """The extent of a recovery. It reaches the position `end`, which was archived at `time`, and stops at the first of `gaps`."""
 
     end: int
     time: float
@@ -131,7 +131,7 @@ def build(files: Mapping[str, float], histories: Mapping[int, tuple[Fork, ...]])
 
 
 def merge(archives: Iterable[Archive]) -> dict[int, Timeline]:
-    """Return what several repositories know together about one system identifier."""
+    """Merge the archives of one system identifier from several repositories."""
     merged: dict[int, Timeline] = {}
     for archive in archives:
         for number, timeline in archive.items():

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""WAL on a disk of its own: PGDATA/pg_wal is a link, and a data directory goes nowhere without the folder behind it.
+"""Manage a separate WAL directory. PGDATA/pg_wal is a symlink to it, and the two directories are moved or deleted together.
 
-Each function can be killed at any line and be called again.
+Every function can be interrupted at any point and called again.
 """
 
 from __future__ import annotations
@@ -13,27 +13,27 @@ import shutil
 from ..files.rights import rights_of
 from ..refusal import Refusal
 
-# What PostgreSQL (17: summaries) and pgBackRest make in a pg_wal that holds no WAL yet.
+# Subdirectories that PostgreSQL and pgBackRest create in an otherwise empty pg_wal (summaries since PostgreSQL 17).
 _EMPTY_FOLDERS = frozenset(("archive_status", "summaries"))
 
 
 def target(data: str) -> str:
-    """Return the folder behind the link PGDATA/pg_wal, empty where that is a folder itself or missing."""
+    """Return the target of PGDATA/pg_wal, or an empty string if it is not a symlink."""
     path = os.path.join(data, "pg_wal")
     return os.path.normpath(os.path.join(data, os.readlink(path))) if os.path.islink(path) else ""
 
 
 def is_own_wal(wal: str, wal_dir: str) -> bool:
-    """Return whether a directory is the WAL directory of the inventory, or a kept copy of it."""
+    """Return whether a path is the configured WAL directory or a preserved copy of it."""
     return bool(wal_dir) and (wal == wal_dir or wal.startswith(f"{wal_dir}."))
 
 
 def move(data: str, new: str, wal_dir: str) -> None:
-    """Rename the folder of a data directory's WAL, where that is a folder of its own and wal_dir is declared. Raises Refusal, OSError."""
+    """Rename the WAL directory if it is separate from the data directory and wal_dir is set. Raises Refusal, OSError."""
     old = target(data)
     if not old or not wal_dir or old == new:
         return
-    # The link of the coming name says that a rename of the folder is under way; the old one leads nowhere meanwhile.
+    # pg_wal.new marks a rename in progress, during which the old symlink dangles.
     with rights_of(data):
         _point(os.path.join(data, "pg_wal.new"), new)
     if os.path.exists(old) and not os.path.exists(new):
@@ -45,14 +45,14 @@ def move(data: str, new: str, wal_dir: str) -> None:
 
 
 def remove(data: str, wal_dir: str) -> None:
-    """Delete a data directory and the folder of its WAL. Raises Refusal, OSError."""
+    """Delete a data directory and its WAL directory. Raises Refusal, OSError."""
     wal = target(data)
     if wal and os.path.isdir(wal):
         _refuse_foreign(data, wal, wal_dir)
         with rights_of(os.path.dirname(wal)):
             shutil.rmtree(wal)
     with rights_of(os.path.dirname(data)):
-        # patroni-guard creates its probe file again for as long as the directory has other entries, and then deletes it itself.
+        # patroni-guard keeps recreating its probe file while the directory has other entries, and deletes it afterward.
         for _attempt in range(2):
             try:
                 shutil.rmtree(data)
@@ -64,9 +64,9 @@ def remove(data: str, wal_dir: str) -> None:
 
 
 def place(data: str, wal_dir: str, uid: int = -1, gid: int = -1) -> None:
-    """Make wal_dir, the folder of WAL, and let it belong to uid and gid (to those of this process where -1).
+    """Create wal_dir, owned by uid and gid (-1 for those of this process), and link pg_wal to it.
 
-    pg_wal of a restored data directory, in which no server ran yet, becomes a link to it. Raises Refusal, OSError.
+    The data directory must be freshly restored and never started. Raises Refusal, OSError.
     """
     path = os.path.join(data, "pg_wal")
     if target(data) == wal_dir and os.path.isdir(wal_dir):
@@ -88,11 +88,11 @@ def place(data: str, wal_dir: str, uid: int = -1, gid: int = -1) -> None:
 
 
 def _refuse_foreign(data: str, wal: str, wal_dir: str) -> None:
-    """Raise Refusal for a folder that only the link says to be one of WAL: PostgreSQL's user can let it lead anywhere."""
+    """Raise Refusal unless wal is the configured WAL directory. The PostgreSQL user can point the symlink anywhere."""
     if not is_own_wal(wal, wal_dir):
         raise Refusal(
-            f"pg_wal in {data} leads to {wal}, patroni_wal_dir to {wal_dir or 'nowhere'}",
-            "Correct patroni_wal_dir, or remove the link and its folder by hand; neither was touched",
+            f"pg_wal in {data} points to {wal}, but patroni_wal_dir is {wal_dir or 'not set'}",
+            "Neither the symlink nor its target was changed. Correct patroni_wal_dir, or remove both manually",
         )
 
 
@@ -101,7 +101,8 @@ def _refuse_full(wal_dir: str) -> None:
     full = [name for name in names if name not in _EMPTY_FOLDERS or os.listdir(os.path.join(wal_dir, name))]
     if full:
         raise Refusal(
-            f"{wal_dir} holds {', '.join(full[:3])}", "Move it away if it is WAL that nobody needs; nothing was changed"
+            f"{wal_dir} already contains {', '.join(full[:3])}",
+            "Nothing was changed. If this WAL is no longer needed, move it elsewhere",
         )
 
 

@@ -1,2 +1,2 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""PgBouncer: its console and pools, on this host and on others."""
+"""Local and remote access to PgBouncer's admin console and pools."""

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""What the logs of PostgreSQL and PgBouncer tell of drivers that do what a shared connection cannot carry. No I/O.
+"""Detect driver behavior that is incompatible with transaction pooling in PostgreSQL and PgBouncer logs. No I/O.
 
-The texts are those of PostgreSQL 15 to 18 in English and of PgBouncer 1.18 to 1.26, the names of statements and cursors those that each
-driver makes up; docs/drivers.md has both, seen.
+The patterns match English messages from PostgreSQL 15 to 18 and PgBouncer 1.18 to 1.26. Drivers are identified by the statement and cursor
+names they generate. See docs/drivers.md for observed examples.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from typing import Any
 from ..findings import Finding
 
 SESSION = "or connect to the session pool (NAME_session)"
-# How a driver names what it prepares or declares, who it is, and its setting for a shared connection.
+# (statement or cursor name pattern, driver, recommended setting for transaction pooling)
 DRIVERS = (
     ("pdo_stmt_", "PHP PDO", "`PDO::ATTR_EMULATE_PREPARES`, or PHP 8.4 with libpq 17"),
     ("dbdpg_", "DBD::Pg", "`pg_server_prepare => 0`, or DBD::Pg 3.18 with libpq 17"),
@@ -27,38 +27,38 @@ DRIVERS = (
     (r"_p\d+$|_auto\d+$", "Npgsql", "`No Reset On Close=true`"),
 )
 _NAMED = r'(?:prepared statement|cursor) "([^"]*)" (?:does not exist|already exists)'
-# The text of an error, and what to do where the name does not tell the driver.
+# (error pattern, fallback remedy if the driver cannot be identified)
 KINDS = (
     (
         "unnamed prepared statement does not exist",
-        "Go's lib/pq: `binary_parameters=yes`; pg8000 and others: connect to the session pool (NAME_session).",
+        "For Go's lib/pq, set `binary_parameters=yes`. For pg8000 and other drivers, connect to the session pool (NAME_session).",
     ),
-    (_NAMED, f"Turn off prepared statements and cursors of the server in the driver (docs/drivers.md), {SESSION}."),
-    ("prepared statement did not exist", f"Let the driver run neither DEALLOCATE ALL nor DISCARD ALL, {SESSION}."),
-    ("prepared statement name is already in use", f"psqlODBC: `UseServerSidePrepare=0`, {SESSION}."),
+    (_NAMED, f"Disable server-side prepared statements and cursors in the driver (docs/drivers.md), {SESSION}."),
+    ("prepared statement did not exist", f"Configure the driver not to run DEALLOCATE ALL or DISCARD ALL, {SESSION}."),
+    ("prepared statement name is already in use", f"For psqlODBC, use `UseServerSidePrepare=0`, {SESSION}."),
     (
         "cached plan must not change result type",
-        "Let migrations end with SELECT holdfast.renew_pools() (docs/renew_pools.md); renew_pools.yml does it now.",
+        "Run renew_pools.yml now, and end future migrations with SELECT holdfast.renew_pools() (docs/renew_pools.md).",
     ),
     (
         r"bind message has \d+ result formats but query has \d+ columns",
-        "The driver remembers columns from before a migration: restart the application. pgjdbc: `prepareThreshold=0` prevents it.",
+        "Restart the application to clear column metadata cached before a migration. For pgjdbc, set `prepareThreshold=0` to prevent this.",
     ),
     (
         r"unsupported startup parameter\b.*",
-        "Declare the setting in patroni_databases or patroni_users (docs/connecting.md), and take it out of the connection string.",
+        "Move the setting from the connection string to patroni_databases or patroni_users (docs/connecting.md).",
     ),
 )
-# What journalctl looks for, so that a log of any size gives few lines.
+# Passed to journalctl --grep to keep the output small even for large logs.
 PATTERN = "|".join(text for text, _remedy in KINDS)
-# %u@%d %a %h of log_line_prefix, as the role patroni sets it.
+# Matches %u@%d %a %h in the log_line_prefix set by the patroni role.
 _POSTGRESQL = re.compile(r"(?:(?P<user>\S+)@(?P<database>\S+) (?P<application>.*) \S+ )?(?:ERROR|FATAL): +(?P<text>.*)")
 _PGBOUNCER = re.compile(r"C-\S+ (?P<database>[^/]+)/(?P<user>[^@]+)@\S+ pooler error: (?P<text>.*)")
 
 
 @dataclass(frozen=True)
 class Complaint:
-    """An error: who got it, in the log's words, and what to do. Names may be empty."""
+    """A logged client error and its remedy. The database, user and driver may be empty."""
 
     database: str
     user: str
@@ -68,7 +68,7 @@ class Complaint:
 
 
 def complaint_of(line: str) -> Complaint | None:
-    """Return what a line of a log complains about, None where it is something else."""
+    """Parse a log line, or return None if it is not a pooling error."""
     found = _PGBOUNCER.search(line) or _POSTGRESQL.search(line)
     if not found:
         return None
@@ -82,20 +82,20 @@ def complaint_of(line: str) -> Complaint | None:
                 reported["database"] or "",
                 reported["user"] or "",
                 driver or application.replace("[unknown]", ""),
-                # Names of statements are counted up: one kind of error is told once.
+                # Statement names contain a counter. Mask it so that each kind of error is reported once.
                 re.sub(r"\d+", "N", match[0]) if own else match[0],
-                f"{driver}: {own}, {SESSION}." if own else remedy,
+                f"Apply the {driver} workaround ({own}), {SESSION}." if own else remedy,
             )
     return None
 
 
 def _driver_of(name: str) -> tuple[str, str]:
-    """Return (driver, its setting) for the name of a statement or cursor, nothing for one that tells nobody."""
+    """Return (driver, recommended setting) for a statement or cursor name, or empty strings if it is not recognized."""
     return next(((driver, setting) for start, driver, setting in DRIVERS if re.match(start, name)), ("", ""))
 
 
 def findings(host: str, entries: Iterable[Mapping[str, Any]], hours: int) -> Iterator[Finding]:
-    """Yield a finding for each kind of error and client; entries have `text` and `at`, when it was written, in order."""
+    """Yield one finding per error kind and client. `entries` are in chronological order and have the keys `text` and `at`."""
     last: dict[Complaint, str] = {}
     counts: dict[Complaint, int] = {}
     for entry in entries:
@@ -109,7 +109,7 @@ def findings(host: str, entries: Iterable[Mapping[str, Any]], hours: int) -> Ite
             "driver_errors",
             "warning",
             ", ".join([host, *words, *([complaint.driver] if complaint.driver else [])]),
-            f"{complaint.text}: {count} in the last {hours} hours, the last at {last[complaint]}",
-            "no error that a shared connection causes",
+            f"{complaint.text} ({count} in the last {hours} hours, most recently at {last[complaint]})",
+            "no errors caused by transaction pooling",
             complaint.remedy,
         )

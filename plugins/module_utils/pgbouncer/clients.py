@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Finds what drivers of clients do wrong on shared connections."""
+"""Detect client behavior that is incompatible with transaction pooling."""
 
 from __future__ import annotations
 
@@ -22,22 +22,22 @@ from .pools import parse_pools
 
 CONNECT_SECONDS = 5
 ARGUMENTS: dict[str, Any] = {
-    # Services whose journal is read, how far back, and how many of the newest errors.
+    # The systemd units to search, the time window, and the maximum number of recent errors.
     "units": {"type": "list", "elements": "str", "default": []},
     "hours": {"type": "int", "default": 24},
     "lines": {"type": "int", "default": 10000},
-    # PgBouncer of this host; without it no pool is asked.
+    # The local PgBouncer. If omitted, pools are not inspected.
     "pools": {
         "type": "dict",
         "options": {
-            # Passwords of the users whose pools are asked, by name.
+            # Passwords by user name. Only these users' pools are inspected.
             "users": {"type": "dict", "required": True},
-            # Parameters that PgBouncer keeps for each client (track_extra_parameters).
+            # Parameters that PgBouncer tracks per client (track_extra_parameters).
             "tracked": {"type": "list", "elements": "str", "default": []},
             "port": {"type": "int", "default": 6432},
             "socket": {"type": "path", "default": "/run/postgresql/.s.PGSQL.6432"},
             "user": {"type": "str", "default": ""},
-            # How many connections of each pool are asked.
+            # Maximum number of connections to inspect per pool.
             "most": {"type": "int", "default": 20},
             "ca_cert": {"type": "path", "required": True},
             "client_cert": {"type": "path", "required": True},
@@ -47,10 +47,10 @@ ARGUMENTS: dict[str, Any] = {
 
 
 def inspect(run: Run, options: Mapping[str, Any]) -> list[Finding]:
-    """Return which errors of shared connections the journal has, and what clients have left on connections that rest.
+    """Return findings for pooling errors in the journal and for session state left on idle server connections.
 
-    Each pool's resting connections are taken for the moment of one query, as the next client would get them.
-    Parameters: options, as ARGUMENTS have them. Raises Refusal.
+    Each idle connection is borrowed through the pool for one query, so it appears as it would to the next client.
+    See ARGUMENTS for `options`. Raises Refusal.
     """
     host = socket.gethostname()
     found = list(client_errors.findings(host, entries(run, options), options["hours"])) if options["units"] else []
@@ -58,20 +58,20 @@ def inspect(run: Run, options: Mapping[str, Any]) -> list[Finding]:
 
 
 def entries(run: Run, options: Mapping[str, Any]) -> Iterator[dict[str, str]]:
-    """Yield text and time of the lines of the journal that may be complaints, the oldest first. Raises Refusal."""
+    """Yield the text and time of journal entries that may be pooling errors, oldest first. Raises Refusal."""
     code, out = run(
         "journalctl", "--quiet", "--output=json", "--output-fields=MESSAGE",
         f"--since=-{options['hours']}h", f"--lines={options['lines']}", f"--grep={client_errors.PATTERN}", "--case-sensitive=true",
         *(f"--unit={unit}" for unit in options["units"]), check=False,
     )  # fmt: skip
-    # Nothing found is an exit status of its own in some versions.
+    # Some journalctl versions exit with a nonzero status if nothing matches.
     if code and out.strip():
-        raise Refusal(f"journalctl: {out.strip()}", "Run this as root")
+        raise Refusal(f"journalctl: {out.strip()}", "Run the task as root.")
     found = [json.loads(line) for line in out.splitlines()]
-    # With a number of lines the newest may come first.
+    # With --lines, the output may be in reverse order.
     for entry in sorted(found, key=lambda entry: int(entry["__REALTIME_TIMESTAMP"])):
         at = datetime.datetime.fromtimestamp(int(entry["__REALTIME_TIMESTAMP"]) / 1_000_000, datetime.UTC)
-        # Text that is not UTF-8 comes as a list of numbers.
+        # journalctl encodes non-UTF-8 messages as arrays of byte values.
         text = entry["MESSAGE"]
         yield {
             "text": text if isinstance(text, str) else bytes(text or ()).decode(errors="replace"),
@@ -81,7 +81,7 @@ def entries(run: Run, options: Mapping[str, Any]) -> Iterator[dict[str, str]]:
 
 @contextlib.contextmanager
 def borrowed(driver: Any, pools: dict[str, Any], database: str, user: str) -> Iterator[Any]:
-    """Give a cursor in a transaction of a pool. Raises the driver's errors."""
+    """Yield a cursor in a transaction on a pooled connection. Raises driver errors."""
     connection = driver.connect(
         host="127.0.0.1", port=pools["port"], dbname=database, user=user, password=pools["users"][user],
         connect_timeout=CONNECT_SECONDS, sslmode="verify-full", sslrootcert=pools["ca_cert"],
@@ -91,12 +91,12 @@ def borrowed(driver: Any, pools: dict[str, Any], database: str, user: str) -> It
         try:
             yield connection.cursor()
         finally:
-            # PgBouncer closes a server's connection whose client leaves in a transaction.
+            # PgBouncer closes the server connection if a client disconnects mid-transaction.
             connection.rollback()
 
 
 def readings(driver: Any, pools: dict[str, Any], database: str, user: str, count: int) -> list[dict[str, Any]]:
-    """Return what so many connections of a pool have, each held by a transaction until all were asked. Raises the driver's errors."""
+    """Read the session state of `count` server connections, pinning each with a transaction until all are read. Raises driver errors."""
     found = []
     names = leftovers.kept(pools["tracked"])
     with contextlib.ExitStack() as stack:
@@ -108,7 +108,7 @@ def readings(driver: Any, pools: dict[str, Any], database: str, user: str, count
 
 
 def stalled(cursor: Any, where: str) -> Iterator[Finding]:
-    """Yield the projections that stand still. Parameters: cursor, in a transaction of an application's user. Raises the driver's errors."""
+    """Yield findings for stalled projections. `cursor` must be in a transaction as the application user. Raises driver errors."""
     cursor.execute("SET LOCAL statement_timeout = '5s'")
     cursor.execute(projections.STORES)
     for (schema,) in cursor.fetchall():
@@ -117,7 +117,7 @@ def stalled(cursor: Any, where: str) -> Iterator[Finding]:
 
 
 def left(host: str, pools: dict[str, Any]) -> Iterator[Finding]:
-    """Yield what clients have left on the connections of this host's pools, and their projections that stand still. Raises Refusal."""
+    """Yield findings for leaked session state and stalled projections, using the local pools. Raises Refusal."""
     driver = find_driver()
     with connect(pools["socket"], pools["user"], CONNECT_SECONDS) as console:
         found = parse_pools(console.rows("SHOW POOLS"))
@@ -132,7 +132,7 @@ def left(host: str, pools: dict[str, Any]) -> Iterator[Finding]:
                 "pool_settings",
                 "info",
                 where,
-                f"its connections could not be asked: {' '.join(str(error).split())}",
-                "an answer",
-                "Check that the inventory has the user's password.",
+                f"cannot inspect the pool's connections: {' '.join(str(error).split())}",
+                "a successful query",
+                "Check the user's password in the inventory.",
             )

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""A client for PgBouncer's administration console on a Unix socket, which speaks PostgreSQL's protocol 3.0.
+"""A minimal PostgreSQL protocol 3.0 client for PgBouncer's admin console on a Unix socket.
 
-Balancers need no PostgreSQL client library otherwise, and the console of older versions only knows simple queries.
+This avoids requiring a PostgreSQL client library on load balancers. The console in older versions supports only simple queries.
 Sources: PostgreSQL's manual, "Frontend/Backend Protocol", "Message Formats"; PgBouncer's manual, "Admin console".
 """
 
@@ -18,19 +18,19 @@ PROTOCOL = 3 << 16
 
 
 def startup_message(user: str, database: str) -> bytes:
-    """Return the first message of a connection."""
+    """Build a StartupMessage."""
     text = f"user\0{user}\0database\0{database}\0\0".encode()
     return struct.pack("!ii", len(text) + 8, PROTOCOL) + text
 
 
 def query_message(statement: str) -> bytes:
-    """Return the message of a simple query."""
+    """Build a simple Query message."""
     text = statement.encode() + b"\0"
     return b"Q" + struct.pack("!i", len(text) + 4) + text
 
 
 def parse_columns(body: bytes) -> list[str]:
-    """Return the names of the columns of a RowDescription."""
+    """Return the column names from a RowDescription."""
     (count,) = struct.unpack_from("!h", body)
     names, position = [], 2
     for _column in range(count):
@@ -59,26 +59,26 @@ def parse_values(body: bytes) -> list[str | None]:
 def parse_error(body: bytes) -> str:
     """Return the message of an ErrorResponse."""
     fields = {part[:1]: part[1:].decode(errors="replace") for part in body.split(b"\0") if part}
-    return fields.get(b"M", "an error without a message")
+    return fields.get(b"M", "unknown error")
 
 
 def password_of(text: str, user: str) -> str:
-    """Return the password of a user of PgBouncer's auth_file. Raises Refusal.
+    """Return a user's password from the contents of PgBouncer's auth_file. Raises Refusal.
 
-    Source: PgBouncer's manual, "Authentication file format": quotes within are doubled.
+    Embedded quotes are doubled (PgBouncer manual, "Authentication file format").
     """
     quoted = '"((?:[^"]|"")*)"'
     for name, password in re.findall(f"^{quoted} +{quoted}", text, re.MULTILINE):
         if name.replace('""', '"') == user:
             return str(password).replace('""', '"')
-    raise Refusal(f"the file of PgBouncer's users has no {user}")
+    raise Refusal(f"PgBouncer's auth_file has no entry for {user}.")
 
 
 class Console:
     """A connection to the console.
 
-    Parameters: path of the Unix socket; user, `pgbouncer` where the system user is the one that PgBouncer runs as;
-    timeout in seconds. Raises Refusal.
+    `path` is the Unix socket, and `timeout` is in seconds. The `pgbouncer` user needs no password if this process runs as
+    PgBouncer's system user. Raises Refusal.
     """
 
     def __init__(self, path: str, user: str = "pgbouncer", timeout: float = 5.0) -> None:
@@ -103,11 +103,11 @@ class Console:
         self._socket.close()
 
     def limit(self, seconds: float) -> None:
-        """Wait no longer than that for each answer from now on."""
+        """Set the timeout for subsequent responses."""
         self._socket.settimeout(seconds)
 
     def rows(self, statement: str) -> list[dict[str, str | None]]:
-        """Run a statement such as SHOW POOLS and return its rows as dicts of text. Raises Refusal."""
+        """Run a statement such as SHOW POOLS and return its rows as dicts of strings. Raises Refusal."""
         try:
             self._socket.sendall(query_message(statement))
             messages = self._until_ready()
@@ -117,9 +117,9 @@ class Console:
         return [dict(zip(columns, parse_values(body), strict=True)) for kind, body in messages if kind == b"D"]
 
     def _until_ready(self) -> list[tuple[bytes, bytes]]:
-        """Return the messages up to ReadyForQuery; an error, or a wish for a password, is raised.
+        """Read messages up to ReadyForQuery. Raises Refusal on an error or a password request.
 
-        After an error the console is ready for the next statement (protocol-flow of PostgreSQL, "Simple Query"), or closes.
+        After an error, the console either sends ReadyForQuery (PostgreSQL manual, "Simple Query") or closes the connection.
         """
         messages: list[tuple[bytes, bytes]] = []
         error: Refusal | None = None
@@ -131,7 +131,7 @@ class Console:
             if kind == b"E":
                 error = Refusal(f"{self._path}: {parse_error(body)}")
             if kind == b"R" and struct.unpack_from("!i", body) != (0,):
-                raise Refusal(f"{self._path}: asks for a password: run this as the user that PgBouncer runs as")
+                raise Refusal(f"{self._path} requires a password. Connect as PgBouncer's system user")
             if kind == b"Z":
                 if error:
                     raise error

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""When paused pools continue: decided from what the members of Patroni and HAProxy say. No I/O.
+"""Decide when to resume paused pools, based on Patroni and HAProxy status. No I/O.
 
-The pools of a balancer are held by a program of that balancer, so that they resume whatever becomes of the controller, and
-at the moment when the new primary can be reached from there.
+A local service manages the pause on each load balancer. The pools therefore resume as soon as that host can reach the new primary, even
+if the Ansible controller is lost.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ DEMOTION_SECONDS = 0.7
 
 @dataclass(frozen=True)
 class Step:
-    """What to do next: resume the pools, or tell HAProxy which server is up and which are down, or (nothing) look again."""
+    """The next action: resume the pools, or mark HAProxy servers up or down. An empty step means poll again."""
 
     resume: bool = False
     up: str = ""
@@ -32,9 +32,9 @@ class Step:
 
 
 def leads(answer: Mapping[str, Any] | None) -> bool:
-    """Return whether a member's answer to GET /primary, None where the status was not 200, is that of a primary.
+    """Return whether a GET /primary response shows a running primary. `answer` is None if the status was not 200.
 
-    The status alone tells that it holds the leader lock; for a moment after that PostgreSQL is still in recovery.
+    Status 200 only means that the member holds the leader lock. PostgreSQL stays in recovery briefly after the lock is acquired.
     """
     return answer is not None and answer.get("role") in PRIMARY_ROLES and answer.get("state") == "running"
 
@@ -42,9 +42,8 @@ def leads(answer: Mapping[str, Any] | None) -> bool:
 def next_step(old: str, leaders: Collection[str], routes: Collection[str]) -> Step:
     """Return the next step.
 
-    Parameters: old, who led when the pools were paused; leaders, the members that now answer as primary; routes, the servers
-    that HAProxy sends read-write connections to.
-    While the old leader still answers as primary, or two members do, nothing is decided.
+    `old` is the leader at the start of the pause, `leaders` are the members now reporting as primary, and `routes` are HAProxy's
+    active read-write servers. No action is taken while the old leader or more than one member reports as primary.
     """
     if len(leaders) != 1 or old in leaders:
         return Step()

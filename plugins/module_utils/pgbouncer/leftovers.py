@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""What clients have left on connections that the next client of a pool gets: settings and cursors. No I/O.
+"""Detect settings and cursors that leak from one client to the next on pooled connections. No I/O.
 
-Another session cannot see them (PostgreSQL's manual, "pg_settings", "pg_cursors"), so each connection is asked itself, through the pool.
+pg_settings and pg_cursors show only the current session, so each server connection must be queried through the pool.
 """
 
 from __future__ import annotations
@@ -11,11 +11,11 @@ from typing import Any
 
 from ..findings import Finding
 
-# PgBouncer keeps these for each client anyway.
+# PgBouncer always tracks these per client.
 TRACKED = ("client_encoding", "DateStyle", "TimeZone", "standard_conforming_strings", "application_name")
-# Those of the transaction that asks.
+# These belong to the inspecting transaction.
 _OWN = ("transaction_isolation", "transaction_read_only", "transaction_deferrable")
-# changed: by SET. stored: from the database or the role, as they were when the connection was made.
+# `changed` lists values from SET. `stored` lists the database and role defaults in effect when the connection was opened.
 QUERY = """
 SELECT json_build_object(
   'changed', (SELECT coalesce(json_object_agg(name, setting), '{}') FROM pg_settings
@@ -27,12 +27,12 @@ SELECT json_build_object(
 
 
 def kept(tracked: Iterable[str]) -> list[str]:
-    """Return the settings that do not count, in small letters; tracked, those that PgBouncer keeps for each client beside its own."""
+    """Return the lowercase names of the settings to ignore. `tracked` is PgBouncer's track_extra_parameters."""
     return [name.lower() for name in (*TRACKED, *_OWN, *tracked)]
 
 
 def shared(pools: Iterable[Mapping[str, Any]], users: Iterable[str], most: int) -> list[tuple[str, str, int]]:
-    """Return (database, user, how many connections rest) of the pools that can be asked, as pools.parse_pools tells them."""
+    """Return (database, user, idle connection count) for each pool that can be inspected. `pools` comes from parse_pools()."""
     known = set(users)
     return [
         (pool["database"], pool["user"], min(pool["servers_idle"], most))
@@ -42,22 +42,27 @@ def shared(pools: Iterable[Mapping[str, Any]], users: Iterable[str], most: int) 
 
 
 def findings(where: str, readings: Sequence[Mapping[str, Any]]) -> Iterator[Finding]:
-    """Yield what is wrong with a pool's connections; readings, the object that QUERY returns for each of them."""
+    """Yield findings for a pool. `readings` contains the result of QUERY for each connection."""
     remedy = (
-        "Let the client that does it use the session pool (NAME_session), or set pgbouncer_isolation: clean; renew_pools.yml gives "
-        "the pool new connections."
+        "Move the offending client to the session pool (NAME_session), or set pgbouncer_isolation: clean. Run renew_pools.yml to "
+        "replace the pool's connections."
     )
-    allowed = "as a new connection has it"
+    allowed = "the same value as on a new connection"
     for name in sorted({name for reading in readings for name in reading["changed"]}):
         values = [reading["changed"][name] for reading in readings if name in reading["changed"]]
-        found = f"a client has SET {name} = {' or '.join(sorted(set(values)))} on {len(values)} of {len(readings)}"
+        found = f"a client ran SET {name} = {' or '.join(sorted(set(values)))} on {len(values)} of {len(readings)} connections"
         yield Finding("pool_settings", "warning", where, found, allowed, remedy)
     for name in sorted({name for reading in readings for name in reading["stored"]}):
-        values = [reading["stored"].get(name, "its default") for reading in readings]
+        values = [reading["stored"].get(name, "the default") for reading in readings]
         if len(set(values)) > 1:
-            found = f"connections differ in {name}: {', '.join(sorted(set(values)))}"
-            yield Finding("pool_settings", "warning", where, found, "the same for all", remedy)
+            found = f"{name} differs between connections: {', '.join(sorted(set(values)))}"
+            yield Finding("pool_settings", "warning", where, found, "the same value on all connections", remedy)
     for name in sorted({name for reading in readings for name in reading["cursors"]}):
         yield Finding(
-            "pool_cursors", "warning", where, f"a client has left the WITH HOLD cursor {name}", "none", remedy
+            "pool_cursors",
+            "warning",
+            where,
+            f"a client left the WITH HOLD cursor {name} open",
+            "no open cursors",
+            remedy,
         )

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""How a process of root speaks to PgBouncer as the user that PgBouncer runs as."""
+"""Connect to the local PgBouncer console from a root process, acting as PgBouncer's system user."""
 
 from __future__ import annotations
 
@@ -15,9 +15,9 @@ from .pools import parse_databases, parse_pools, parse_servers
 
 @contextlib.contextmanager
 def acting_as(user: str) -> Iterator[None]:
-    """Be that user where this process is root's. Raises Refusal for an unknown user.
+    """Temporarily switch the effective user if running as root. Raises Refusal for an unknown user.
 
-    A socket's peer is whoever the process acts as while it connects (man 7 unix, SO_PEERCRED).
+    Peer credentials are taken from the effective user at connection time (SO_PEERCRED in unix(7)).
     """
     if os.geteuid() != 0:
         yield
@@ -25,7 +25,7 @@ def acting_as(user: str) -> Iterator[None]:
     try:
         number = pwd.getpwnam(user).pw_uid
     except KeyError as error:
-        raise Refusal(f"this host has no user {user}") from error
+        raise Refusal(f"user {user} does not exist on this host") from error
     os.seteuid(number)
     try:
         yield
@@ -34,19 +34,19 @@ def acting_as(user: str) -> Iterator[None]:
 
 
 def owner_of(path: str) -> str:
-    """Return the system user whose PgBouncer has made that socket. Raises Refusal."""
+    """Return the system user that owns the PgBouncer socket. Raises Refusal."""
     try:
         number = os.stat(path).st_uid
     except OSError as error:
         raise Refusal(f"{path}: {error.strerror}") from error
     # The path is a link that PgBouncer's user can change.
     if number == 0:
-        raise Refusal(f"{path} belongs to root, and PgBouncer never runs as root")
+        raise Refusal(f"{path} is owned by root, but PgBouncer never runs as root")
     return pwd.getpwuid(number).pw_name
 
 
 def connect(path: str, user: str, timeout: float) -> Console:
-    """Return a connection to the console at that socket, made as that system user, or else as the socket's owner. Raises Refusal."""
+    """Connect to the console as the given system user, defaulting to the socket's owner. Raises Refusal."""
     with acting_as(user or owner_of(path)):
         return Console(path, timeout=timeout)
 
@@ -65,9 +65,9 @@ def read(path: str, user: str, timeout: float) -> dict[str, object]:
 
 
 def predecessors(path: str) -> list[int]:
-    """Return the numbers of older processes that still serve the clients they had when an update started a new one.
+    """Return the PIDs of old PgBouncer processes that are still draining clients after an update.
 
-    path, the console's socket: a link into a folder named by the newest process' number, beside those of the older ones.
+    `path` is a symlink to the newest process's console socket. Each process has a sibling directory named after its PID.
     """
     if not os.path.islink(path):
         return []
@@ -79,9 +79,9 @@ def predecessors(path: str) -> list[int]:
 
 
 def is_paused(console: Console) -> bool | None:
-    """Return whether PgBouncer as a whole is paused or about to be; None where it can't tell. Raises Refusal.
+    """Return whether PgBouncer is globally paused or pausing, or None if this cannot be determined. Raises Refusal.
 
-    PgBouncer 1.18 (Debian 12) has no SHOW STATE, and nothing else of its console tells.
+    PgBouncer 1.18 (Debian 12) has no SHOW STATE or equivalent.
     """
     try:
         state = console.rows("SHOW STATE")
@@ -93,7 +93,7 @@ def is_paused(console: Console) -> bool | None:
 
 
 def resume_all(console: Console) -> bool:
-    """Let PgBouncer as a whole continue; return whether it was paused. Raises Refusal."""
+    """End a global pause, and return whether PgBouncer was paused. Raises Refusal."""
     if is_paused(console) is False:
         return False
     try:

@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""The pause of one PgBouncer for planned work: transactions end, then sessions are ended, and nobody is let in until it is over. No I/O.
+"""Pause PgBouncer for maintenance by draining transactions, disconnecting session clients, and queuing new ones. No I/O.
 
-PAUSE alone waits for the clients of session pools too, which leave when they like, and KILL is refused while PAUSE is at work. So the
-pools whose clients share connections are paused one database after the other; a client there waits from then on. When the last transaction
-has ended, the databases with sessions are killed, and PAUSE, which has nothing to wait for, takes the place of the single pauses.
-Source: PgBouncer's manual, "Admin console" (PAUSE, KILL, RESUME), and src/admin.c of 1.18 to 1.26: KILL pauses its database.
+A global PAUSE would wait indefinitely for session pool clients, and KILL is rejected while it is in progress. Databases with transaction
+pools are therefore paused one at a time first. Once their transactions have finished, databases with session pools are killed. A global
+PAUSE then completes immediately and replaces the per-database pauses. Note that KILL also pauses its database.
+Sources: PgBouncer manual, "Admin console" (PAUSE, KILL, RESUME), and src/admin.c in 1.18 to 1.26.
 """
 
 from __future__ import annotations
@@ -14,21 +14,21 @@ from dataclasses import dataclass
 from typing import Any, TypeAlias
 
 Row: TypeAlias = Mapping[str, Any]
-# Runs a command on the console and returns its rows; raises what its caller catches.
+# Runs a console command and returns its rows. The exception type depends on the caller.
 Ask: TypeAlias = Callable[[str], Iterable[Row]]
 CONSOLE = "pgbouncer"
 
 
 @dataclass(frozen=True)
 class Kinds:
-    """Databases with pools, by whether their clients keep a connection (sessions) or share some (shared)."""
+    """Databases grouped by whether their clients share server connections or use session pooling."""
 
     shared: tuple[str, ...] = ()
     sessions: tuple[str, ...] = ()
 
 
 def kinds(pools: Iterable[Row]) -> Kinds:
-    """Return the databases of SHOW POOLS by kind. One with pools of both kinds counts among the sessions: they would not end."""
+    """Group the databases in SHOW POOLS by kind. A database with both kinds counts as a session database, because it would never drain."""
     modes: dict[str, set[str]] = {}
     for row in pools:
         if row["database"] != CONSOLE:
@@ -40,19 +40,20 @@ def kinds(pools: Iterable[Row]) -> Kinds:
 
 
 def paused(databases: Iterable[Row]) -> frozenset[str]:
-    """Return the databases of SHOW DATABASES that are paused by themselves."""
+    """Return the individually paused databases from SHOW DATABASES."""
     return frozenset(str(row["name"]) for row in databases if str(row["paused"]) == "1")
 
 
 def quoted(name: str) -> str:
-    """Return a database's name as the console reads it."""
+    """Quote a database name for the console."""
     return '"' + name.replace('"', '""') + '"'
 
 
 def pause_all(ask: Ask, refusal: type[Exception]) -> tuple[str, ...]:
-    """Pause; return the databases whose sessions were ended. Waits for transactions as long as they last.
+    """Pause all pools, waiting indefinitely for open transactions, and return the databases whose sessions were terminated.
 
-    refusal is what ask raises where the console says no. What fails, or is cut off, may leave single databases paused: see resume_single.
+    `refusal` is the exception that `ask` raises on a console error. A failure or interruption can leave individual databases paused;
+    see resume_single().
     """
     before = paused(ask("SHOW DATABASES"))
     found = kinds(ask("SHOW POOLS"))
@@ -68,10 +69,9 @@ def pause_all(ask: Ask, refusal: type[Exception]) -> tuple[str, ...]:
 
 
 def resume_single(ask: Ask, before: Iterable[str], refusal: type[Exception]) -> list[str]:
-    """Resume the databases that are paused by themselves and were not before; return them.
+    """Resume and return the individually paused databases, except those in `before`.
 
-    A database without a line of its own and without connections is not among SHOW DATABASES, whether it is paused or not: its pools tell
-    of it.
+    SHOW DATABASES omits an automatically created database with no connections even if it is paused, so SHOW POOLS is checked too.
     """
     listed = list(ask("SHOW DATABASES"))
     names = {str(row["name"]) for row in listed}

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""PgBouncer's SHOW POOLS, SHOW DATABASES and SHOW SERVERS as data. No I/O.
+"""Parse the output of PgBouncer's SHOW POOLS, SHOW DATABASES and SHOW SERVERS. No I/O.
 
 Source: PgBouncer's manual, "SHOW POOLS", "SHOW DATABASES", "SHOW SERVERS"; 1.18 to 1.26 differ in columns that are not used here.
 """
@@ -13,7 +13,7 @@ Row: TypeAlias = Mapping[str, Any]
 
 
 def parse_pools(rows: Iterable[Row]) -> list[dict[str, Any]]:
-    """Return the pools without the console's own."""
+    """Return the pools, excluding the admin console."""
     return [_pool(row) for row in rows if row["database"] != "pgbouncer"]
 
 
@@ -31,7 +31,7 @@ def _pool(row: Row) -> dict[str, Any]:
 
 
 def parse_databases(rows: Iterable[Row]) -> list[dict[str, Any]]:
-    """Return the databases without the console's own."""
+    """Return the databases, excluding the admin console."""
     return [_database(row) for row in rows if row["name"] != "pgbouncer"]
 
 
@@ -47,7 +47,7 @@ def _database(row: Row) -> dict[str, Any]:
 
 
 def parse_servers(servers: Iterable[Row], databases: Iterable[Row], pools: Iterable[Row]) -> list[dict[str, Any]]:
-    """Return the connections to PostgreSQL: process there, database, user, and the pool with its mode."""
+    """Return the backend PID, database, user, pool and pool mode of each server connection."""
     leads_to = {row["name"]: row["database"] for row in databases}
     modes = {(row["database"], row["user"]): row["pool_mode"] for row in pools}
     return [

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Pauses the pools of several PgBouncers at the same moment, over their consoles on the network.
+"""Pause several PgBouncer instances simultaneously through their admin consoles.
 
-One process does all of it, so that nothing else passes between the pause and what it is made for.
+The pause and the operation it protects run in the same process, to minimize the delay between them.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from typing import Any
 from ..refusal import Refusal
 from .pause import pause_all, paused, resume_single
 
-# The option `pools` of modules that pause them.
+# Argument spec for the `pools` module option.
 OPTION = {
     "type": "dict",
     "options": {
@@ -29,7 +29,7 @@ OPTION = {
 
 
 def open_pools(driver: Any, desired: Mapping[str, Any], ca_cert: str, client_cert: str, timeout: float) -> Pools:
-    """Return the pools that OPTION names. Raises Refusal."""
+    """Connect to the PgBouncer instances listed in the `pools` option. Raises Refusal."""
     access = {
         "port": desired["port"],
         "user": desired["user"],
@@ -44,10 +44,10 @@ def open_pools(driver: Any, desired: Mapping[str, Any], ca_cert: str, client_cer
 
 
 class Pools:
-    """The PgBouncers of several hosts.
+    """Console connections to PgBouncer on several hosts. Raises Refusal if any host is unreachable.
 
-    Parameters: driver, psycopg or psycopg2; hosts, addresses by name; access, libpq's parameters without host and dbname, the
-    user has to be one of admin_users. Raises Refusal when one cannot be reached.
+    `driver` is psycopg or psycopg2, and `hosts` maps names to addresses. `access` holds the libpq parameters other than host and
+    dbname. The user must be in admin_users.
     """
 
     def __init__(self, driver: Any, hosts: Mapping[str, str], access: Mapping[str, Any]) -> None:
@@ -55,7 +55,7 @@ class Pools:
         self._consoles: dict[str, Any] = {}
         with ThreadPoolExecutor(max_workers=max(1, len(self._hosts))) as workers:
             self._consoles = dict(zip(self._hosts, workers.map(self._connect, self._hosts), strict=True))
-        # Databases that somebody paused by hand: theirs to resume.
+        # Databases that were paused manually must stay paused.
         self._before = {name: paused(self._ask(name, "SHOW DATABASES")) for name in self._hosts}
         self.ended: dict[str, tuple[str, ...]] = {}
 
@@ -63,7 +63,7 @@ class Pools:
         try:
             connection = self._driver.connect(host=self._hosts[name], dbname="pgbouncer", **self._access)
         except self._driver.Error as error:
-            raise Refusal(f"PgBouncer of {name} cannot be reached: {_line(error)}") from error
+            raise Refusal(f"Cannot connect to PgBouncer on {name}: {_line(error)}") from error
         connection.autocommit = True
         return connection
 
@@ -71,13 +71,13 @@ class Pools:
         try:
             return rows(self._consoles[name], command)
         except self._driver.Error as error:
-            raise Refusal(f"PgBouncer of {name} failed at {command}: {_line(error)}") from error
+            raise Refusal(f"PgBouncer on {name} failed to run {command}: {_line(error)}") from error
 
     def pause(self, seconds: float) -> dict[str, float]:
-        """Pause all pools; return how long each took, in seconds. Sessions are ended when the last transaction has (ended).
+        """Pause all pools and return the seconds taken per host. `ended` records the databases whose sessions were terminated.
 
-        Raises Refusal when one is not paused within that time; then all continue, and sessions are left alone where transactions still
-        went on.
+        If any host does not pause in time, this resumes all hosts and raises Refusal. Sessions are terminated only on hosts whose
+        transactions have all finished.
         """
         attempts = {name: _Attempt(self._driver, console) for name, console in self._consoles.items()}
         deadline = time.monotonic() + seconds
@@ -92,14 +92,14 @@ class Pools:
             for attempt in attempts.values():
                 attempt.give_up()
             self.resume()
-            raise Refusal("not paused: " + "; ".join(problems))
+            raise Refusal("Could not pause the pools on " + "; ".join(problems))
         self.ended = {name: attempt.ended for name, attempt in attempts.items()}
         return {name: attempt.took for name, attempt in attempts.items()}
 
     def resume(self, *, renew: bool = False) -> None:
-        """Resume all pools, over new connections as an old one may still wait for its pause. Raises Refusal.
+        """Resume all pools over new console connections, because the old ones may still be blocked in PAUSE. Raises Refusal.
 
-        renew: whether they first forget what PostgreSQL has told them at a login, such as its version.
+        `renew` first discards cached server parameters, such as the server version.
         """
         problems = []
         for name in self._hosts:
@@ -108,10 +108,12 @@ class Pools:
             except Refusal as error:
                 problems.append(str(error))
         if problems:
-            raise Refusal("pools not resumed, each host does so by itself when its hold ends: " + "; ".join(problems))
+            raise Refusal(
+                "Could not resume the pools, so they will stay paused until the hold expires: " + "; ".join(problems)
+            )
 
     def _resume(self, name: str, *, renew: bool) -> list[str]:
-        """Resume the pools of one host; return what went wrong. Raises Refusal where it cannot be reached."""
+        """Resume one host's pools and return any errors. Raises Refusal if the host is unreachable."""
         console = self._connect(name)
         problems = []
         try:
@@ -123,7 +125,7 @@ class Pools:
         try:
             rows(console, "RESUME")
         except self._driver.Error as error:
-            # What is not paused needs no resume.
+            # It is not an error if PgBouncer has already resumed.
             if "not paused" not in str(error):
                 problems.append(f"{name}: {_line(error)}")
         return problems
@@ -141,7 +143,7 @@ def rows(connection: Any, command: str) -> list[dict[str, Any]]:
 
 
 class _Attempt(threading.Thread):
-    """The pause on one console, which is there when the last transaction has ended."""
+    """A thread that pauses one PgBouncer instance and finishes once its transactions have drained."""
 
     def __init__(self, driver: Any, console: Any) -> None:
         super().__init__(daemon=True)
@@ -153,16 +155,16 @@ class _Attempt(threading.Thread):
         self._given_up = threading.Event()
 
     def give_up(self) -> None:
-        """Send no further command: one that waits may still be answered, long after the pools have been resumed."""
+        """Stop sending commands, because a blocked command may return long after the pools have been resumed."""
         self._given_up.set()
 
     def _ask(self, command: str) -> list[dict[str, Any]]:
         if self._given_up.is_set():
-            raise Refusal("given up")
+            raise Refusal("the pause was canceled")
         return rows(self._console, command)
 
     def run(self) -> None:
-        """Pause."""
+        """Pause the pools and record the result."""
         begun = time.monotonic()
         try:
             self.ended = pause_all(self._ask, self._driver.Error)
@@ -173,8 +175,8 @@ class _Attempt(threading.Thread):
         self.succeeded = True
 
     def problem(self, seconds: float) -> str:
-        """Return why it is not paused."""
-        return self._error or f"transactions last longer than {seconds:g} s"
+        """Return the reason the pause failed."""
+        return self._error or f"transactions did not finish within {seconds:g} s"
 
 
 def _line(error: Exception) -> str:

@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Give pools new connections to PostgreSQL after a change that existing connections would not see.
+"""Replace pooled server connections after a change that existing connections would not pick up.
 
-A connection keeps settings of its database and role as they were when it was made, and the plans of statements that PgBouncer has prepared
-in it. Sessions are left alone: RECONNECT would end them in the middle (server_fast_close), and a client that wants the new settings can
-connect again. Source: PgBouncer's manual, "RECONNECT", "WAIT_CLOSE", "server_fast_close".
+A connection retains the database and role settings from when it was opened, and the plans of its prepared statements. Session pools are
+skipped, because RECONNECT would interrupt their clients (server_fast_close), which can reconnect to get the new settings.
+Source: PgBouncer manual, "RECONNECT", "WAIT_CLOSE", "server_fast_close".
 """
 
 from __future__ import annotations
@@ -23,23 +23,23 @@ LOGIN_WAIT_SECONDS = 5.0
 
 
 def known(databases: Iterable[Row], database: str) -> bool:
-    """Return whether a name of SHOW DATABASES is that database, or leads to it."""
+    """Return whether `database` appears in SHOW DATABASES as a name or a target."""
     return any(database in (row["name"], row["database"]) for row in databases)
 
 
 def to_renew(databases: Iterable[Row], pools: Iterable[Row], database: str = "") -> list[str]:
-    """Return the names of databases, as the console knows them, whose pools are to be renewed.
+    """Return the PgBouncer database names whose connections should be replaced.
 
-    Parameters: databases, SHOW DATABASES; pools, SHOW POOLS; database, in PostgreSQL, all where empty.
+    `databases` and `pools` are the rows of SHOW DATABASES and SHOW POOLS. `database` is a PostgreSQL database, or empty for all.
     """
     leads_to = {str(row["name"]): str(row["database"]) for row in databases}
     return [name for name in kinds(pools).shared if not database or leads_to.get(name, name) == database]
 
 
 def renew(ask: Ask, databases: Iterable[str]) -> list[str]:
-    """Give the pools of databases in PostgreSQL ("" for all) new connections; return the names of the pools.
+    """Replace the server connections for the given PostgreSQL databases ("" for all), and return the pool names.
 
-    Parameters: ask, runs a command on the console. Raises what ask raises.
+    `ask` runs a console command, and its exceptions propagate.
     """
     known_names, pools = list(ask("SHOW DATABASES")), list(ask("SHOW POOLS"))
     names = sorted({name for database in databases for name in to_renew(known_names, pools, database)})
@@ -48,7 +48,7 @@ def renew(ask: Ask, databases: Iterable[str]) -> list[str]:
 
 
 def reconnect(ask: Ask, names: Iterable[str]) -> None:
-    """Issue RECONNECT for each of PgBouncer's databases ("" for all) when it is not logging in to the server. Raises what ask raises.
+    """Issue RECONNECT for each PgBouncer database ("" for all) while it has no server login in progress.
 
     An interrupted login counts as failed, and PgBouncer then rejects clients (findings/pgbouncer_reconnect_fails_clients.sh).
     The wait is bounded, because a login lasts for as long as there is no primary.

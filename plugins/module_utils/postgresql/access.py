@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Who may do what in a schema, as statements that can be repeated. No I/O.
+"""Generate idempotent SQL for schema privileges. No I/O.
 
-Rights on tables and sequences that exist, and by ALTER DEFAULT PRIVILEGES on those that the schema's owner makes later.
+Grants cover existing tables and sequences and, through ALTER DEFAULT PRIVILEGES, those the schema owner creates later.
 """
 
 from __future__ import annotations
@@ -11,10 +11,10 @@ from typing import Any
 
 from .sql import identifier, literal
 
-# By kind of object and what people do: each also has the rights of those before.
+# Privileges by object type and access level. Each level includes the preceding ones.
 _RIGHTS = {
     "TABLES": {"read": "SELECT", "write": "INSERT, UPDATE, DELETE", "load": ""},
-    # The value of a sequence is read by SELECT, taken by USAGE, and set by UPDATE.
+    # Reading a sequence requires SELECT, nextval() requires USAGE, and setval() requires UPDATE.
     "SEQUENCES": {"read": "SELECT", "write": "USAGE", "load": "UPDATE"},
 }
 _LEVELS = ("read", "write", "load")
@@ -25,21 +25,21 @@ NO_REPLICA_IDENTITY = """c.relkind = 'r' AND c.relpersistence = 'p' AND c.relrep
 
 
 def people_of(access: Mapping[str, Any]) -> list[str]:
-    """Return the users who get rights by an element of `access`, beside its owner."""
+    """Return the grantees of an `access` entry, excluding its owner."""
     return [user for level in _LEVELS for user in access.get(level) or ()]
 
 
 def privileges(access: Mapping[str, Any], user: str, kind: str) -> set[str]:
-    """Return what an element of `access` grants to a user on a SCHEMA, TABLE or SEQUENCE."""
+    """Return the privileges an `access` entry grants to a user on a SCHEMA, TABLE or SEQUENCE."""
     highest = max((number for number, level in enumerate(_LEVELS, 1) if user in (access.get(level) or ())), default=0)
     rights = ["USAGE" if kind == "SCHEMA" else _RIGHTS[f"{kind}S"][level] for level in _LEVELS[:highest]]
     return {name for right in rights if right for name in right.split(", ")}
 
 
 def statements(access: Mapping[str, Any], owner: str, tables: str = "") -> list[str]:
-    """Return what gives a schema its owner, rights, tables and their parameters.
+    """Return the statements that set up a schema's owner, privileges, tables and storage parameters.
 
-    Parameters: access, an element of `access` in patroni_databases; owner, of the database; tables, SQL that makes them.
+    access is an `access` entry from patroni_databases, owner is the database owner, and tables is the SQL that creates the tables.
     """
     schema, master = identifier(access["schema"]), identifier(access.get("owner") or owner)
     people = people_of(access)
@@ -58,7 +58,7 @@ def statements(access: Mapping[str, Any], owner: str, tables: str = "") -> list[
 
 
 def state(schemas: Sequence[str]) -> str:
-    """Return a query of one text that differs if anything of the above has changed. schemas: their names."""
+    """Return a query that hashes the managed state of the named schemas, for change detection."""
     names = ", ".join(map(literal, schemas))
     return f"""
         SELECT md5(concat(
@@ -85,7 +85,7 @@ def _grants(access: Mapping[str, Any], schema: str, owner: str) -> Iterator[str]
 
 
 def _tables(schema: str, owner: str, sql: str) -> str:
-    """Return a block that makes tables as their owner, unless the schema has some."""
+    """Return a DO block that creates the tables as their owner, unless the schema already contains tables."""
     return f"""DO $holdfast$ BEGIN
         IF NOT EXISTS (SELECT FROM pg_catalog.pg_tables WHERE schemaname = {literal(schema)}) THEN
           SET ROLE {owner};
@@ -98,7 +98,7 @@ def _tables(schema: str, owner: str, sql: str) -> str:
 
 
 def _parameters(schema: str, table: str, requested: Mapping[str, Any]) -> str:
-    """Return a block that sets what differs on a table, or on its partitions, which alone can have parameters."""
+    """Return a DO block that reconciles storage parameters. For a partitioned table, they can only be set on the partitions."""
     texts = [f"{name}={value}" for name, value in requested.items()]
     clause = ", ".join(f"{name} = {value}" for name, value in requested.items())
     return f"""DO $holdfast$ DECLARE part regclass; BEGIN

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Who may connect to which database, as statements that can be repeated. No I/O.
+"""Generate idempotent SQL for database connection privileges. No I/O.
 
-PostgreSQL gives CONNECT and TEMPORARY on every new database to PUBLIC (its manual, "Privileges").
-Databases and roles that don't exist are left out: in check mode nobody has made them.
+PostgreSQL grants CONNECT and TEMPORARY on every new database to PUBLIC (PostgreSQL manual, "Privileges").
+Missing databases and roles are skipped, because check mode does not create them.
 """
 
 from __future__ import annotations
@@ -15,14 +15,14 @@ from .access import people_of
 from .sql import literal
 
 BUILT_IN = ("postgres", "template1")
-# One text, which differs if any statement of this file has changed something.
+# Hash of the database ACLs, used to detect changes.
 STATE = "SELECT md5(string_agg(concat(datname, datacl), ' ' ORDER BY oid)) AS state FROM pg_catalog.pg_database"
 
 
 def inheriting(databases: Sequence[Mapping[str, Any]]) -> list[str]:
-    """Return what closes databases to PUBLIC and locks nobody out: each user of now gets by name what PUBLIC had.
+    """Return statements that replace the privileges of PUBLIC with explicit grants, so existing users are not locked out.
 
-    Parameters: databases, as patroni_databases has them.
+    databases has the same format as patroni_databases.
     """
     grant = f"""SELECT format('GRANT %s ON DATABASE %I TO %I', privilege_type, datname, rolname)
         FROM pg_catalog.pg_roles, {_open(databases)} AND rolcanlogin AND NOT rolsuper"""
@@ -30,15 +30,15 @@ def inheriting(databases: Sequence[Mapping[str, Any]]) -> list[str]:
 
 
 def declaring(databases: Sequence[Mapping[str, Any]]) -> list[str]:
-    """Return what closes databases to PUBLIC, and opens each to the tier's users and its own. No user loses a right.
+    """Return statements that revoke access from PUBLIC and grant it to internal and declared users. Explicit grants are kept.
 
-    Parameters: databases, as patroni_databases has them.
+    databases has the same format as patroni_databases.
     """
     return [
         _granting("CONNECT", _names(databases), _among("rolname", sorted(own_users.POSTGRESQL))),
-        # The dry run of an import compares events in temporary tables, as the user of dumps.
+        # An import dry run connects as the dump user and compares events in temporary tables.
         _granting("TEMPORARY", [one["name"] for one in databases], "rolname = 'dumper'"),
-        # Frameworks create their database from there.
+        # Application frameworks connect to postgres to create their database.
         _granting("CONNECT", ["postgres"], "rolcreatedb"),
         *(_granting("CONNECT, TEMPORARY", [one["name"]], _among("rolname", users(one))) for one in databases),
         _closing(databases),
@@ -77,5 +77,5 @@ def _granting(rights: str, databases: Sequence[str], who: str) -> str:
 
 
 def _each(query: str) -> str:
-    """Return a block that runs the statements which a query finds."""
+    """Return a DO block that executes each statement returned by a query."""
     return f"DO $holdfast$ DECLARE one text; BEGIN FOR one IN {query} LOOP EXECUTE one; END LOOP; END $holdfast$"

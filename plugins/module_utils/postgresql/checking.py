@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Asks Patroni and every server, and judges what they say: for the module that checks replication, and for the hosts' own metrics."""
+"""Query Patroni and all servers and evaluate replication health. Shared by the replication check and host metrics."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from .reader import Target, read_servers
 from .replication import Declared, Limits, check, find_primary, patroni_silent, summarize
 from .state import mark_stalled, patroni_from_rest, waits_for_replay
 
-# Thresholds that come as two parameters, NAME_warning and NAME_critical.
+# Each threshold has two options, NAME_warning and NAME_critical.
 PAIRS = {
     "lag_bytes": "int",
     "lag_seconds": "float",
@@ -24,7 +24,7 @@ PAIRS = {
 
 
 def thresholds():
-    """Return the default of each threshold's two parameters."""
+    """Return the default warning and critical thresholds, keyed by option name."""
     return {
         f"{name}_{severity}": getattr(Limits(), name)[position]
         for name in PAIRS
@@ -33,7 +33,7 @@ def thresholds():
 
 
 def argument_spec():
-    """Return the options of the check; the thresholds' defaults are those of Limits."""
+    """Return the argument spec for the check. Threshold defaults come from Limits."""
     member = {
         "name": {"type": "str", "required": True},
         "host": {"type": "str", "required": True},
@@ -60,16 +60,18 @@ def argument_spec():
 
 
 def run(params, driver):
-    """Read the cluster and judge it.
+    """Check the cluster and return the findings and the module result.
 
-    Parameters: params, the module's; driver, psycopg or psycopg2. Returns the findings and what the module returns.
-    Raises ValueError for options that contradict each other, Refusal for answers that make no sense.
+    params contains the module parameters. driver is psycopg or psycopg2.
+    Raises ValueError for conflicting options and Refusal for malformed responses.
     """
     limits = limits_of(params)
     if not params["members"] and not params["patroni_urls"]:
-        raise ValueError("nothing to check: give members, patroni_urls, or both")
+        raise ValueError("There is nothing to check. Specify members, patroni_urls, or both.")
     if params["patroni_urls"] and not (params["ca_cert"] and params["client_cert"]):
-        raise ValueError("patroni_urls needs ca_cert and client_cert: Patroni is asked over verified TLS only")
+        raise ValueError(
+            "patroni_urls requires ca_cert and client_cert, because Patroni is only queried over verified TLS."
+        )
     patroni, findings = read_patroni(params)
     servers = read_twice(targets_of(params, patroni), access_of(params), driver, params["settle"])
     members = tuple(member["name"] for member in params["members"])
@@ -87,16 +89,16 @@ def run(params, driver):
 
 
 def limits_of(params):
-    """Return the Limits of the parameters. Raises ValueError when a critical threshold is below its warning."""
+    """Build Limits from the parameters. Raises ValueError if a critical threshold is below the warning threshold."""
     pairs = {name: (params[f"{name}_warning"], params[f"{name}_critical"]) for name in PAIRS}
     for name, (warning, critical) in pairs.items():
         if critical < warning:
-            raise ValueError(f"{name}_critical is {critical}, below {name}_warning, which is {warning}: raise it")
+            raise ValueError(f"{name}_critical is {critical}, but must be at least {name}_warning ({warning}).")
     return Limits(**pairs)
 
 
 def read_patroni(params):
-    """Return Patroni's view, None without one, and the findings about those members of it that do not answer."""
+    """Return Patroni's view of the cluster (None if unavailable) and findings for unresponsive URLs."""
     errors = {}
     for url in params["patroni_urls"]:
         try:
@@ -110,7 +112,7 @@ def read_patroni(params):
 
 
 def targets_of(params, patroni):
-    """Return the servers to ask: the declared ones, and those that only Patroni knows."""
+    """Return the declared servers and any additional members reported by Patroni."""
     targets = {member["name"]: Target(member["name"], member["host"], member["port"]) for member in params["members"]}
     for member in patroni.cluster.members if patroni else ():
         if member.host:
@@ -136,7 +138,7 @@ def access_of(params):
 
 
 def read_twice(targets, access, driver, settle):
-    """Read all servers; once more after `settle` seconds when a replica has WAL that it has not replayed."""
+    """Query all servers, and repeat after `settle` seconds if a replica has unreplayed WAL."""
     servers = read_servers(targets, access, driver)
     if settle > 0 and any(waits_for_replay(server) for server in servers):
         time.sleep(settle)

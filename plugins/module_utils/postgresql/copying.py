@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""How far the copies are that new replicas take from a server, in its own figures.
+"""Read base backup progress for new replicas from the source server.
 
-Source: PostgreSQL's manual, versions 13 to 18, "Base Backup Progress Reporting". Patroni lets pg_basebackup estimate the total.
+Source: PostgreSQL manual, versions 13 to 18, "Base Backup Progress Reporting". Patroni leaves pg_basebackup's size estimate enabled.
 """
 
 from __future__ import annotations
@@ -19,10 +19,10 @@ WHERE client_addr IS NOT NULL GROUP BY 1
 
 
 def read(driver: Any, access: Mapping[str, Any], source: Target) -> dict[str, tuple[int, int]]:
-    """Return by address the bytes that a server has sent there, and how many there will be; 0 where it has no estimate.
+    """Return (bytes sent, total bytes) by client address. The total is 0 if there is no estimate.
 
-    Nothing where no copy is under way, or the server does not answer: whoever waits for a copy waits on.
-    Parameters: driver, of reader.find_driver; access, libpq's connection parameters without host and port.
+    The result is empty if no base backup is running or the server is unreachable, so callers can keep waiting.
+    driver comes from reader.find_driver. access contains libpq connection parameters other than host and port.
     """
     try:
         connection = driver.connect(host=source.host, port=source.port, **access)

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Session defaults of databases and roles (ALTER DATABASE, ALTER ROLE ... SET): what is wished, and what differs. No I/O.
+"""Compare desired and actual session defaults (ALTER DATABASE or ALTER ROLE ... SET). No I/O.
 
-Source: PostgreSQL's manual, "ALTER DATABASE", "ALTER ROLE", "pg_db_role_setting"; which parameters are lists of quoted names:
-variable_is_guc_list_quote() of src/bin/pg_dump/dumputils.c.
+Sources: PostgreSQL manual, "ALTER DATABASE", "ALTER ROLE", "pg_db_role_setting". The parameters that take lists of quoted names
+come from variable_is_guc_list_quote() in src/bin/pg_dump/dumputils.c.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import Any
 
-# All that is stored, as parse() takes it.
+# All stored defaults, in the format expected by parse().
 QUERY = """
 SELECT coalesce(d.datname, '') AS database, coalesce(r.rolname, '') AS role, s.setconfig
 FROM pg_catalog.pg_db_role_setting s
@@ -32,7 +32,7 @@ _LISTS = frozenset(
 
 @dataclass(frozen=True)
 class Default:
-    """One parameter of a database, of a role, or of a role in a database (empty: none). Without values it is reset."""
+    """A default for a database, a role, or a role in a database. An unused scope is empty; values=None resets the parameter."""
 
     database: str
     role: str
@@ -41,13 +41,13 @@ class Default:
 
     @property
     def owner(self) -> str:
-        """Say whose it is."""
+        """The database or role this default applies to, formatted for display."""
         parts = [f"database {self.database}"] * bool(self.database) + [f"role {self.role}"] * bool(self.role)
         return " in ".join(reversed(parts))
 
 
 def values_of(name: str, value: Any) -> tuple[str, ...] | None:
-    """Return a parameter's values as SET takes them, None for null: several for a list of names, else one."""
+    """Return a parameter's values for SET, or None for null. Only lists produce multiple values."""
     if value is None:
         return None
     if isinstance(value, bool):
@@ -60,9 +60,9 @@ def values_of(name: str, value: Any) -> tuple[str, ...] | None:
 
 
 def requested(databases: Iterable[Mapping[str, Any]], roles: Iterable[Mapping[str, Any]]) -> list[Default]:
-    """Return all defaults that are declared.
+    """Return all declared defaults.
 
-    Parameters: databases, with name and settings; roles, with name, settings, and database_settings by database.
+    Each database and role has a name and settings. Roles can also have database_settings, keyed by database.
     """
     found = [
         Default(str(item["name"]), "", name, values_of(name, value))
@@ -80,14 +80,14 @@ def requested(databases: Iterable[Mapping[str, Any]], roles: Iterable[Mapping[st
 
 
 def stored(values: tuple[str, ...]) -> str:
-    """Return how PostgreSQL stores values that need no quotes."""
+    """Format values as PostgreSQL stores them, assuming they need no quoting."""
     return ", ".join(values)
 
 
 def differing(desired: Iterable[Default], have: Mapping[tuple[str, str], Mapping[str, str]]) -> list[Default]:
-    """Return the defaults that may have to be set; have is what is stored, by (database, role) and name.
+    """Return the defaults that may need updating. have contains the stored values, keyed by (database, role) and name.
 
-    PostgreSQL may write a value in another way than the inventory: such a default is in the result, and setting it changes nothing.
+    The result can include values that PostgreSQL merely formats differently from the inventory. Setting those is a no-op.
     """
     changes = []
     for default in desired:
@@ -103,7 +103,7 @@ def differing(desired: Iterable[Default], have: Mapping[tuple[str, str], Mapping
 def affected(
     before: Mapping[tuple[str, str], Mapping[str, str]], after: Mapping[tuple[str, str], Mapping[str, str]]
 ) -> list[str]:
-    """Return the databases whose connections have to be renewed when this changed into that; "" stands for all."""
+    """Return the databases whose connections must be recycled after a change. An empty string means all databases."""
     found = {
         database for database, role in {*before, *after} if before.get((database, role)) != after.get((database, role))
     }
@@ -111,7 +111,7 @@ def affected(
 
 
 def parse(rows: Iterable[tuple[str, str, Iterable[str]]]) -> dict[tuple[str, str], dict[str, str]]:
-    """Return what is stored; rows are (database, role, ["name=value", ...])."""
+    """Parse stored defaults from (database, role, ["name=value", ...]) rows."""
     return {
         (database, role): {name: value for name, _equals, value in (item.partition("=") for item in items)}
         for database, role, items in rows
@@ -119,5 +119,5 @@ def parse(rows: Iterable[tuple[str, str, Iterable[str]]]) -> dict[tuple[str, str
 
 
 def nearest(name: str, names: Iterable[str]) -> str:
-    """Return the parameter whose name is most like an unknown one, nothing where none is."""
+    """Return the closest matching parameter name, or an empty string if there is none."""
     return next(iter(difflib.get_close_matches(name, list(names), n=1)), "")

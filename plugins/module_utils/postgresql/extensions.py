@@ -15,7 +15,7 @@ from .sql import identifier
 
 @dataclass(frozen=True)
 class Extension:
-    """What an extension needs."""
+    """Installation requirements for an extension."""
 
     # VERSION is the PostgreSQL major version.
     packages: Sequence[str] = ()
@@ -26,7 +26,7 @@ class Extension:
     schema: str = ""
     # Granted to the database's owner when the extension is created.
     privileges: Sequence[str] = ()
-    # It stores no data and ships no update scripts, so an update drops and creates it.
+    # A stateless extension stores no data and ships no update scripts, so it is updated by recreating it.
     stateless: bool = False
     majors: range = range(100)
 
@@ -48,14 +48,14 @@ CATALOG: Mapping[str, Extension] = {
         ("postgis", "postgis_raster", "postgis_topology"),
         Extension(["postgresql-VERSION-postgis-3", "postgresql-VERSION-postgis-3-scripts"]),
     ),
-    # A launcher, and the default of timescaledb.max_background_workers.
+    # One launcher plus the default timescaledb.max_background_workers.
     "timescaledb": Extension(["postgresql-VERSION-timescaledb"], "timescaledb", workers=17),
     "pg_cron": Extension(
         ["postgresql-VERSION-cron"],
         "pg_cron",
         # By default a job connects over TCP without a password, which pg_hba.conf rejects.
         {"cron.use_background_workers": "on"},
-        # A launcher, and the default of cron.max_running_jobs.
+        # One launcher plus the default cron.max_running_jobs.
         workers=6,
         privileges=["USAGE ON SCHEMA cron"],
     ),
@@ -82,7 +82,7 @@ def waits_for_restart(name: str, not_loaded: Collection[str]) -> bool:
 
 
 def changes(database: Entry, installed: Sequence[Entry], not_loaded: Collection[str]) -> Iterator[Change]:
-    """Yield the changes that create or update a database's extensions. installed are the rows of INSTALLED."""
+    """Yield the changes that create or update a database's extensions. installed is the result of INSTALLED."""
     rows = {row["extname"]: row for row in installed}
     for name in database.get("extensions") or ():
         extension, row, quoted = CATALOG.get(name, Extension()), rows.get(name), identifier(name)

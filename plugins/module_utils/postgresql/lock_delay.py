@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Advisory locks by which applications lead, kept from everybody for a while on the next primary.
+"""Temporarily hold applications' leader election advisory locks on the next primary.
 
-A lock ends with its primary, and its holder works on until an attempt to take it again is denied (Marten 9.58.0).
-If another node gets the lock first, both work.
-A standby grants advisory locks, and its sessions outlive its promotion (PostgreSQL's manual, "Hot Standby"),
-so the lock is taken before any client can ask for it.
+Advisory locks are lost with the primary, but the holder keeps working until it fails to reacquire its lock (Marten 9.58.0).
+If another node acquires the lock first, both are active at the same time.
+A standby grants advisory locks and its sessions survive promotion (PostgreSQL manual, "Hot Standby"),
+so the lock can be acquired before any client requests it.
 """
 
 from __future__ import annotations
@@ -19,12 +19,12 @@ from ..refusal import Refusal
 from . import reader
 from .reader import CONNECT_SECONDS, find_driver
 
-# By database: each lock as its one key of 64 bits, or its two of 32.
+# Locks by database. Each lock is one 64-bit key or two 32-bit keys.
 Locks: TypeAlias = Mapping[str, Sequence[Sequence[int]]]
 APPLICATION = "holdfast-lock-delay"
-# A transaction that holds a lock for so long is a leader's.
+# A lock held this long by a transaction is assumed to be a leader election lock.
 LASTING_SECONDS = 1.0
-# Source of the keys: PostgreSQL's manual, "pg_locks".
+# For the key encoding, see "pg_locks" in the PostgreSQL manual.
 _HELD = f"""
 SELECT datname,
        CASE objsubid WHEN 1 THEN ARRAY[classid::bigint << 32 | objid::bigint] ELSE ARRAY[classid::int, objid::int]::bigint[] END,
@@ -32,7 +32,7 @@ SELECT datname,
 FROM pg_locks JOIN pg_stat_activity USING (pid)
 WHERE locktype = 'advisory' AND granted AND (mode = 'ExclusiveLock' OR application_name = '{APPLICATION}')
 """
-# Each COMMIT gives up the snapshot, which would hold up replay and vacuum.
+# Each COMMIT releases the snapshot, which would otherwise block replay and vacuum.
 _WAIT = """
 DO $$
 DECLARE until timestamptz := clock_timestamp() + interval '{patience:f} s';
@@ -52,11 +52,11 @@ END $$
 
 
 def held(cursor: Any) -> Locks:
-    """Return the exclusive locks that outlast ordinary transactions on a server. Raises the driver's errors."""
+    """Return the exclusive locks that outlast ordinary transactions on a server. Raises driver errors."""
     cursor.execute(_HELD)
     rows = cursor.fetchall()
     if not all(lasts for _database, _keys, lasts in rows):
-        # Only time tells a leader's young transaction from an ordinary one.
+        # A leader's transaction initially looks like any other, so wait and check again.
         time.sleep(LASTING_SECONDS)
         cursor.execute(_HELD)
         rows += cursor.fetchall()
@@ -67,14 +67,14 @@ def held(cursor: Any) -> Locks:
 
 
 def delay(socket_dir: str, port: int, locks: Locks, seconds: float, patience: float) -> None:
-    """Let the standby of this host keep locks until some seconds after its promotion. The server does so without this process.
+    """Hold locks on the local standby until `seconds` after promotion. The sessions outlive this process.
 
-    Parameters: patience, seconds after which it lets go if it was not promoted. Raises Refusal.
+    The locks are released after `patience` seconds if the standby is not promoted. Raises Refusal.
     """
     driver = find_driver()
 
     def connect(database: str) -> Any:
-        # The owner of a database chooses its search_path, and this is a superuser.
+        # This is a superuser session, so do not trust the search_path set by the database owner.
         options = "-c search_path=pg_catalog -c statement_timeout=0 -c client_connection_check_interval=0"
         return reader.connect(socket_dir, port, database=database, application_name=APPLICATION, options=options)
 
@@ -82,13 +82,13 @@ def delay(socket_dir: str, port: int, locks: Locks, seconds: float, patience: fl
         try:
             _keep(connect, database, keys, _WAIT.format(seconds=seconds, patience=patience))
         except driver.Error as error:
-            raise Refusal(f"the locks of {database} can't be taken: {' '.join(str(error).split())}") from error
+            raise Refusal(f"Cannot acquire the advisory locks in {database}: {' '.join(str(error).split())}") from error
 
 
 def _keep(connect: Callable[[str], Any], database: str, locks: Sequence[Sequence[int]], wait: str) -> None:
     keeper = connect(database).cursor()
     for keys in locks:
-        # Shared, as the session of an attempt that was given up may have the lock still.
+        # Use a shared lock, because a session from an aborted attempt may still hold it.
         keeper.execute(f"SELECT pg_try_advisory_lock_shared({', '.join(str(int(key)) for key in keys)})")
     pid = keeper.connection.info.backend_pid
     threading.Thread(target=keeper.execute, args=(wait,), daemon=True).start()
@@ -98,6 +98,6 @@ def _keep(connect: Callable[[str], Any], database: str, locks: Sequence[Sequence
             cursor.execute("SELECT 1 FROM pg_stat_activity WHERE pid = %s AND wait_event = 'PgSleep'", (pid,))
             if cursor.fetchone():
                 return
-            # If this process ended before the server runs the wait, the locks would end with it.
+            # Exiting before the server starts the wait loop would release the locks.
             time.sleep(0.02)
-    raise Refusal(f"the session that keeps the locks of {database} did not begin in {CONNECT_SECONDS} s")
+    raise Refusal(f"The session holding the advisory locks in {database} did not start within {CONNECT_SECONDS} s.")

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
 """Plan the statements that create and update roles, memberships, databases and schemas. No I/O.
 
-Nothing is dropped. revocation.py plans the other direction.
+Nothing is dropped. See revocation.py for revocations.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from .sql import identifier, literal
 
 Entry = Mapping[str, Any]
 
-# The column of pg_authid for each attribute of CREATE ROLE.
+# Maps CREATE ROLE attributes to pg_authid columns.
 ATTRIBUTES = {
     "SUPERUSER": "rolsuper",
     "CREATEDB": "rolcreatedb",
@@ -30,7 +30,7 @@ ATTRIBUTES = {
 
 @dataclass(frozen=True)
 class Change:
-    """A statement, and a description of it that contains no secret."""
+    """A statement and its description, which contains no secrets."""
 
     description: str
     sql: str
@@ -39,7 +39,7 @@ class Change:
 def role_changes(desired: Sequence[Entry], actual: Mapping[str, Entry]) -> Iterator[Change]:
     """Yield the changes to roles, then to memberships. Raises Refusal for an unknown attribute.
 
-    actual has the rows of pg_authid by name, each with `member_of`, a list, and `expires_as_declared`, a boolean.
+    actual maps names to pg_authid rows, extended with `member_of` (list) and `expires_as_declared` (bool).
     """
     for role in desired:
         name, row = role["name"], actual.get(role["name"])
@@ -67,7 +67,7 @@ def _options(role: Entry, row: Entry | None) -> list[str]:
         column = ATTRIBUTES.get(flag.removeprefix("NO"))
         if column is None:
             choices = ", ".join(f"[NO]{attribute}" for attribute in ATTRIBUTES)
-            raise Refusal(f"The role {role['name']} has the unknown flag {flag}", f"Choose from {choices}")
+            raise Refusal(f"The role {role['name']} has the unknown flag {flag}", f"Choose from {choices}.")
         if not row or row[column] == flag.startswith("NO"):
             options.append(flag)
     limit = role.get("connection_limit")
@@ -79,7 +79,7 @@ def _options(role: Entry, row: Entry | None) -> list[str]:
 
 
 def database_changes(desired: Sequence[Entry], actual: Mapping[str, Entry]) -> Iterator[Change]:
-    """Yield the changes to databases. actual has `owner` and `connection_limit` by name."""
+    """Yield the changes to databases. actual maps each name to its `owner` and `connection_limit`."""
     for database in desired:
         name, owner, limit = database["name"], database.get("owner"), database.get("connection_limit")
         row, quoted = actual.get(name), identifier(name)
@@ -104,7 +104,7 @@ def database_changes(desired: Sequence[Entry], actual: Mapping[str, Entry]) -> I
 def content_changes(database: Entry, schemas: Mapping[str, str]) -> Iterator[Change]:
     """Yield the changes inside a database, given the owner of each schema."""
     where, owner = f"in {database['name']}", database.get("owner")
-    # An entry of `access` has its own owner.
+    # An `access` entry manages the schema owner itself.
     with_access = {entry["schema"] for entry in database.get("access") or ()}
     for name in database.get("schemas") or ():
         if name not in schemas:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Reads Patroni's cluster from a member, and how far copies of the leader are."""
+"""Gather Patroni cluster state and base backup progress."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from ..patroni.rest import Client
 from . import copying
 from .reader import CONNECT_SECONDS, Target, find_driver
 
-# Who may ask the leader's PostgreSQL for its copies.
+# Credentials for querying base backup progress on the leader.
 MONITOR: dict[str, Any] = {
     "monitor_user": {"type": "str", "default": "rewinder"},
     "monitor_password": {"type": "str", "no_log": True},
@@ -20,7 +20,7 @@ MONITOR: dict[str, Any] = {
 
 
 def publish(client: Client, cluster: Cluster, params: Mapping[str, Any]) -> dict[str, Any]:
-    """Return what patroni_cluster_info returns of a cluster. Raises PatroniError, Refusal."""
+    """Build the patroni_cluster_info result. Raises PatroniError, Refusal."""
     history = [asdict(promotion) for promotion in parse_history(client.get("/history"))]
     config, copies = client.get("/config"), read_copies(cluster, params)
     copied = [{"member": name, "bytes": sent, "total": total} for name, (sent, total) in copies.items()]
@@ -28,7 +28,7 @@ def publish(client: Client, cluster: Cluster, params: Mapping[str, Any]) -> dict
 
 
 def read_copies(cluster: Cluster, params: Mapping[str, Any]) -> dict[str, tuple[int, int]]:
-    """Return by member the bytes that it has copied from the leader, and all of them; nothing where nobody may ask."""
+    """Return (bytes copied, total bytes) for each member being cloned from the leader. Empty without monitoring credentials."""
     copying_members = {member.host: member.name for member in cluster.members if not member.is_healthy}
     leader = cluster.leader
     if not params["monitor_password"] or not copying_members or leader is None:

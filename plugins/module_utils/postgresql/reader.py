@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Reads the state of PostgreSQL servers, one statement a server, all servers at once.
+"""Query the state of PostgreSQL servers in parallel, with one statement per server.
 
-Source: PostgreSQL's manual, versions 13 to 18, "Monitoring Database Activity" and "System Administration Functions".
+Source: PostgreSQL manual, versions 13 to 18, "Monitoring Database Activity" and "System Administration Functions".
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from .settings import ESSENTIAL_LIBRARIES, Setting, from_rows
 from .settings import QUERY as SETTINGS_QUERY
 from .state import Server, server_from_row
 
-# By statements, which programs on hosts are put together from.
+# Use static imports, because host agents are bundled by following import statements.
 driver_library: Any = None
 try:
     import psycopg
@@ -32,8 +32,8 @@ except ImportError:
     except ImportError:
         pass
 
-# One statement, so that all values belong together. The timeline comes from the WAL file in use: the control file
-# learns of a new one only at the next checkpoint.
+# A single statement keeps the values consistent. The timeline comes from the current WAL file, because the control file
+# is not updated until the next checkpoint.
 QUERY = """
 SELECT json_build_object(
   'in_recovery', pg_is_in_recovery(),
@@ -97,7 +97,7 @@ CONNECT_SECONDS = 5
 
 @dataclass(frozen=True)
 class Target:
-    """A server to ask: name of the member, host (an address, or the folder of a socket), port."""
+    """A server to query. name is the member name, and host is an address or a socket directory."""
 
     name: str
     host: str
@@ -105,19 +105,21 @@ class Target:
 
     @property
     def address(self) -> str:
-        """Host and port as one text."""
+        """The address in host:port form."""
         return f"{self.host}:{self.port}"
 
 
 def find_driver() -> Any:
-    """Return psycopg (3), else psycopg2. Raises Refusal."""
+    """Return psycopg 3, falling back to psycopg2. Raises Refusal."""
     if driver_library is None:
-        raise Refusal("neither psycopg nor psycopg2 is installed for this Python; on Debian install python3-psycopg2")
+        raise Refusal(
+            "Neither psycopg nor psycopg2 is installed for this Python interpreter. On Debian, install python3-psycopg2"
+        )
     return driver_library
 
 
 def connect(host: str, port: int, user: str = "postgres", database: str = "postgres", **parameters: Any) -> Any:
-    """Return a connection in autocommit mode. parameters are libpq's. Raises Refusal and the driver's errors."""
+    """Open an autocommit connection, passing extra parameters to libpq. Raises Refusal and driver errors."""
     connection = find_driver().connect(
         host=host, port=port, user=user, dbname=database, connect_timeout=CONNECT_SECONDS, **parameters
     )
@@ -126,12 +128,12 @@ def connect(host: str, port: int, user: str = "postgres", database: str = "postg
 
 
 def login(params: Mapping[str, Any], database: str = "postgres", **parameters: Any) -> Any:
-    """Connect as the module options login_unix_socket, login_port and login_user specify."""
+    """Connect using the login_unix_socket, login_port and login_user module options."""
     return connect(params["login_unix_socket"], params["login_port"], params["login_user"], database, **parameters)
 
 
 def essential_libraries(bin_dir: str) -> str:
-    """Return shared_preload_libraries for a temporary copy of a cluster: what its data may need, as far as it is installed."""
+    """Return shared_preload_libraries for a temporary copy of a cluster, limited to the installed essential libraries."""
     directory = os.path.join(os.path.dirname(bin_dir), "lib")
     return ",".join(name for name in ESSENTIAL_LIBRARIES if os.path.exists(f"{directory}/{name}.so"))
 
@@ -143,14 +145,14 @@ def verified_tls(options: Mapping[str, Any]) -> dict[str, str]:
 
 
 def read_settings(socket: str, port: int, user: str) -> dict[str, Setting] | None:
-    """Return the settings of this host's server, None where there is none that answers.
+    """Return the local server's settings, or None if it is unreachable.
 
-    Parameters: socket, the folder of its socket; port, which names the socket; user, as which the server accepts the system user.
+    socket is the socket directory and port selects the socket. user is the role the current system user can log in as.
     """
     try:
         driver = find_driver()
     except Refusal:
-        # Nothing is installed here yet.
+        # The packages are not installed yet.
         return None
     try:
         connection = connect(socket, port, user)
@@ -165,10 +167,10 @@ def read_settings(socket: str, port: int, user: str) -> dict[str, Setting] | Non
 
 
 def read_servers(targets: Iterable[Target], access: Mapping[str, Any], driver: Any) -> list[Server]:
-    """Ask all targets at the same time; one that cannot be asked yields a Server with an error.
+    """Query all targets in parallel. If a query fails, the corresponding Server has its error set.
 
-    Parameters: access, libpq's connection parameters without host and port, connect_timeout in seconds among them;
-    driver, what find_driver returned. Raises Refusal.
+    access contains libpq connection parameters other than host and port, including connect_timeout in seconds.
+    driver comes from find_driver. Raises Refusal.
     """
     targets = list(targets)
     with ThreadPoolExecutor(max_workers=max(1, len(targets))) as pool:

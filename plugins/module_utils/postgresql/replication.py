@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Rules over the replication of a PostgreSQL cluster: its state in, findings out. No I/O.
+"""Replication health checks for a PostgreSQL cluster. No I/O.
 
-Source: PostgreSQL's manual, "Preventing Transaction ID Wraparound Failures", beside those of the state.
+Sources: PostgreSQL manual, "Preventing Transaction ID Wraparound Failures", and the sources listed in state.py.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ SYNCHRONOUS_ROLES = {"on": "sync_standby", "quorum": "quorum_standby"}
 
 @dataclass(frozen=True)
 class Limits:
-    """Thresholds: from the first number of a pair on a finding is a warning, from the second on it is critical."""
+    """Thresholds as inclusive (warning, critical) pairs."""
 
     lag_bytes: tuple[int, int] = (16 * MEBIBYTE, 256 * MEBIBYTE)
     lag_seconds: tuple[float, float] = (10, 60)
@@ -34,9 +34,9 @@ class Limits:
 
 @dataclass(frozen=True)
 class Declared:
-    """What the inventory says: names of members (none: not declared), synchronous mode (None: whatever Patroni has).
+    """Expectations from the inventory. Empty members or a synchronous_mode of None disables the corresponding check.
 
-    rewinds: whether the user who asked is the one of pg_rewind, so that his rights count.
+    rewinds: whether the login user is the pg_rewind user, in which case its privileges are checked.
     logical_slots: the slots that must survive a failover; None if they are not declared.
     """
 
@@ -47,40 +47,40 @@ class Declared:
 
 
 REMEDIES = {
-    "server_reachable": "Start the server (read its log and Patroni's), or check address, password, certificate.",
-    "patroni_answers": "Start Patroni there (systemctl status patroni), or check the URL and the certificates.",
-    "one_primary": "Look at patronictl list and Patroni's logs: nobody holds the leader lock, or etcd is out of reach.",
-    "split_brain": "Stop the clients and the server that is not Patroni's leader, then run patronictl reinit for it.",
-    "one_leader": "Look at Patroni's log and at etcd (etcdctl endpoint health --cluster).",
-    "member_known": "Start Patroni on the host (systemctl status patroni), or take the host out of the inventory.",
-    "member_undeclared": "Add the member to the inventory, or stop Patroni there.",
-    "member_state": "Read PostgreSQL's and Patroni's logs there; patronictl reinit rebuilds a broken copy.",
-    "pending_restart": "Run patronictl restart --pending: replicas first, the primary after a switchover.",
-    "automatic_failover": "Run patronictl resume when the work is done: until then a failed primary is not replaced.",
-    "replica_streaming": "Read PostgreSQL's log on the replica; patronictl reinit rebuilds a diverged copy.",
-    "same_timeline": "If it does not follow within a minute, run patronictl reinit: pg_rewind was refused.",
-    "rewind_rights": "Run site.yml --tags patroni, which grants them; until then a diverged member has to be copied anew.",
-    "lag_bytes": "Look for a slow disk or network, and for long queries on the replica that hold replay back.",
-    "lag_seconds": "Look for long queries on the replica that hold replay back, then for a slow disk or network.",
-    "synchronous_mode": "Run site.yml, which puts the declared dynamic configuration back, or declare what is wanted.",
-    "synchronous_standbys": "Bring replicas back, read Patroni's log; only Patroni sets synchronous_standby_names.",
-    "synchronous_commit": "Do not set synchronous_commit: so commits are acknowledged before a standby has them.",
-    "commits_can_end": "Bring a listed standby back; Patroni takes a lost one off the list in its next loop.",
-    "slot_usable": "Rebuild its consumer: patronictl reinit for a member; else drop and make the slot again.",
-    "slot_active": "Bring its consumer back, or drop the slot: it keeps WAL until the disk is full.",
-    "slot_retained_wal": "Bring its consumer up to date or drop the slot; max_slot_wal_keep_size bounds it.",
-    "slot_lag": "Check that its consumer keeps up and confirms its position.",
-    "slot_missing": "Run site.yml, and read Patroni's log there. A failover to this member would lose the consumer's position.",
-    "slot_undeclared": "Add it to patroni_logical_slots so that it survives a failover, or with `state: absent` to drop it.",
-    "archiving_off": "Configure backups: without archived WAL no restore to a point in time is possible.",
-    "archiving": "Run archive_command by hand and read PostgreSQL's log: WAL piles up until the disk is full.",
-    "archive_override": "Run ALTER SYSTEM RESET for it on that member and reload: as the primary, it would not archive to the repository.",
-    "archive_backlog": "Look at the speed and the errors of archive_command.",
-    "xid_age": "VACUUM FREEZE that database; look for old or prepared transactions and slots that hold xmin back.",
-    "multixact_age": "VACUUM FREEZE that database; look for old transactions that hold row locks.",
-    "prepared_transactions": "COMMIT PREPARED or ROLLBACK PREPARED it, see pg_prepared_xacts.",
+    "server_reachable": "Check the PostgreSQL and Patroni logs and start the server, or verify the address, password and certificate.",
+    "patroni_answers": "Start Patroni on that host (see systemctl status patroni), or check the URL and the certificates.",
+    "one_primary": "Check patronictl list and the Patroni logs. Either no member holds the leader lock or etcd is unreachable.",
+    "split_brain": "Stop the clients and the server that is not the Patroni leader, then run patronictl reinit for that member.",
+    "one_leader": "Check the Patroni log and etcd health (etcdctl endpoint health --cluster).",
+    "member_known": "Start Patroni on the host (see systemctl status patroni), or remove the host from the inventory.",
+    "member_undeclared": "Add the member to the inventory, or stop Patroni on that host.",
+    "member_state": "Check the PostgreSQL and Patroni logs on that host. Run patronictl reinit to rebuild a broken replica.",
+    "pending_restart": "Run patronictl restart --pending on the replicas, then switch over and restart the former primary.",
+    "automatic_failover": "Run patronictl resume when maintenance is complete. Automatic failover is disabled until then.",
+    "replica_streaming": "Check the PostgreSQL log on the replica. If the replica has diverged, run patronictl reinit.",
+    "same_timeline": "Run patronictl reinit if the replica does not switch timelines within a minute, which means pg_rewind failed.",
+    "rewind_rights": "Run site.yml --tags patroni to grant the privileges. Until then, a diverged member must be reinitialized.",
+    "lag_bytes": "Check for a slow disk or network, and for long-running queries that delay replay on the replica.",
+    "lag_seconds": "Check for long-running queries that delay replay on the replica, then for a slow disk or network.",
+    "synchronous_mode": "Run site.yml to restore the declared dynamic configuration, or update the inventory.",
+    "synchronous_standbys": "Recover the replicas and check the Patroni log. Do not set synchronous_standby_names manually.",
+    "synchronous_commit": "Remove the synchronous_commit override. It allows commits to be acknowledged before they reach a standby.",
+    "commits_can_end": "Recover a listed standby. Patroni removes failed standbys from the list in its next HA cycle.",
+    "slot_usable": "Rebuild the slot's consumer. Run patronictl reinit for a cluster member; otherwise, drop and recreate the slot.",
+    "slot_active": "Reconnect the consumer or drop the slot. An inactive slot retains WAL until the disk is full.",
+    "slot_retained_wal": "Make sure the consumer catches up, or drop the slot. Use max_slot_wal_keep_size to limit retained WAL.",
+    "slot_lag": "Check that the consumer is keeping up and confirming its position.",
+    "slot_missing": "Run site.yml and check this member's Patroni log. A failover to it would lose the consumer's position.",
+    "slot_undeclared": "Add the slot to patroni_logical_slots so that it survives a failover, or list it with `state: absent` to drop it.",
+    "archiving_off": "Configure backups. Point-in-time recovery requires WAL archiving.",
+    "archiving": "Run archive_command manually and check the PostgreSQL log. Unarchived WAL accumulates until the disk is full.",
+    "archive_override": "Run ALTER SYSTEM RESET on that member and reload. Otherwise it will not archive to the repository as primary.",
+    "archive_backlog": "Check whether archive_command is slow or failing.",
+    "xid_age": "Run VACUUM FREEZE in that database. Check for long-running or prepared transactions and slots holding back xmin.",
+    "multixact_age": "Run VACUUM FREEZE in that database. Check for long-running transactions holding row locks.",
+    "prepared_transactions": "Find the transaction in pg_prepared_xacts and run COMMIT PREPARED or ROLLBACK PREPARED.",
     "replay_paused": "Run SELECT pg_wal_replay_resume() on the replica.",
-    "data_checksums": "The disk returned wrong data: fail over if it is the primary's, replace it, rebuild the member.",
+    "data_checksums": "Fail over if this is the primary. Then replace the disk, which returned corrupt data, and rebuild the member.",
 }
 
 
@@ -90,10 +90,9 @@ def check(
     declared: Declared,
     limits: Limits | None = None,
 ) -> list[Finding]:
-    """Return every rule that does not hold, the gravest first.
+    """Return a finding for each failed check, most severe first.
 
-    Parameters: servers, what each server said; patroni, its view (None: not managed by Patroni, or Patroni is silent);
-    declared, what the inventory says; limits, thresholds. Raises Refusal for settings that make no sense.
+    patroni is None if Patroni is unreachable or does not manage the cluster. Raises Refusal for malformed settings.
     """
     limits = limits or Limits()
     servers = list(servers)
@@ -115,13 +114,13 @@ def check(
 
 
 def patroni_silent(errors: Mapping[str, str], *, answered: bool) -> list[Finding]:
-    """Return a finding for each URL of Patroni that gave an error; a warning when another one answered."""
+    """Return a finding for each failed Patroni URL. These are only warnings if another URL responded."""
     severity = "warning" if answered else "critical"
-    return [_broken("patroni_answers", severity, url, error, "an answer") for url, error in errors.items()]
+    return [_broken("patroni_answers", severity, url, error, "a response") for url, error in errors.items()]
 
 
 def summarize(servers: Iterable[Server], patroni: PatroniView | None) -> list[dict[str, Any]]:
-    """Return what a person wants to know of each server, as plain data."""
+    """Return a summary of each server as plain data."""
     servers = list(servers)
     primary = find_primary(servers, patroni)
     return [_summary(server, primary, find_sender(server.name, servers)) for server in servers]
@@ -143,7 +142,7 @@ def _summary(server: Server, primary: Server | None, sender: WalSender | None) -
 
 
 def find_primary(servers: Iterable[Server], patroni: PatroniView | None) -> Server | None:
-    """Return the server whose replicas are judged: the one that takes writes; of several or none Patroni's leader."""
+    """Return the writable server, falling back to the Patroni leader if there is not exactly one."""
     servers = list(servers)
     primaries = [server for server in servers if server.is_primary]
     if len(primaries) == 1:
@@ -153,7 +152,7 @@ def find_primary(servers: Iterable[Server], patroni: PatroniView | None) -> Serv
 
 
 def replica_names(primary: Server, servers: Iterable[Server], patroni: PatroniView | None) -> list[str]:
-    """Return the names of all that must follow the primary: servers in their order, then other members of Patroni."""
+    """Return the names of all expected replicas: the given servers in order, then any other Patroni members."""
     names = [server.name for server in servers] + (
         [member.name for member in patroni.cluster.members] if patroni else []
     )
@@ -161,18 +160,18 @@ def replica_names(primary: Server, servers: Iterable[Server], patroni: PatroniVi
 
 
 def find_sender(name: str, servers: Iterable[Server]) -> WalSender | None:
-    """Return the WAL sender that serves a member, a streaming one first. A replica may feed another: any server's."""
+    """Return a member's WAL sender, preferring a streaming one. All servers are searched to support cascading replication."""
     senders = [sender for server in servers for sender in server.senders if sender.application_name == name]
     return next((sender for sender in senders if sender.state == "streaming"), senders[0] if senders else None)
 
 
 def lag_of(primary: Server, server: Server | None, sender: WalSender | None) -> tuple[int | None, float | None]:
-    """Return how far a replica's replay is behind the primary: bytes and seconds, None where nobody knows."""
+    """Return a replica's replay lag as (bytes, seconds). Unknown values are None."""
     replayed = server.lsn if server and server.is_replica else sender.replay_lsn if sender else None
     behind = None if replayed is None else max(0, primary.lsn - replayed)
     if behind == 0:
         return 0, 0.0
-    # The primary's figure grows for as long as the end of the last record is not written (seen with PostgreSQL 15.18).
+    # The lag reported by the primary keeps growing while the last record is only partly written (seen with PostgreSQL 15.18).
     if server and server.replay_idle and not server.replay_paused and (server.received_lsn or 0) >= primary.lsn:
         return behind, 0.0
     seconds = sender.replay_lag_seconds if sender else None
@@ -198,34 +197,36 @@ def _one_primary(servers: list[Server], patroni: PatroniView | None) -> Iterator
     wanted = 0 if patroni is not None and patroni.standby_cluster else 1
     if len(primaries) != wanted:
         rule = "split_brain" if len(primaries) > wanted else "one_primary"
-        yield _broken(rule, "critical", "cluster", ", ".join(primaries) or "none", f"{wanted} server that takes writes")
+        yield _broken(rule, "critical", "cluster", ", ".join(primaries) or "none", f"{wanted} writable server(s)")
     if patroni is None:
         return
     leaders = [member.name for member in patroni.cluster.members if member.is_leader]
     if len(leaders) != 1:
         yield _broken("one_leader", "critical", "Patroni", ", ".join(leaders) or "none", "1 leader")
     elif len(primaries) == 1 and primaries != leaders:
-        found = f"{primaries[0]} takes writes, Patroni's leader is {leaders[0]}"
-        yield _broken(
-            "split_brain", "critical", primaries[0], found, "Patroni's leader is the server that takes writes"
-        )
+        found = f"{primaries[0]} accepts writes, but the Patroni leader is {leaders[0]}"
+        yield _broken("split_brain", "critical", primaries[0], found, "only the Patroni leader accepts writes")
 
 
 def _members(patroni: PatroniView, declared: Declared, servers: list[Server]) -> Iterator[Finding]:
     known = {member.name for member in patroni.cluster.members}
     for name in declared.members:
         if name not in known:
-            yield _broken("member_known", "critical", name, "not in Patroni's cluster", "every declared member")
+            yield _broken(
+                "member_known", "critical", name, "not in the Patroni cluster", "all declared members are present"
+            )
     reported = {server.name for server in servers if _waiting_for_restart(server)}
     for member in patroni.cluster.members:
         if declared.members and member.name not in declared.members:
-            found = "in Patroni's cluster, not in the inventory"
+            found = "in the Patroni cluster but not in the inventory"
             yield _broken("member_undeclared", "warning", member.name, found, ", ".join(declared.members))
         if member.state not in RUNNING_STATES:
             severity = "warning" if member.state in PASSING_STATES else "critical"
             yield _broken("member_state", severity, member.name, member.state, " or ".join(RUNNING_STATES))
         if member.pending_restart and member.name not in reported:
-            yield _broken("pending_restart", "warning", member.name, "a changed setting waits for it", "none pending")
+            yield _broken(
+                "pending_restart", "warning", member.name, "a changed setting requires a restart", "no pending restart"
+            )
     if patroni.cluster.paused:
         yield _broken("automatic_failover", "warning", "Patroni", "paused (maintenance mode)", "not paused")
 
@@ -239,17 +240,17 @@ def _replicas(primary: Server, servers: list[Server], patroni: PatroniView | Non
             continue
         sender = find_sender(name, servers)
         if sender is None:
-            yield _broken("replica_streaming", "critical", name, "streams from no server", "state streaming")
+            yield _broken("replica_streaming", "critical", name, "not streaming from any server", "state streaming")
         elif sender.state != "streaming":
             yield _broken("replica_streaming", "warning", name, f"state {sender.state}", "state streaming")
         received = server.receiver.timeline if server and server.receiver else None
         found = timelines.get(name) if received is None else received
         if found is not None and primary.timeline is not None and found != primary.timeline:
-            allowed = f"timeline {primary.timeline}, as {primary.name}"
+            allowed = f"timeline {primary.timeline}, matching {primary.name}"
             yield _broken("same_timeline", "critical", name, f"timeline {found}", allowed)
         behind, seconds = lag_of(primary, server, sender)
         if name in reporting and server and server.received_lsn is not None and not server.replay_paused:
-            # Its queries may delay replay, so it only has to receive the WAL in time.
+            # Queries may delay replay on a reporting replica, so only check its receive lag.
             behind, seconds = max(0, primary.lsn - server.received_lsn), None
         yield from _over("lag_bytes", name, behind, limits.lag_bytes, "bytes behind the primary")
         yield from _over("lag_seconds", name, seconds, limits.lag_seconds, "seconds behind the primary")
@@ -260,7 +261,7 @@ def _over(rule: str, where: str, value: float | None, limit: tuple[float, float]
     if value is None or value < warning:
         return
     severity = "critical" if value >= critical else "warning"
-    allowed = f"under {_number(warning)} (critical from {_number(critical)})"
+    allowed = f"under {_number(warning)} (critical at {_number(critical)})"
     yield _broken(rule, severity, where, f"{_number(value)} {unit}", allowed)
 
 
@@ -284,7 +285,7 @@ def _synchronous(primary: Server, patroni: PatroniView | None, declared: Declare
 
 
 def _names_fit(primary: Server, names: StandbyNames, patroni: PatroniView) -> Iterator[Finding]:
-    """Compare what the primary waits for with what Patroni's mode says it should wait for."""
+    """Check synchronous_standby_names on the primary against Patroni's synchronous mode."""
     mode = patroni.synchronous_mode
     replicas = [member.name for member in patroni.cluster.members if not member.is_leader]
     found = f"synchronous_standby_names = '{primary.synchronous_standby_names}'"
@@ -294,7 +295,7 @@ def _names_fit(primary: Server, names: StandbyNames, patroni: PatroniView) -> It
         return
     if not names.count:
         if replicas:
-            allowed = f"standbys to wait for, as synchronous_mode is {mode}"
+            allowed = f"at least one synchronous standby, as synchronous_mode is {mode}"
             yield _broken("synchronous_standbys", "critical", primary.name, found, allowed)
         return
     method = {"on": "first", "quorum": "any"}[mode]
@@ -303,11 +304,11 @@ def _names_fit(primary: Server, names: StandbyNames, patroni: PatroniView) -> It
         yield _broken("synchronous_standbys", "critical", primary.name, found, allowed)
     wanted = min(patroni.synchronous_node_count, len(replicas))
     if names.count < wanted:
-        allowed = f"waits for {wanted}, as synchronous_node_count says"
+        allowed = f"a standby count of {wanted}, based on synchronous_node_count"
         yield _broken("synchronous_standbys", "warning", primary.name, found, allowed)
     voters = {member.name for member in patroni.cluster.members if member.role == SYNCHRONOUS_ROLES[mode]}
     if set(names.names) != voters and not set(names.names) & ANYBODY:
-        allowed = f"{SYNCHRONOUS_ROLES[mode]} in Patroni: {', '.join(sorted(voters)) or 'nobody'}"
+        allowed = f"{SYNCHRONOUS_ROLES[mode]} in Patroni: {', '.join(sorted(voters)) or 'none'}"
         yield _broken("synchronous_standbys", "warning", primary.name, found, allowed)
 
 
@@ -319,7 +320,7 @@ def _commits_can_end(primary: Server, names: StandbyNames) -> Iterator[Finding]:
         if sender.state == "streaming" and ("*" in listed or sender.application_name.lower() in listed)
     }
     if len(able) < names.count:
-        found = f"{len(able)} of '{primary.synchronous_standby_names}' stream: {', '.join(sorted(able)) or 'none'}"
+        found = f"{len(able)} of '{primary.synchronous_standby_names}' streaming: {', '.join(sorted(able)) or 'none'}"
         yield _broken(
             "commits_can_end", "critical", primary.name, found, f"at least {names.count}, or every commit hangs"
         )
@@ -327,9 +328,9 @@ def _commits_can_end(primary: Server, names: StandbyNames) -> Iterator[Finding]:
 
 def _rewind_rights(primary: Server, declared: Declared) -> Iterator[Finding]:
     if declared.rewinds and primary.rewind_lacks:
-        found = f"may not execute {', '.join(primary.rewind_lacks)}"
+        found = f"no EXECUTE privilege on {', '.join(primary.rewind_lacks)}"
         yield _broken(
-            "rewind_rights", "warning", f"{primary.name}, the user of pg_rewind", found, "all that pg_rewind needs"
+            "rewind_rights", "warning", f"{primary.name}, pg_rewind user", found, "all privileges required by pg_rewind"
         )
 
 
@@ -339,10 +340,10 @@ def _slots(primary: Server, limits: Limits) -> Iterator[Finding]:
         if slot.wal_status in ("lost", "unreserved"):
             yield _broken("slot_usable", "critical", where, f"WAL {slot.wal_status}", "WAL reserved or extended")
         if not slot.active:
-            yield _broken("slot_active", "warning", where, f"a {slot.kind} slot that nobody uses", "active")
+            yield _broken("slot_active", "warning", where, f"inactive {slot.kind} slot", "active")
         retained = None if slot.restart_lsn is None else max(0, primary.lsn - slot.restart_lsn)
-        yield from _over("slot_retained_wal", where, retained, limits.retained_wal_bytes, "bytes of WAL kept for it")
-        # A consumer confirms only every few seconds, so it gets the higher of the replicas' two limits.
+        yield from _over("slot_retained_wal", where, retained, limits.retained_wal_bytes, "bytes of WAL retained")
+        # Consumers confirm only every few seconds, so use the higher replica lag threshold.
         if slot.confirmed_lsn is not None and (lag := primary.lsn - slot.confirmed_lsn) >= limits.lag_bytes[1]:
             yield _broken("slot_lag", "warning", where, f"{lag:,} bytes unconfirmed", f"under {limits.lag_bytes[1]:,}")
 
@@ -377,10 +378,10 @@ def _archiver(primary: Server, limits: Limits) -> Iterator[Finding]:
         yield _broken("archiving_off", "info", primary.name, "archive_mode off", "on")
         return
     if archiver.last_failed is not None and archiver.last_failed > (archiver.last_archived or 0):
-        found = f"failed on {archiver.last_failed_wal}, {archiver.failed} failures in all"
+        found = f"failed on {archiver.last_failed_wal}, {archiver.failed} failures in total"
         yield _broken("archiving", "critical", primary.name, found, "the last attempt succeeded")
     backlog = limits.archive_backlog
-    yield from _over("archive_backlog", primary.name, archiver.backlog, backlog, "WAL files wait to be archived")
+    yield from _over("archive_backlog", primary.name, archiver.backlog, backlog, "WAL files waiting to be archived")
 
 
 def _ages(primary: Server, limits: Limits) -> Iterator[Finding]:
@@ -390,24 +391,28 @@ def _ages(primary: Server, limits: Limits) -> Iterator[Finding]:
             yield from _over(rule, where, age, limits.xid_age, "transactions since the last freeze")
     oldest = primary.prepared_seconds
     yield from _over(
-        "prepared_transactions", primary.name, oldest, limits.prepared_seconds, "seconds, the oldest prepared one"
+        "prepared_transactions",
+        primary.name,
+        oldest,
+        limits.prepared_seconds,
+        "seconds since the oldest transaction was prepared",
     )
 
 
 def _waiting_for_restart(server: Server) -> list[str]:
-    # What steers a recovery says nothing to a primary: a promoted one keeps what it recovered with until it starts again.
+    # A promoted server keeps its recovery target settings until it restarts, but they have no effect on a primary.
     return [name for name in server.pending_restart if not (server.is_primary and name.startswith("recovery_target"))]
 
 
 def _each_server(server: Server) -> Iterator[Finding]:
     if server.archiver.overridden:
         found = f"ALTER SYSTEM has set {server.archiver.overridden}"
-        yield _broken("archive_override", "critical", server.name, found, "the value of Patroni's configuration")
+        yield _broken("archive_override", "critical", server.name, found, "the value from the Patroni configuration")
     if server.replay_paused:
-        yield _broken("replay_paused", "warning", server.name, "replay is paused", "replay runs")
+        yield _broken("replay_paused", "warning", server.name, "replay is paused", "replay is running")
     waiting = _waiting_for_restart(server)
     if waiting:
-        yield _broken("pending_restart", "warning", server.name, ", ".join(waiting), "none pending")
+        yield _broken("pending_restart", "warning", server.name, ", ".join(waiting), "no pending restart")
     for database, failures in server.checksum_failures.items():
         where = f"{server.name}, database {database}"
-        yield _broken("data_checksums", "critical", where, f"{failures} pages failed their checksum", "0")
+        yield _broken("data_checksums", "critical", where, f"{failures} pages failed checksum verification", "0")

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Plan the statements that remove what declared roles and databases have, but are not declared to have. No I/O.
+"""Plan the removal of undeclared privileges, attributes and settings from managed roles and databases. No I/O.
 
 The server keeps a record of the scopes that have matched their declaration before. Within them a revocation needs no confirmation.
 A scope is ("role", NAME), ("database", NAME), ("schema", DATABASE, NAME), or ("grant", DATABASE, SCHEMA, ROLE) for the privileges that
@@ -19,7 +19,7 @@ from .sql import identifier, literal
 
 Scope = tuple[str, ...]
 
-# As a setting, the record follows failovers, restores and pg_upgrade. This one reaches no application's session.
+# Stored as a setting so that it survives failovers, restores and pg_upgrade. It is not applied to application sessions.
 RECORD = "holdfast.managed"
 RECORD_DATABASE = "template1"
 # From PostgreSQL 16 on, each grantor has a row, and the creator of a role gets one with only ADMIN OPTION ("Role Attributes").
@@ -45,7 +45,7 @@ FROM pg_namespace n, LATERAL (
   FROM pg_default_acl WHERE defaclnamespace = n.oid AND defaclobjtype IN ('r', 'S')) AS objects, aclexplode(acl)
 WHERE nspname = ANY (%s::text[]) AND grantee <> 0 AND (grantee <> owner OR creator <> '') AND grantor = owner
 GROUP BY 2, 3, 4, 5, 6 ORDER BY 2, 6, 3, 4"""
-# CREATE USER grants these unless told otherwise.
+# CREATE USER sets these by default.
 _DEFAULT_ATTRIBUTES = ("LOGIN", "INHERIT")
 
 
@@ -61,7 +61,7 @@ class Revocation:
 
 @dataclass(frozen=True)
 class Declaration:
-    """The roles and databases that are to have nothing else than what they declare, by name."""
+    """The exclusively managed roles and databases, keyed by name."""
 
     roles: Mapping[str, Entry]
     databases: Mapping[str, Entry]
@@ -71,7 +71,7 @@ class Declaration:
         return ((name, entry) for name, database in self.databases.items() for entry in database.get("access") or ())
 
     def scopes(self) -> set[Scope]:
-        """Return what is declared."""
+        """Return the declared scopes."""
         creators = [name for name, role in self.roles.items() if "CREATEDB" in _flags(role)]
         return {
             *(("role", name) for name in self.roles),
@@ -89,7 +89,7 @@ class Declaration:
 
 @dataclass
 class Consent:
-    """Separates the revocations to apply from those that are `pending` until the operator confirms them. spared roles lose nothing."""
+    """Split revocations into approved ones and those `pending` operator confirmation. Roles in `spared` are exempt."""
 
     recorded: frozenset[Scope]
     confirmed: bool
@@ -129,7 +129,7 @@ def parse_record(settings: Mapping[tuple[str, str], Mapping[str, str]], user: st
 
 
 def _is_managed(declared: Declaration, grant: Scope) -> bool:
-    """An undeclared database is left alone, and so is the CONNECT that an undeclared role has for the sake of CREATEDB."""
+    """Return whether a grant is managed. Undeclared databases and the CONNECT grant of undeclared CREATEDB roles are not."""
     _kind, database, schema, role = grant
     return database in declared.databases or ((database, schema) == ("postgres", "") and role in declared.roles)
 
@@ -139,7 +139,7 @@ def _flags(role: Entry) -> set[str]:
 
 
 def of_roles(declared: Declaration, actual: Mapping[str, Entry], memberships: Iterable[Entry]) -> Iterator[Revocation]:
-    """Yield the resets of attributes, and the memberships to revoke. actual is as in objects.role_changes."""
+    """Yield attribute resets and membership revocations. See objects.role_changes for actual."""
     for name, role in declared.roles.items():
         if row := actual.get(name):
             options = [
@@ -167,7 +167,7 @@ def of_roles(declared: Declaration, actual: Mapping[str, Entry], memberships: It
 
 
 def of_databases(declared: Declaration, actual: Mapping[str, Entry], superuser: str) -> Iterator[Revocation]:
-    """Yield the resets of owners and connection limits. actual is as in objects.database_changes."""
+    """Yield owner and connection limit resets. See objects.database_changes for actual."""
     for name in sorted(declared.databases.keys() & actual.keys()):
         database, alter = declared.databases[name], f"ALTER DATABASE {identifier(name)}"
         if not database.get("owner") and actual[name]["owner"] != superuser:
@@ -181,7 +181,7 @@ def of_databases(declared: Declaration, actual: Mapping[str, Entry], superuser: 
 def of_settings(
     declared: Declaration, actual: Mapping[tuple[str, str], Mapping[str, str]], keep: Iterable[Sequence[str]]
 ) -> Iterator[Revocation]:
-    """Yield the resets of settings. actual is the result of defaults.parse; keep has the database, role and name of declared ones."""
+    """Yield resets for undeclared settings. actual comes from defaults.parse; keep lists declared (database, role, name) tuples."""
     kept = {(database, role, name.lower()) for database, role, name in keep}
     for (database, role), settings in sorted(actual.items()):
         if not (role in declared.roles if role else database in declared.databases):
@@ -190,7 +190,7 @@ def of_settings(
         target = " IN ".join(f"{kind.upper()} {identifier(name)}" for kind, name in parts)
         for name in settings:
             if (database, role, name.lower()) not in kept and not name.startswith("holdfast."):
-                description = f"reset {name} of {' in '.join(map(' '.join, parts))}"
+                description = f"reset {name} for {' in '.join(map(' '.join, parts))}"
                 yield Revocation(Change(description, f"ALTER {target} RESET {identifier(name)}"), (parts[0],))
 
 

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
 """PostgreSQL's SCRAM-SHA-256 verifiers (RFC 5802, RFC 7677; src/common/scram-common.c). No I/O.
 
-A verifier made here goes over the wire and into the server's log in place of the password.
+Sending a verifier keeps the plaintext password off the network and out of the server log.
 """
 
 from __future__ import annotations
@@ -19,9 +19,9 @@ FORM = re.compile(rf"SCRAM-SHA-256\$(?P<iterations>\d+):(?P<salt>{_TEXT})\$(?P<s
 
 
 def verifier(password: str, salt: bytes, iterations: int = ITERATIONS) -> str:
-    """Return what pg_authid.rolpassword holds for this password.
+    """Return the pg_authid.rolpassword value for a password.
 
-    Passwords are taken as they are, without SASLprep: that is right for ASCII.
+    SASLprep is not applied, which makes no difference for ASCII passwords.
     """
     salted = hashlib.pbkdf2_hmac("sha256", password.encode(), salt, iterations)
     stored = hashlib.sha256(_hmac(salted, b"Client Key")).digest()
@@ -34,7 +34,7 @@ def new_verifier(password: str) -> str:
 
 
 def matches(found: str | None, password: str) -> bool:
-    """Return whether a verifier is of this password, or is what is given in its place."""
+    """Return whether a stored verifier matches the given password or verifier."""
     match = FORM.match(found or "")
     if is_verifier(password):
         return found == password
@@ -45,7 +45,7 @@ def matches(found: str | None, password: str) -> bool:
 
 
 def is_verifier(password: str) -> bool:
-    """Return whether the text is a verifier: PostgreSQL takes one in place of a password that only its owner knows."""
+    """Return whether the string is a verifier, which PostgreSQL accepts in place of a plaintext password."""
     return FORM.match(password) is not None
 
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""A superuser's connection to the local server that supports check mode."""
+"""Superuser session on the local server, with check mode support."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ LOGIN: dict[str, Any] = {
     "login_port": {"type": "int", "default": 5432},
     "login_user": {"type": "str", "default": "postgres"},
 }
-# An interrupted DROP DATABASE leaves the connection limit -2.
+# An interrupted DROP DATABASE leaves datconnlimit set to -2.
 DATABASES = "SELECT datname FROM pg_catalog.pg_database WHERE datallowconn AND datconnlimit <> -2 ORDER BY 1"
 
 
@@ -27,14 +27,14 @@ class Session:
         self._connection, self._check_mode, self._changes = connection, check_mode, changes
 
     def query(self, sql: str, *parameters: Any) -> list[dict[str, Any]]:
-        """Return the rows of a statement."""
+        """Execute a statement and return its rows."""
         with self._connection.cursor() as cursor:
             cursor.execute(sql, parameters or None)
             columns = [column[0] for column in cursor.description or ()]
             return [dict(zip(columns, row, strict=True)) for row in cursor.fetchall()] if columns else []
 
     def inspect(self, sql: str, *parameters: Any) -> list[dict[str, Any]]:
-        """Return the rows of a catalog query, in which no function or operator of the database's users takes part."""
+        """Run a catalog query with a safe search_path that excludes user-defined functions and operators."""
         self.query("SET search_path = pg_catalog, pg_temp")
         rows = self.query(sql, *parameters)
         self.query("RESET search_path")
@@ -70,7 +70,7 @@ class Session:
 def connect(
     params: Mapping[str, Any], database: str, changes: list[str], check_mode: bool = False
 ) -> Iterator[Session]:
-    """Yield a session that the timeouts and defaults of an application's database do not affect. params are those of reader.login."""
+    """Yield a session unaffected by an application database's timeouts and defaults. See reader.login for params."""
     # A slow ALTER ROLE would otherwise be logged with its verifier.
     options = (
         "-c statement_timeout=0 -c default_transaction_read_only=off -c role=none -c log_min_duration_statement=-1"

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Rules over what clients of pools hold at the primary: locks that outlive them, and transactions that would stop a switchover. No I/O.
+"""Check pooled sessions on the primary for leaked advisory locks and transactions that would block a switchover. No I/O.
 
-Source: PostgreSQL's manual, "pg_stat_activity", "pg_locks", "Advisory Locks".
+Source: PostgreSQL manual, "pg_stat_activity", "pg_locks", "Advisory Locks".
 """
 
 from __future__ import annotations
@@ -12,13 +12,16 @@ from typing import Any
 
 from ..findings import Finding
 
-# As long as switchover.yml waits for transactions by default.
+# Matches the default time switchover.yml waits for open transactions.
 PATIENCE_SECONDS = 5
 
 
 @dataclass(frozen=True)
 class Session:
-    """A connection that holds an advisory lock or a transaction; since it began, rested and began its transaction, in seconds."""
+    """A session with an advisory lock or open transaction.
+
+    connected, rested and transaction are the seconds since backend_start, state_change and xact_start.
+    """
 
     pid: int
     database: str
@@ -32,11 +35,11 @@ class Session:
 
 
 def check_pools(sessions: Iterable[Session], pools: Mapping[str, Iterable[Mapping[str, Any]]]) -> Iterator[Finding]:
-    """Yield what is wrong with the connections of pools whose clients share them.
+    """Yield findings for server connections that are shared between pooled clients.
 
-    Parameters: sessions, of the primary; pools, by balancer, `servers` of the module pgbouncer_info.
+    sessions comes from the primary. pools maps each load balancer to the `servers` result of pgbouncer_info.
     """
-    # The number of a process alone may be that of another one on another server.
+    # A PID alone is not unique across servers.
     known = {
         (server["pid"], server["database"], server["user"]): (balancer, server["pool"])
         for balancer, servers in pools.items()
@@ -55,16 +58,17 @@ def _where(session: Session, balancer: str, pool: str) -> str:
 
 
 def _locks(session: Session, balancer: str, pool: str) -> Iterator[Finding]:
-    # One that rests is in no transaction: its locks are those of a session that may be long gone.
+    # An idle connection has no open transaction, so its locks are session-level and may belong to a disconnected client.
     for lock in session.locks if session.state == "idle" else ():
         yield Finding(
             "pool_locks",
             "warning",
             _where(session, balancer, pool),
-            f"a connection that rests holds the session's advisory lock {lock}, taken {_ago(session.rested)} to "
+            f"an idle connection holds session-level advisory lock {lock}, acquired {_ago(session.rested)} to "
             f"{_ago(session.connected)} ago" + _application(session),
-            "no advisory lock of a session on a connection that clients share",
-            f"Let that client use {session.database}_session; renew_pools.yml -e renew_pools_database={session.database} frees the lock.",
+            "no session-level advisory locks on shared connections",
+            f"Connect that client to {session.database}_session. "
+            f"Run renew_pools.yml -e renew_pools_database={session.database} to release the lock.",
         )
 
 
@@ -75,10 +79,10 @@ def _transaction(session: Session, balancer: str, pool: str) -> Iterator[Finding
         "pool_transactions",
         "warning",
         _where(session, balancer, pool),
-        f"a transaction is open for {_ago(session.transaction or 0)}, {session.state}" + _application(session),
-        f"less than {PATIENCE_SECONDS} s, as long as switchover.yml waits",
-        f"End it (SELECT pg_terminate_backend({session.pid})), let the client use {session.database}_session, "
-        "or raise switchover_pause_timeout: a switchover refuses until then.",
+        f"a transaction has been open for {_ago(session.transaction or 0)}, {session.state}" + _application(session),
+        f"less than {PATIENCE_SECONDS} s, the default pause timeout in switchover.yml",
+        f"Run SELECT pg_terminate_backend({session.pid}), connect the client to {session.database}_session, "
+        "or increase switchover_pause_timeout. Switchovers will fail until then.",
     )
 
 

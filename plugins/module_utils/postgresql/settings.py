@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Whether PostgreSQL would take a setting, by what its own pg_settings says. No I/O.
+"""Validate PostgreSQL settings against pg_settings. No I/O.
 
 Sources: src/backend/utils/misc/guc.c (parse_int, parse_real, convert_to_base_unit) and bool.c of PostgreSQL 15 to 18.
 """
@@ -26,13 +26,13 @@ NUMBER = re.compile(
 )
 OCTAL = re.compile(r"[+-]?0[0-7]+\Z")
 BOOLEANS = ("true", "false", "yes", "no", "on", "off")
-# Patroni sets these itself and drops what it is told.
+# Patroni manages these parameters and ignores configured values.
 PATRONIS_OWN = frozenset(("cluster_name", "hot_standby", "listen_addresses", "port"))
 
 
 @dataclass(frozen=True)
 class Setting:
-    """A row of pg_settings. unit is empty for none; values are those of an enumeration."""
+    """A pg_settings row. unit is empty for unitless settings, and values lists the enum choices."""
 
     name: str
     kind: str
@@ -44,7 +44,7 @@ class Setting:
 
 
 def from_rows(rows: Iterable[tuple[Any, ...]]) -> dict[str, Setting]:
-    """Return settings by name in lower case, from the rows of QUERY."""
+    """Parse the result of QUERY into settings keyed by lowercase name."""
     found = (
         Setting(name, kind, unit or "", least or "", most or "", tuple(values or ()), context)
         for name, kind, unit, least, most, values, context in rows
@@ -55,10 +55,10 @@ def from_rows(rows: Iterable[tuple[Any, ...]]) -> dict[str, Setting]:
 def problems(
     parameters: Mapping[str, Any], settings: Mapping[str, Setting], prefixes: Iterable[str] = ()
 ) -> Iterator[str]:
-    """Yield what the server would refuse, each with what it allows.
+    """Yield a message for each parameter the server would reject.
 
-    Parameters: parameters, as they would be set, null for none; settings, of the running server; prefixes, of extensions
-    whose settings it does not know yet. Those that the parameters load are added.
+    Null parameters are skipped. settings comes from the running server. prefixes lists extensions that are not loaded yet;
+    libraries preloaded by the parameters are included automatically.
     """
     known = {*prefixes, *_loaded(parameters)}
     for name, value in parameters.items():
@@ -66,7 +66,7 @@ def problems(
             continue
         setting = settings.get(str(name).lower())
         if str(name).lower() in PATRONIS_OWN:
-            yield f"{name} is Patroni's own, it would drop it; allowed is to leave it out"
+            yield f"{name} is managed by Patroni and would be ignored, so remove it"
         elif setting is None:
             yield from _unknown(str(name), settings, known)
         elif fault := value_fault(setting, value):
@@ -74,7 +74,7 @@ def problems(
 
 
 def libraries(parameters: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
-    """Yield (name of the setting, library) for each library that the parameters load, as it is written there."""
+    """Yield (setting name, library) for each preloaded library, without normalizing its name."""
     for name in ("shared_preload_libraries", "session_preload_libraries", "local_preload_libraries"):
         for library in str(parameters.get(name) or "").split(","):
             if library.strip():
@@ -95,7 +95,7 @@ def _loaded(parameters: Mapping[str, Any]) -> Iterator[str]:
 
 @dataclass(frozen=True)
 class Pages:
-    """Huge pages of a host: how many its kernel keeps, in use or not, and the size of one in bytes."""
+    """A host's total number of reserved huge pages and the page size in bytes."""
 
     total: int
     size: int
@@ -108,29 +108,29 @@ def parse_pages(text: str) -> Pages:
 
 
 def host_problems(parameters: Mapping[str, Any], there: Callable[[str], bool], pages: Pages) -> Iterator[str]:
-    """Yield why PostgreSQL could not start on a host with these parameters, each with what is allowed.
+    """Yield the problems that would prevent PostgreSQL from starting on a host with these parameters.
 
-    Parameters: there, tells whether the host has a library, by the name in the setting; pages, the host's huge pages.
-    A server that is told to load what is not there, or to take huge pages that are not kept, ends at its next start.
+    there(library) returns whether a library is installed. pages describes the host's huge pages.
+    A missing library or too few huge pages would cause the next server start to fail.
     """
     for name, library in libraries(parameters):
         if not there(library):
             yield (
-                f"{name} names {library}, which this host has not; install its package on every PostgreSQL host "
-                "(host_packages_extra), or take it out"
+                f"{name} lists {library}, which is not installed on this host. Install its package on every PostgreSQL host "
+                "(host_packages_extra), or remove it from the setting"
             )
     if str(parameters.get("huge_pages", "")).strip().lower() not in ("on", "true", "yes", "1"):
         return
     wanted = buffers_bytes(parameters.get("shared_buffers"))
     if pages.total * pages.size <= wanted:
         yield (
-            f"huge_pages is on, and this host keeps {pages.total} huge pages of {pages.size // KIB} kB, which is not more than "
-            f"shared_buffers ({wanted // KIB} kB); allowed are huge_pages: try, or vm.nr_hugepages (host_sysctl_extra) large enough"
+            f"huge_pages is on, but this host reserves {pages.total} huge pages of {pages.size // KIB} kB, which is not enough for "
+            f"shared_buffers ({wanted // KIB} kB). Set huge_pages: try, or increase vm.nr_hugepages in host_sysctl_extra"
         )
 
 
 def buffers_bytes(value: Any) -> int:
-    """Return shared_buffers in bytes, 0 where it is not given or cannot be read; without a unit it counts blocks of 8 kB."""
+    """Return shared_buffers in bytes, or 0 if it is unset or invalid. A unitless value is a number of 8 kB blocks."""
     match = NUMBER.match(str(value if value is not None else ""))
     factor = MEMORY.get(match["unit"] or "8kB", 8 * KIB) if match else 0
     return int(_number(match["number"], "integer") * factor) if match else 0
@@ -142,24 +142,24 @@ def _unknown(name: str, settings: Mapping[str, Setting], prefixes: Iterable[str]
         return
     if dot and not any(known.startswith(prefix.lower() + ".") for known in settings):
         yield (
-            f"{name} is of an extension that is not loaded; allowed where shared_preload_libraries has {prefix}, "
-            "or patroni_extension_prefixes names it"
+            f"{name} belongs to an extension that is not loaded. Add {prefix} to shared_preload_libraries "
+            "or patroni_extension_prefixes"
         )
         return
     close = difflib.get_close_matches(name.lower(), settings, n=1, cutoff=0.6)
-    hint = f"did you mean {settings[close[0]].name}?" if close else "see pg_settings for what there is"
-    yield f"{name} is not a setting of this PostgreSQL; {hint}"
+    hint = f"did you mean {settings[close[0]].name}?" if close else "see pg_settings for valid names"
+    yield f"{name} is not a setting in this PostgreSQL version ({hint})"
 
 
 def value_fault(setting: Setting, value: Any) -> str:
-    """Return why the server would refuse the value, with what is allowed, or nothing."""
+    """Return a clause explaining why the value is invalid, or an empty string if it is valid."""
     if isinstance(value, (Mapping, list, tuple)):
-        return "allowed is a single value"
+        return "but must be a single value"
     if setting.context == "internal":
-        return "which is fixed when the server is built or its data made"
+        return "but this setting is fixed at build or initdb time"
     text = ("on" if value else "off") if isinstance(value, bool) else str(value)
     if setting.kind == "bool":
-        return "" if _is_bool(text) else "allowed are on and off"
+        return "" if _is_bool(text) else "but must be on or off"
     if setting.kind == "enum":
         return _enum_fault(setting, text)
     if setting.kind in ("integer", "real"):
@@ -168,7 +168,7 @@ def value_fault(setting: Setting, value: Any) -> str:
 
 
 def normalized(setting: Setting, value: Any) -> str | float:
-    """Return a value in a form that is equal for all of its spellings: a number in the setting's own unit, or text."""
+    """Normalize a value for comparison, as either a number in the setting's base unit or a string."""
     text = ("on" if value else "off") if isinstance(value, bool) else str(value)
     if setting.kind in ("integer", "real") and (match := NUMBER.match(text)):
         number = _number(match["number"], setting.kind) * (_factor(match["unit"], setting.unit) or 1)
@@ -183,7 +183,7 @@ def _is_bool(text: str) -> bool:
     lowered = text.strip().lower()
     if lowered in {"0", "1"}:
         return True
-    # Beginnings count, "o" alone does not tell on from off.
+    # Any unambiguous prefix is valid; "o" could mean on or off.
     return bool(lowered) and lowered != "o" and any(word.startswith(lowered) for word in BOOLEANS)
 
 
@@ -191,31 +191,31 @@ def _enum_fault(setting: Setting, text: str) -> str:
     lowered = text.strip().lower()
     if lowered in {value.lower() for value in setting.values}:
         return ""
-    # Old spellings that the server takes and does not list.
+    # The server accepts these legacy spellings but does not list them.
     if lowered in {"true", "false", "yes", "no", "1", "0"} and {"on", "off"} <= set(setting.values):
         return ""
-    return f"allowed are {', '.join(setting.values)}"
+    return f"but must be one of {', '.join(setting.values)}"
 
 
 def _number_fault(setting: Setting, text: str) -> str:
     match = NUMBER.match(text)
     if match is None:
-        return f"allowed is a number{_unit_hint(setting)}{_range_hint(setting)}"
+        return f"but must be a number{_unit_hint(setting)}{_range_hint(setting)}"
     number = _number(match["number"], setting.kind)
     if match["unit"]:
         factor = _factor(match["unit"], setting.unit)
         if factor is None:
-            return f"of which the unit {match['unit']!r} is not known here; allowed is a number{_unit_hint(setting)}{_range_hint(setting)}"
+            return f"but the unit {match['unit']!r} is invalid. Expected a number{_unit_hint(setting)}{_range_hint(setting)}"
         number *= factor
     if setting.kind == "integer":
         number = float(round(number))
     if math.isnan(number) or not float(setting.least) <= number <= float(setting.most):
-        return f"allowed is{_range_hint(setting).removeprefix(',')}"
+        return f"but must be{_range_hint(setting).removeprefix(',')}"
     return ""
 
 
 def _number(text: str, kind: str) -> float:
-    """Read a number as C does: hexadecimal after 0x, and octal after 0 where it is an integer."""
+    """Parse a number using C rules: a 0x prefix means hexadecimal and, for integers, a leading 0 means octal."""
     if "x" in text.lower():
         return float(int(text, 16))
     if kind == "integer" and OCTAL.match(text):
@@ -224,7 +224,7 @@ def _number(text: str, kind: str) -> float:
 
 
 def _base(unit: str) -> tuple[Mapping[str, int], float] | None:
-    """Return (units of the same kind, size of this one), such as of 8kB; None for a setting without unit."""
+    """Return (compatible units, size) for a unit such as 8kB, or None for a unitless setting."""
     match = re.fullmatch(r"(\d*)([A-Za-z]+)", unit)
     if match is None:
         return None
@@ -243,9 +243,9 @@ def _factor(unit: str, base: str) -> float | None:
 
 def _unit_hint(setting: Setting) -> str:
     found = _base(setting.unit)
-    return f" with or without one of {', '.join(found[0])}" if found else " without a unit"
+    return f" with an optional unit ({', '.join(found[0])})" if found else " without a unit"
 
 
 def _range_hint(setting: Setting) -> str:
     unit = f" in units of {setting.unit}" if setting.unit else ""
-    return f", {setting.least} to {setting.most}{unit}"
+    return f", in the range {setting.least} to {setting.most}{unit}"

@@ -40,7 +40,7 @@ def marker(data: Path, name: str) -> Path:
 
 
 def recreated(session: Session, member: str, names: Collection[str]) -> Iterator[Finding]:
-    """Yield the slots that the primary has created again. Raises OSError.
+    """Yield a finding for each slot that was recreated on the primary. Raises OSError.
 
     Neither PostgreSQL nor Patroni records that. But a slot that survived a failover is older than the promotion, which wrote the
     timeline's history file.
@@ -53,6 +53,6 @@ def recreated(session: Session, member: str, names: Collection[str]) -> Iterator
         # Python cannot read the birth time on Linux. It is 0 on a file system that has none.
         born = int("".join(filter(str.isdigit, run("stat", "--format=%.9W", f"{data}/pg_replslot/{name}")[1])))
         if born > known:
-            found = "the slot was created again, so its consumer may have missed changes"
+            found = "the slot was recreated, so its consumer may have missed changes"
             remedy = f"Resynchronize the consumer. Then run, as postgres on {member}: touch {marker(data, name)}"
             yield Finding("slot_recreated", "critical", f"{member}, slot {name}", found, "the original slot", remedy)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Names and texts as SQL and libpq take them. No I/O."""
+"""Quoting helpers for SQL and libpq. No I/O."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ PSQL_OPTIONS = ("--no-psqlrc", "--no-align", "--tuples-only", "--quiet", "--set=
 
 
 def identifier(name: str) -> str:
-    """Return a name as SQL takes it."""
+    """Quote an SQL identifier."""
     return '"' + name.replace('"', '""') + '"'
 
 
@@ -18,18 +18,18 @@ def unquoted(name: str) -> str:
 
 
 def qualified(table: str) -> str:
-    """Return schema.table as SQL takes it."""
+    """Quote a schema-qualified table name."""
     schema, _dot, name = table.partition(".")
     return f"{identifier(schema)}.{identifier(name)}"
 
 
 def literal(text: str) -> str:
-    """Return a text as SQL takes it."""
+    """Quote an SQL string literal."""
     return "'" + text.replace("'", "''") + "'"
 
 
 def conninfo(database: str) -> str:
-    """Return libpq's connection string for a database of any name, by which a program gives up on a silent host within half a minute."""
+    """Return a libpq connection string with an escaped database name and keepalives that detect a dead host within 30 seconds."""
     escaped = database.replace("\\", "\\\\").replace("'", "\\'")
-    # No variable of the environment sets these.
+    # libpq has no environment variables for the keepalive settings.
     return f"dbname='{escaped}' keepalives_idle=10 keepalives_interval=5 keepalives_count=3"

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Whether a standalone PostgreSQL can be taken into a cluster by letting the cluster follow it first. No I/O.
+"""Check whether a standalone PostgreSQL server can be adopted through streaming replication. No I/O.
 
-Sources: PostgreSQL's manual, "Hot Standby" (settings that a standby must not have lower), "Unlogged tables", "pg_hba.conf";
+Sources: PostgreSQL manual, "Hot Standby" (minimum settings for a standby), "Unlogged tables", "pg_hba.conf";
 postgresql-common's pg_lsclusters and start.conf.
 """
 
@@ -14,7 +14,7 @@ from typing import Any
 
 from .settings import library_names
 
-# A standby refuses to start, or stops replaying, where one of these is lower than on its primary.
+# A standby fails to start or pauses replay if any of these is lower than on its primary.
 NOT_LOWER = (
     "max_connections",
     "max_locks_per_transaction",
@@ -22,9 +22,9 @@ NOT_LOWER = (
     "max_wal_senders",
     "max_worker_processes",
 )
-# What an operator may accept, by the word that stands in the problem.
+# Keywords for the problems an operator can accept. Each message includes its keyword.
 ACCEPTABLE = ("altered", "certificate", "collation", "md5", "slots", "unlogged")
-# What stands for a setting that the cluster doesn't declare.
+# Placeholder for a setting the cluster does not declare.
 UNDECLARED = 1 << 30
 OWN_MARK = "holdfast.persistence"
 SNAKEOIL = "/etc/ssl/certs/ssl-cert-snakeoil.pem"
@@ -42,7 +42,7 @@ SETTINGS = (
 
 @dataclass(frozen=True)
 class Listed:
-    """A line of pg_lsclusters."""
+    """A line of pg_lsclusters output."""
 
     version: str
     name: str
@@ -52,13 +52,13 @@ class Listed:
 
     @property
     def is_online(self) -> bool:
-        """Whether it runs and is not a standby."""
+        """Whether the server is running and is not a standby."""
         return self.status == "online"
 
 
 @dataclass(frozen=True)
 class Server:
-    """What the standalone server says of itself. unlogged: tables by database; collations: version by database."""
+    """State of the standalone server. unlogged (table counts) and collations (versions) are keyed by database."""
 
     version: str
     replica: bool
@@ -75,7 +75,7 @@ class Server:
 
 @dataclass(frozen=True)
 class Target:
-    """The cluster: its major version, settings that matter, and the C library's version of its hosts."""
+    """The target cluster's major version, relevant settings and glibc version."""
 
     version: str
     settings: Mapping[str, str]
@@ -93,7 +93,7 @@ def parse_clusters(text: str) -> tuple[Listed, ...]:
 
 
 def parse_server(data: Mapping[str, Any]) -> Server:
-    """Return the server of the JSON that the module's query answers."""
+    """Build a Server from the JSON returned by the module's query."""
     return Server(
         version=str(data["version"]),
         replica=data["replica"],
@@ -108,7 +108,7 @@ def parse_server(data: Mapping[str, Any]) -> Server:
 
 
 def problems(server: Server, target: Target, accepted: Collection[str], certificate: str) -> tuple[str, ...]:
-    """Return the problems that prevent it, each with its remedy. certificate: path of the one that adoption gives the server."""
+    """Return the problems that prevent adoption, with remedies. certificate is the path of the certificate adoption installs."""
     return (
         *_kind(server, target),
         *_reachable(server, certificate, accepted),
@@ -120,85 +120,85 @@ def problems(server: Server, target: Target, accepted: Collection[str], certific
 def _kind(server: Server, target: Target) -> Iterator[str]:
     if server.version != target.version:
         yield (
-            f"it is PostgreSQL {server.version}, allowed is {target.version}, the version of the cluster: upgrade it first (pg_upgrade)"
+            f"The server runs PostgreSQL {server.version}, but the cluster uses {target.version}. Upgrade the server with pg_upgrade first"
         )
     if server.replica:
-        yield "it is a replica: adopt its primary"
+        yield "The server is a replica. Adopt its primary instead"
     if server.tablespaces:
-        yield f"it has the tablespaces {', '.join(server.tablespaces)}: move their tables to pg_default first"
+        yield f"The server has the tablespaces {', '.join(server.tablespaces)}. Move their tables to pg_default first"
 
 
 def _reachable(server: Server, certificate: str, accepted: Collection[str]) -> Iterator[str]:
     settings = server.settings
     if settings["listen_addresses"].strip() in ("", "localhost", "127.0.0.1", "::1"):
         yield (
-            f"listen_addresses is '{settings['listen_addresses']}', so nobody can follow it: set it to '*' and restart it at a time "
-            "of your choice"
+            f"listen_addresses is '{settings['listen_addresses']}', so replicas cannot connect. Set it to '*' and restart the server "
+            "at a convenient time"
         )
     if settings["wal_level"] == "minimal":
-        yield "wal_level is minimal: set it to replica and restart it"
+        yield "wal_level is minimal. Set it to replica and restart the server"
     if settings["ssl"] != "on":
-        yield "ssl is off: turn it on (a reload is enough)"
+        yield "ssl is off. Enable it and reload the server"
     if settings["ssl_cert_file"] not in (SNAKEOIL, certificate) and "certificate" not in accepted:
         yield (
-            f"its clients may trust its certificate {settings['ssl_cert_file']}, which would be replaced by one of the cluster's CA "
+            f"Clients may rely on the certificate {settings['ssl_cert_file']}, which would be replaced by one from the cluster's CA "
             "(accept: certificate)"
         )
     if settings["password_encryption"] != "scram-sha-256":
-        yield f"password_encryption is {settings['password_encryption']}, allowed is scram-sha-256 (a reload is enough)"
+        yield f"password_encryption is {settings['password_encryption']}. Set it to scram-sha-256 and reload the server"
     if server.replicator is not None and not server.replicator.startswith(OWN_MARK):
-        yield "it has a user replicator already, whose password would be replaced: rename that user"
+        yield "The user replicator already exists, and its password would be overwritten. Rename that user"
 
 
 def _size(server: Server, target: Target) -> Iterator[str]:
     for name in NOT_LOWER:
         there, here = int(server.settings[name]), int(target.settings.get(name, UNDECLARED))
         if there > here:
-            yield f"{name} is {there} there and {here} in the cluster, which must not be lower: raise it in the inventory"
+            yield f"{name} is {there} on the server but only {here} in the cluster. Increase it in the inventory to match"
     missing = library_names(server.settings["shared_preload_libraries"]) - library_names(
         target.settings.get("shared_preload_libraries", "")
     )
     if missing:
         yield (
-            f"shared_preload_libraries has {', '.join(sorted(missing))}, which the cluster doesn't: add it to patroni_parameters, and "
-            "its package to the hosts"
+            f"shared_preload_libraries includes {', '.join(sorted(missing))}, which the cluster does not load. Update "
+            "patroni_parameters and install the required packages on the hosts"
         )
 
 
 def _losses(server: Server, target: Target) -> Iterator[tuple[str, str]]:
     if server.unlogged:
         names = ", ".join(f"{count} in {database}" for database, count in sorted(server.unlogged.items()))
-        yield "unlogged", f"unlogged tables are empty afterwards, there are {names} (accept: unlogged)"
+        yield "unlogged", f"Unlogged tables will be empty after adoption: {names} (accept: unlogged)"
     if server.altered:
         yield (
             "altered",
-            f"ALTER SYSTEM has set {', '.join(server.altered)}, which would win over the inventory: declare them in patroni_parameters "
-            "and ALTER SYSTEM RESET them (accept: altered)",
+            f"ALTER SYSTEM has set {', '.join(server.altered)}, which would override the inventory. Move the values to "
+            "patroni_parameters and run ALTER SYSTEM RESET (accept: altered)",
         )
     if server.md5:
         yield (
             "md5",
-            f"the passwords of {', '.join(server.md5)} are md5, with which nobody can log in to the cluster: set them anew (accept: md5)",
+            f"The passwords for {', '.join(server.md5)} use md5, which the cluster does not support. Reset them (accept: md5)",
         )
     if server.slots:
-        yield "slots", f"the replication slots {', '.join(server.slots)} don't come along (accept: slots)"
+        yield "slots", f"The replication slots {', '.join(server.slots)} will not be migrated (accept: slots)"
     other = {name for name, version in server.collations.items() if target.glibc and version != target.glibc}
     if other:
         yield (
             "collation",
-            f"the databases {', '.join(sorted(other))} sort by another version of the C library than {target.glibc} of the cluster's "
-            "hosts: indexes on text would have to be rebuilt (accept: collation)",
+            f"The collation version of {', '.join(sorted(other))} differs from glibc {target.glibc} on the cluster "
+            "hosts, so text indexes would have to be rebuilt (accept: collation)",
         )
 
 
 def parse_control(text: str) -> tuple[str, str]:
-    """Return the cluster's state and the position of its last checkpoint, as pg_controldata prints them with LC_ALL=C."""
+    """Parse the cluster state and latest checkpoint LSN from pg_controldata output (LC_ALL=C)."""
     found = dict(re.findall(r"^(Database cluster state|Latest checkpoint location): +(.+)$", text, re.MULTILINE))
     return found.get("Database cluster state", ""), found.get("Latest checkpoint location", "")
 
 
 def with_block(text: str, lines: Collection[str]) -> str:
-    """Return the text of a pg_hba.conf with our lines in front of all others, once."""
+    """Return pg_hba.conf content with the managed block at the top, replacing any previous block."""
     begin, end = f"# BEGIN {OWN_MARK}", f"# END {OWN_MARK}"
     rest = re.sub(rf"^{re.escape(begin)}\n.*?^{re.escape(end)}\n", "", text, flags=re.MULTILINE | re.DOTALL)
     return "\n".join([begin, *lines, end, ""]) + rest

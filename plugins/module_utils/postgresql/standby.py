@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Checks that precede the promotion or demotion of a whole cluster. No I/O."""
+"""Safety checks for promoting or demoting a cluster. No I/O."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 from ..refusal import Refusal
 
-# The timeline is that of the current WAL file, because the control file has it only after the next checkpoint.
+# Read the timeline from the current WAL file, because the control file is not updated until the next checkpoint.
 QUERY = """
 SELECT (SELECT system_identifier::text FROM pg_control_system()),
        pg_is_in_recovery(),
@@ -26,10 +26,10 @@ class Site:
 
 
 def check_promotion(host: str, upstream: Site | None, beside_primary: bool) -> None:
-    """Raise Refusal if both sites would accept writes. upstream is None if the server at host does not answer."""
+    """Raise Refusal if both sites would accept writes. upstream is None if the server at host is unreachable."""
     if upstream and not upstream.replica and not beside_primary:
         raise Refusal(
-            f"Nothing was changed. {host} is a primary and takes writes, so two sites would take writes",
+            f"Nothing was changed. {host} is a primary, so both sites would accept writes",
             "Run demote_cluster.yml there first, or stop that server. For two independent clusters, add -e promote_beside_primary=true",
         )
 
@@ -45,6 +45,6 @@ def check_demotion(host: str, upstream: Site, own: Site) -> None:
     if upstream.timeline == own.timeline:
         raise Refusal(
             f"Nothing was changed. This site and {host} are both primaries, each on its own timeline {own.timeline},"
-            " so this site cannot follow",
+            " so this site cannot become a standby",
             "Save the data that only this site has, then rebuild it as a standby with destroy.yml and site.yml",
         )

@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""The state of a PostgreSQL cluster's replication, read out of what servers and Patroni say. No I/O.
+"""Parse replication state reported by PostgreSQL and Patroni. No I/O.
 
-Sources: PostgreSQL's manual, "The Cumulative Statistics System" (pg_stat_replication, pg_stat_wal_receiver, pg_stat_archiver),
-"pg_replication_slots", "synchronous_standby_names"; Patroni's REST API (/cluster, /config). Sizes are bytes, times seconds, ages
-transactions; LSNs are integers.
+Sources: PostgreSQL manual, "The Cumulative Statistics System" (pg_stat_replication, pg_stat_wal_receiver, pg_stat_archiver),
+"pg_replication_slots", "synchronous_standby_names"; Patroni's REST API (/cluster, /config). Sizes are in bytes, times in seconds
+and ages in transactions. LSNs are integers.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from ..patroni.cluster import Cluster, parse_cluster
 from ..refusal import Refusal
 from .sessions import Session
 
-# The name prefixes of the slots that a logical upgrade and the initial copy of a subscription use.
+# Name prefixes of slots used by logical upgrades and initial table synchronization.
 TRANSIENT_SLOTS = ("holdfast_upgrade", "pg_")
 
 
@@ -47,7 +47,7 @@ class Slot:
 
 @dataclass(frozen=True)
 class Archiver:
-    """pg_stat_archiver with its settings; times are seconds since the epoch, backlog counts WAL files that wait.
+    """pg_stat_archiver and related settings. Times are Unix timestamps, and backlog is the number of unarchived WAL files.
 
     overridden names the archiving parameters that ALTER SYSTEM has set.
     """
@@ -63,7 +63,7 @@ class Archiver:
 
 @dataclass(frozen=True)
 class WalReceiver:
-    """pg_stat_wal_receiver; there is no row while nothing is received."""
+    """A pg_stat_wal_receiver row, which exists only while a WAL receiver is running."""
 
     status: str
     timeline: int | None
@@ -72,7 +72,7 @@ class WalReceiver:
 
 @dataclass(frozen=True)
 class Server:
-    """What one PostgreSQL server says of itself, or why it could not be asked (error; the rest is default)."""
+    """State of a PostgreSQL server. If the query failed, error is set and the state fields keep their defaults."""
 
     name: str
     address: str
@@ -101,12 +101,12 @@ class Server:
 
     @property
     def is_primary(self) -> bool:
-        """Whether the server answered and takes writes."""
+        """Whether the server is reachable and accepts writes."""
         return self.error is None and not self.in_recovery
 
     @property
     def is_replica(self) -> bool:
-        """Whether the server answered and replays the WAL of another."""
+        """Whether the server is reachable and in recovery."""
         return self.error is None and self.in_recovery
 
 
@@ -120,13 +120,13 @@ class PatroniView:
 
     @property
     def standby_cluster(self) -> bool:
-        """Whether this whole cluster follows another one, so that no server of it takes writes."""
+        """Whether this is a standby cluster, in which no server accepts writes."""
         return any(member.role == "standby_leader" for member in self.cluster.members)
 
 
 @dataclass(frozen=True)
 class StandbyNames:
-    """synchronous_standby_names, parsed: method is any, first or empty (nobody is waited for)."""
+    """Parsed synchronous_standby_names. method is "any", "first", or empty for asynchronous replication."""
 
     method: str = ""
     count: int = 0
@@ -134,7 +134,7 @@ class StandbyNames:
 
 
 def parse_lsn(text: str | None) -> int | None:
-    """Turn an LSN such as 16/B374D848 into a number of bytes; None stays None. Raises Refusal."""
+    """Convert an LSN such as 16/B374D848 to a byte offset, passing None through. Raises Refusal."""
     if text is None:
         return None
     found = re.fullmatch(r"([0-9A-Fa-f]{1,8})/([0-9A-Fa-f]{1,8})", text)
@@ -144,7 +144,7 @@ def parse_lsn(text: str | None) -> int | None:
 
 
 def parse_standby_names(text: str) -> StandbyNames:
-    """Parse the setting synchronous_standby_names in each of its forms. Raises Refusal."""
+    """Parse any supported form of synchronous_standby_names. Raises Refusal."""
     text = text.strip()
     if not text:
         return StandbyNames()
@@ -160,7 +160,7 @@ def parse_standby_names(text: str) -> StandbyNames:
 def _names(text: str) -> tuple[str, ...]:
     name = r'\s*(?:"((?:[^"]|"")+)"|([^\s,"()]+))\s*'
     if not re.fullmatch(f"{name}(?:,{name})*", text):
-        raise Refusal(f"{text!r} is not a list of names of synchronous_standby_names")
+        raise Refusal(f"{text!r} is not a valid name list for synchronous_standby_names.")
     pairs = re.findall(f"{name}(?:,|$)", text)
     return tuple(quoted.replace('""', '"') or plain for quoted, plain in pairs)
 
@@ -193,7 +193,9 @@ def server_from_row(name: str, address: str, row: Mapping[str, Any]) -> Server:
             sessions=tuple(Session(**{**session, "locks": tuple(session["locks"])}) for session in row["sessions"]),
         )
     except (KeyError, TypeError) as error:
-        raise Refusal(f"the state of the server {name} at {address} lacks or has an unexpected {error}") from error
+        raise Refusal(
+            f"The state of the server {name} at {address} has a missing or unexpected field: {error}."
+        ) from error
 
 
 def _sender(row: Mapping[str, Any]) -> WalSender:
@@ -222,9 +224,9 @@ def normalize_mode(value: object) -> str:
 
 
 def mark_stalled(first: Iterable[Server], second: Iterable[Server]) -> list[Server]:
-    """Return the second reading, with replay_stalled where WAL waited in both and replay did not move between them.
+    """Return the second sample, setting replay_stalled on replicas that had pending WAL in both samples and made no progress.
 
-    A primary reports the last lag it measured. When replay hangs that number stands still; the replica's clock tells.
+    The primary reports the last lag it measured, which freezes when replay stalls. The replica's replay age is used instead.
     """
     before = {server.name: server for server in first}
     return [replace(server, replay_stalled=_stands_still(before.get(server.name), server)) for server in second]
@@ -237,9 +239,9 @@ def _stands_still(first: Server | None, second: Server) -> bool:
 
 
 def waits_for_replay(server: Server) -> bool:
-    """Whether a replica has received WAL that it has not replayed, and could.
+    """Return whether a replica has received WAL that is ready for replay.
 
-    A primary at rest writes whole pages, so the last record may have come in part; replay then waits for the stream.
+    An idle primary writes full pages only, so the last record may be incomplete. Replay then waits for more WAL.
     """
     return (
         server.is_replica

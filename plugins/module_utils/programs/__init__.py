@@ -1,2 +1,2 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""The collection's own programs on a host: their folders, and what earlier releases left."""
+"""Installation of the collection's agents and commands, and cleanup of files from earlier releases."""

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""How a program that runs for ever tells of what goes wrong."""
+"""Retries and error logging for long-running agents."""
 
 from __future__ import annotations
 
@@ -10,9 +10,9 @@ from typing import NoReturn
 
 
 def attempted(act: Callable[[], None], errors: tuple[type[Exception], ...], words: str, said: str) -> str:
-    """Do something; return what went wrong, empty where nothing did.
+    """Call `act` and return its error message, or an empty string on success.
 
-    Parameters: errors that may come and are told on standard error after `words`; said, what the last attempt returned: only news is told.
+    Exceptions in `errors` are logged to stderr with the prefix `words`, unless the message repeats `said`, the previous result.
     """
     try:
         act()
@@ -26,7 +26,7 @@ def attempted(act: Callable[[], None], errors: tuple[type[Exception], ...], word
 
 
 def repeated(act: Callable[[], None], errors: tuple[type[Exception], ...], words: str, rest: float) -> NoReturn:
-    """Do something again and again; parameters as attempted(), and how many seconds to rest after an error."""
+    """Call attempted() in an endless loop, sleeping for `rest` seconds after each error."""
     said = ""
     while True:
         said = attempted(act, errors, words, said)

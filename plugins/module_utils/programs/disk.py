@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Reads the folders of the collection's programs on a host."""
+"""Read the helper programs installed on a host."""
 
 from __future__ import annotations
 
@@ -14,21 +14,21 @@ COMPILED = "__pycache__"
 
 
 def read_build(name: str) -> Build:
-    """Return what there is of a program."""
+    """Return the installed build of a helper program."""
     path = path_of(name)
     target = os.readlink(path) if os.path.islink(path) else ""
     own = f".{name}."
     beside = sorted(entry for entry in os.listdir(FOLDER) if entry.startswith(own)) if os.path.isdir(FOLDER) else []
     others = tuple(entry for entry in beside if entry != target)
     if os.path.lexists(path) and not target:
-        return Build(others=others, blocker=f"{path} is not a symbolic link: move it away and run again")
+        return Build(others=others, blocker=f"{path} is not a symbolic link and must be moved out of the way")
     if target not in beside:
         return Build(others=others)
     return Build(exists=True, files=read_files(path), others=others)
 
 
 def read_files(path: str) -> dict[str, Found]:
-    """Return the files of a build by relative path, without Python's compiled code."""
+    """Return the files in a build, keyed by relative path, excluding bytecode."""
     found: dict[str, Found] = {}
     for folder, folders, names in os.walk(path):
         folders[:] = [name for name in folders if name != COMPILED]

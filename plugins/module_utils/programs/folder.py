@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""What differs between a program's folder as it is wished and as it is on a host. No I/O."""
+"""Compare an installed helper program with the desired build. No I/O."""
 
 from __future__ import annotations
 
@@ -16,10 +16,10 @@ FILE_MODE = 0o644
 
 @dataclass(frozen=True)
 class Build:
-    """A program's folder on a host.
+    """The installation directory of a helper program.
 
-    files: what is in it, by relative path, compiled code left out; others: names beside the folder that belong to no build in use,
-    as a killed run leaves them; blocker: what stands in the folder's place and is not ours to replace, else empty.
+    `files` is keyed by relative path and excludes bytecode. `others` lists unused sibling entries, such as those left by an interrupted
+    run. `blocker` is an error message if an unmanaged file occupies the path.
     """
 
     exists: bool = False
@@ -30,10 +30,10 @@ class Build:
 
 @dataclass(frozen=True)
 class State:
-    """How a program on a host compares with the collection's.
+    """The state of an installed helper program compared with the version in the collection.
 
-    state: `current`, `missing`, `outdated` (a whole build, but another one) or `altered` (some file is not as any build had it);
-    version and wanted: what VERSION holds and should hold; found: that in words.
+    `state` is `current`, `missing`, `outdated` (an intact but different build) or `altered` (modified after installation).
+    `version` and `wanted` are the actual and expected contents of VERSION. `found` is a human-readable description.
     """
 
     name: str
@@ -44,25 +44,25 @@ class State:
 
 
 def desired_of(path: str, relative: str, content: str) -> DesiredFile:
-    """Return the wish of one file of a program: everybody may read it, root alone may write it."""
+    """Return the desired state of a program file: world-readable, and writable only by root."""
     return DesiredFile(f"{path}/{relative}", content, "root", "root", FILE_MODE)
 
 
 def differences(path: str, requested: Mapping[str, str], build: Build) -> dict[str, tuple[str, ...]]:
-    """Return why each file differs, by relative path; a file that does not belong there differs too."""
+    """Return the differences for each file, including unexpected files, keyed by relative path."""
     found = {
         relative: compare(desired_of(path, relative, content), build.files.get(relative, Found())).reasons
         for relative, content in requested.items()
     }
-    found |= {relative: ("does not belong there",) for relative in build.files if relative not in requested}
+    found |= {relative: ("is not part of the build",) for relative in build.files if relative not in requested}
     return {relative: reasons for relative, reasons in sorted(found.items()) if reasons}
 
 
 def reported(build: Build) -> dict[str, Any]:
-    """Return what a host tells of a build without its code, for state_of.
+    """Summarize a build for state_of(), without the source code.
 
-    version: what VERSION says; whole: whether that names exactly these files, and they are as installed; files: else the digest, owner,
-    group and mode of each.
+    `version` is the content of VERSION. `whole` is true if the files match its digest and have the expected ownership and mode.
+    Otherwise, `files` lists the digest, owner, group and mode of each file.
     """
     said = build.files[VERSION].content.decode(errors="replace").strip() if VERSION in build.files else ""
     contents = {relative: file.content.decode(errors="replace") for relative, file in build.files.items()}
@@ -77,7 +77,7 @@ def _digest(content: bytes) -> str:
 
 
 def state_of(name: str, path: str, requested: Mapping[str, str], seen: Mapping[str, Any]) -> State:
-    """Return how the program of a host compares with what the collection would install. Parameters: seen, of `told`."""
+    """Compare an installed program with the version in the collection. `seen` is the result of reported()."""
     wanted, said = requested[VERSION].strip(), seen["version"]
     if not seen["exists"]:
         return State(name, "missing", "", wanted, f"{path} is missing")
@@ -93,7 +93,7 @@ def state_of(name: str, path: str, requested: Mapping[str, str], seen: Mapping[s
 
 
 def diff_of(path: str, requested: Mapping[str, str], build: Build) -> str:
-    """Return what installing the program changes, as a unified diff."""
+    """Return a unified diff between the installed and desired builds."""
     lines = []
     for relative, reasons in differences(path, requested, build).items():
         if relative in requested:
@@ -101,5 +101,5 @@ def diff_of(path: str, requested: Mapping[str, str], build: Build) -> str:
             lines.append(show(desired, found, compare(desired, found)))
         else:
             lines.append(f"# {path}/{relative} {reasons[0]}: deleted\n")
-    lines += [f"# {name} beside {path} is of no build in use: deleted\n" for name in build.others]
+    lines += [f"# {name} is an unused build of {path}: deleted\n" for name in build.others]
     return "".join(lines)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Where the collection's own programs stand on a host, and what surrounds the code of each. No I/O."""
+"""Installation paths, launchers and version files for helper programs. No I/O."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from collections.abc import Mapping
 
 LIBRARY = "/usr/local/lib/holdfast"
 FOLDER = f"{LIBRARY}/programs"
-# The interpreter that the host's packages (psycopg2, yaml) belong to. -I: nothing of the environment or the working folder is imported.
+# Use the system interpreter, which has psycopg2 and yaml. -I prevents imports through the environment or the working directory.
 START = ("/usr/bin/python3", "-I")
 VERSION = "VERSION"
 
@@ -40,32 +40,32 @@ os.execv({words[0]!r}, [*{words!r}, *sys.argv[1:]])
 
 
 def path_of(name: str) -> str:
-    """Return the folder of a program, which Python runs as it is: `python3 -I FOLDER`."""
+    """Return a program's directory, which can be run directly with `python3 -I DIRECTORY`."""
     return f"{FOLDER}/{name}"
 
 
 def start_of(name: str) -> list[str]:
-    """Return the words that start a program."""
+    """Return the command line that starts a program."""
     return [*START, path_of(name)]
 
 
 def module_of(name: str) -> str:
-    """Return the name of the module that holds a program's `main`."""
+    """Return the name of the module that defines a program's `main`."""
     return name.replace("-", "_")
 
 
 def main_text(name: str) -> str:
-    """Return `__main__.py` of a program."""
+    """Return the contents of a program's `__main__.py`."""
     return MAIN.format(name=name, module=module_of(name))
 
 
 def command_text(name: str) -> str:
-    """Return an executable file that becomes the program; it may also be given to python3."""
+    """Return a launcher script, which can be executed directly or passed to python3."""
     return COMMAND.format(name=name, words=start_of(name))
 
 
 def digest_of(files: Mapping[str, str]) -> str:
-    """Return the digest of a program's files by relative path, its VERSION left out."""
+    """Return a digest of a program's relative paths and file contents, excluding VERSION."""
     found = hashlib.sha256()
     for path, content in sorted(files.items()):
         if path != VERSION:
@@ -74,5 +74,5 @@ def digest_of(files: Mapping[str, str]) -> str:
 
 
 def version_text(version: str, files: Mapping[str, str]) -> str:
-    """Return what VERSION holds: the collection's version, and by which build of it the files can be told from others."""
+    """Return the contents of VERSION: the collection version and a digest that identifies the build."""
     return f"{version} {digest_of(files)[:12]}\n"

@@ -1,8 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""What releases up to 0.1 have left of their programs, which shared folders of code. No I/O.
+"""Identify helper files left over from release 0.1 and earlier. No I/O.
 
-A program was one file: in LIBRARY, where all shared `ansible_collections`, or in one of the folders below it that had such code of their
-own.
+Each helper was a single file, either in LIBRARY with a shared `ansible_collections` tree or in a subdirectory with a separate copy.
 """
 
 from __future__ import annotations
@@ -19,10 +18,10 @@ PLACES = (LIBRARY, *OWN_FOLDERS)
 
 @dataclass(frozen=True)
 class Old:
-    """What a host has of an earlier release.
+    """Files installed by an earlier release.
 
-    files: whether each file directly in one of PLACES imports shared code; code: those of PLACES that hold such code; called: files that
-    units of other names than the programs' own start.
+    `files` maps each file directly under PLACES to whether it imports shared code. `code` lists the PLACES that contain shared code.
+    `called` lists files that are started by a unit not named after one of the programs.
     """
 
     files: Mapping[str, bool]
@@ -31,14 +30,14 @@ class Old:
 
 
 def old_paths(names: Collection[str]) -> set[str]:
-    """Return where programs of these names may stand."""
+    """Return the possible legacy paths of the named programs."""
     return {f"{place}/{name}" for place in PLACES for name in names}
 
 
 def remains_of(names: Collection[str], commands: Collection[str], old: Old) -> list[str]:
-    """Return what may be deleted once the programs of these names stand in folders of their own.
+    """Return the paths that can be deleted once the named programs are installed in separate directories.
 
-    Parameters: commands, paths at which something else is wished now.
+    `commands` lists paths that are now used for launchers and must be kept.
     """
     gone = (old_paths(names) & set(old.files)) - set(commands) - set(old.called)
     staying = {path: imports for path, imports in old.files.items() if path not in gone and path not in commands}

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Run a program that ends with this process, with a time limit and with progress reports."""
+"""Run a child process with a timeout and progress reporting."""
 
 from __future__ import annotations
 
@@ -13,12 +13,12 @@ from ..refusal import Refusal
 from ..running import finished
 from .program import follow
 
-# Errors of programs are shown from their end: there stands what went wrong.
+# Keep the end of the output, where the error is reported.
 _LONGEST_ERROR = 1500
 
 
 class TooLong(Refusal):
-    """A program was stopped, as its time was over."""
+    """A command was killed because it timed out."""
 
 
 def run_program(
@@ -31,16 +31,16 @@ def run_program(
     what: str = "",
     progress: str = "",
 ) -> str:
-    """Run a program to its end; return what it printed. Raises Refusal with the program's own words, TooLong after `seconds`.
+    """Run a command and return its output. Raises Refusal with the error output, or TooLong after `seconds`.
 
-    It ends with this process, also where that is killed: the next run finds nobody at work.
-    Parameters: user it runs as, that of this process if empty; environment in addition; seconds it may take; given, its standard input;
-    what, words for the error instead of the command's name; progress, what a program does that says how far it is.
+    The command is killed if this process dies, so the next run never encounters an orphan.
+    `user` defaults to the current user, `environment` adds variables, and `given` is the standard input.
+    `what` replaces the command name in errors. `progress` is the operation label for a command that prints its progress.
     """
     name = what or os.path.basename(command[0])
     options: dict[str, Any] = {"user": user, "env": {**os.environ, "LC_ALL": "C.UTF-8", **(environment or {})}}
     if shutil.which(command[0]) is None:
-        raise Refusal(f"{name}: {command[0]} is not installed here")
+        raise Refusal(f"{name}: {command[0]} is not installed on this host")
     whole = ["setpriv", "--pdeathsig=KILL", "--", *command]
     try:
         if progress:
@@ -50,9 +50,9 @@ def run_program(
             status = done.returncode
             reported = done.stderr if status and done.stderr.strip() else done.stdout
     except subprocess.TimeoutExpired as error:
-        raise TooLong(f"{name} was stopped after {seconds:.0f} s") from error
+        raise TooLong(f"{name} timed out after {seconds:.0f} s") from error
     except (OSError, subprocess.SubprocessError) as error:
-        raise Refusal(f"{name} can't be started: {error}") from error
+        raise Refusal(f"{name} could not be started: {error}") from error
     if status:
-        raise Refusal(f"{name} failed (status {status}): {reported.strip()[-_LONGEST_ERROR:] or 'without a message'}")
+        raise Refusal(f"{name} failed (status {status}): {reported.strip()[-_LONGEST_ERROR:] or 'no output'}")
     return reported

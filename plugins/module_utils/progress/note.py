@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Notes of work under way: a file for each, locked for as long as its process works.
+"""Progress files, one per operation, locked while the operation runs.
 
-The kernel lets the lock go with the process, so that nobody takes what a killed run left for work.
+The kernel releases the lock when the process exits, so a file left by a killed run is never reported as active.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from ..files.content import make_folders
 from ..files.lock import locked
 from .work import Work, from_dict
 
-# Root's, that of backup jobs, and that of programs which Patroni calls.
+# Used by root, backup jobs and commands started by Patroni, respectively.
 FOLDERS = ("/run/holdfast/progress", "/run/holdfast/backup", "/run/postgresql")
 PREFIX = "holdfast-work-"
 LONGEST = 4096
@@ -26,10 +26,10 @@ _numbers = itertools.count()
 
 
 class Note:
-    """Tells how far work is, from the begin of a `with` block to its end.
+    """A context manager that publishes the progress of an operation.
 
-    Work never fails for its note: where none can be written, nobody reads one.
-    Parameters: those of Work.
+    Write errors are ignored so that progress reporting never fails the operation.
+    See Work for the parameters.
     """
 
     def __init__(self, operation: str, *, unit: str = "", total: float = 0.0, first: float = 0.0) -> None:
@@ -38,7 +38,7 @@ class Note:
         self._path, self._descriptor = "", -1
 
     def __enter__(self) -> Note:
-        """Begin the note."""
+        """Create and lock the progress file."""
         for folder in FOLDERS:
             path = os.path.join(folder, f"{PREFIX}{os.getpid()}-{next(_numbers)}")
             with contextlib.suppress(OSError):
@@ -52,14 +52,14 @@ class Note:
         return self
 
     def __exit__(self, *_details: object) -> None:
-        """Remove the note."""
+        """Remove the progress file."""
         if self._descriptor >= 0:
             with contextlib.suppress(OSError):
                 os.unlink(self._path)
             os.close(self._descriptor)
 
     def publish(self, done: float, total: float | None = None, note: str = "") -> None:
-        """Note a new figure. It is written once a second at most."""
+        """Update the progress, writing at most once per second."""
         self._content.update(done=done, note=note, **({} if total is None else {"total": total}))
         if time.time() - self._written >= WRITE_SECONDS:
             self._write()
@@ -69,20 +69,20 @@ class Note:
         if self._descriptor >= 0:
             text = json.dumps({**self._content, "begun": self._begun, "time": self._written}) + "\n"
             with contextlib.suppress(OSError):
-                # Readers take the first line: what is left of a longer one does not matter.
+                # Only the first line is read, so the file does not need to be truncated.
                 os.pwrite(self._descriptor, text.encode(), 0)
 
 
 def inspect() -> list[Work]:
-    """Return the work under way on this host, the oldest first. Root sees all of it, others their own."""
+    """Return the operations running on this host, oldest first. Only root can read those of other users."""
     found = [work for folder in FOLDERS for path in glob.glob(f"{folder}/{PREFIX}*") if (work := _read(path))]
     return sorted(found, key=lambda work: -work.seconds)
 
 
 def _read(path: str) -> Work | None:
-    """Return the work of a note, None where its process has ended or the note can't be understood."""
+    """Read a progress file. Return None if its process has exited or the file is malformed."""
     try:
-        # The folder is not root's alone: a pipe there must not keep a reader waiting.
+        # Other users can write to the directory, so avoid blocking on a FIFO.
         descriptor = os.open(path, os.O_RDONLY | os.O_CLOEXEC | os.O_NOFOLLOW | os.O_NONBLOCK)
     except OSError:
         return None

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Programs that say how far they are while they run."""
+"""Track the progress output of a running command."""
 
 from __future__ import annotations
 
@@ -13,14 +13,14 @@ from ..running import Process
 from .note import Note
 from .work import PERCENT, matters, percent
 
-# Of what a program says beside its figures, the end is kept.
+# Number of trailing output lines to keep, excluding progress lines.
 KEPT_LINES = 200
 
 
 def follow(command: Sequence[str], operation: str, *, seconds: float | None = None, **options: Any) -> tuple[int, str]:
-    """Run a program and note how far it says it is; return its status and the end of what else it said.
+    """Run a command and publish its progress. Return its exit status and the tail of its other output.
 
-    Parameters: operation, as Work has it; seconds that it may take; options of Process.
+    `operation` is the progress label, `seconds` is the timeout, and `options` are passed to Process.
     Raises OSError, subprocess.SubprocessError.
     """
     reported: deque[str] = deque(maxlen=KEPT_LINES)
@@ -34,7 +34,7 @@ def follow(command: Sequence[str], operation: str, *, seconds: float | None = No
         if seconds:
             over.start()
         try:
-            # Text mode ends a line at a carriage return, too, with which programs write over their last figure.
+            # Text mode also splits on carriage returns, which commands use to overwrite their progress line.
             for line in process.stdout or ():
                 done = percent(line)
                 if done is not None:

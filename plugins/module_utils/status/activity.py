@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Why a PostgreSQL server is slow: its top statements, lock waits, long transactions, bloat and wraparound risk.
+"""PostgreSQL performance diagnostics: top statements, lock waits, long transactions, bloat and wraparound risk.
 
-Statement texts leave this module without their literals and comments. No query waits for a lock on an application's table.
+Literals and comments are stripped from statement text. No query waits for a lock on an application table.
 """
 
 from __future__ import annotations
@@ -63,8 +63,8 @@ def redact(statement: str) -> str:
 def current(options: Mapping[str, Any], texts: bool = True) -> dict[str, Any]:
     """Return the rows of `statements` (None without pg_stat_statements), `locks`, `transactions` and `wraparound`, at most ROWS each.
 
-    `blocked` counts the sessions that wait for a lock, and `oldest_seconds` is the age of the oldest transaction.
-    options are those of session.LOGIN. Raises Refusal and the driver's errors.
+    `blocked` counts the sessions waiting for a lock, and `oldest_seconds` is the age of the oldest transaction.
+    See session.LOGIN for the options. Raises Refusal and driver errors.
     """
     with connect({**_DEFAULTS, **options}, "postgres", []) as session:
         session.query("SET statement_timeout = '5s'")
@@ -85,7 +85,7 @@ def current(options: Mapping[str, Any], texts: bool = True) -> dict[str, Any]:
 
 
 def bloat(options: Mapping[str, Any]) -> dict[str, Any]:
-    """Return `bloat`, the tables with the most estimated bloat, and the `errors` of databases. Both are empty on a replica."""
+    """Return the most bloated tables as `bloat`, and per-database `errors`. Both are empty on a replica."""
     options, tables, errors = {**_DEFAULTS, **options}, [], []
     with connect(options, "postgres", []) as session:
         replica = session.inspect("SELECT pg_is_in_recovery() AS replica")[0]["replica"]

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""What a host says of itself, from the output of programs to data. No I/O."""
+"""Parse host status from command output. No I/O."""
 
 from __future__ import annotations
 
@@ -9,9 +9,9 @@ from ssl import PEM_FOOTER, PEM_HEADER, cert_time_to_seconds
 
 
 def parse_units(text: str) -> list[dict[str, str]]:
-    """Return name, state and since of each unit in the output of `systemctl show --property=Id,ActiveState,...`.
+    """Parse `systemctl show --property=Id,ActiveState,...` into {name, state, since} for each unit.
 
-    state is the active state; with the sub state where they differ in meaning, such as `active (exited)`.
+    `state` is the active state, followed by the substate if that adds information, as in `active (exited)`.
     """
     units = []
     for block in text.strip().split("\n\n"):
@@ -31,7 +31,7 @@ def _state(fields: dict[str, str]) -> str:
 
 
 def parse_addresses(text: str) -> list[str]:
-    """Return the addresses in the output of `ip -json address show`, without loopback's."""
+    """Return the addresses from `ip -json address show`, excluding loopback."""
     return [
         address["local"]
         for interface in json.loads(text)
@@ -41,15 +41,15 @@ def parse_addresses(text: str) -> list[str]:
 
 
 def days_left(not_after: str, now: float) -> int:
-    """Return whole days until a certificate's end, negative once it is over.
+    """Return the number of whole days until a certificate expires, negative if it has expired.
 
-    Parameters: not_after, as openssl prints it (`notAfter=Nov 22 23:30:00 2027 GMT`); now, seconds since the epoch.
-    Raises ValueError for another text.
+    `not_after` is in OpenSSL format (`notAfter=Nov 22 23:30:00 2027 GMT`), and `now` is a Unix timestamp.
+    Raises ValueError for any other format.
     """
     return math.floor((cert_time_to_seconds(not_after.strip().removeprefix("notAfter=")) - now) / 86400)
 
 
 def split_certificates(text: str) -> list[str]:
-    """Return the PEM of each certificate in a file, private keys left out."""
+    """Return each PEM certificate in a file, omitting private keys."""
     parts = text.split(PEM_HEADER)[1:]
     return [PEM_HEADER + part.partition(PEM_FOOTER)[0] + PEM_FOOTER + "\n" for part in parts]

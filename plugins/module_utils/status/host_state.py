@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""What a host tells of itself alone, for a status screen."""
+"""Gather local host state for the status output."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ ARGUMENTS: dict[str, Any] = {
 
 
 def inspect(run: Run, options: Mapping[str, Any]) -> dict[str, Any]:
-    """Return the host's units, addresses, certificates and running operations. options are those of ARGUMENTS."""
+    """Return the host's units, addresses, certificates and running operations. See ARGUMENTS for the options."""
     units, folder = options["units"], options["certificates"]
     return {
         "units": reading.units(run, units),

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Compare the PostgreSQL server of this host with the inventory, and find the tables that are at risk."""
+"""Compare the local PostgreSQL server with the inventory, and detect tables at risk."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ UNLOGGED = "SELECT oid::regclass::text AS name FROM pg_class WHERE relpersistenc
 KEYLESS = f"""
 SELECT DISTINCT c.oid::regclass::text AS name FROM pg_publication p, pg_get_publication_tables(pubname::text) t, pg_class c
 WHERE (pubupdate OR pubdelete) AND c.oid = t.relid AND {NO_REPLICA_IDENTITY} ORDER BY 1"""
-# SORTED reads the size of each index, and would wait for its lock. So it runs only if a version differs.
+# SORTED reads index sizes and can block on locks, so it runs only if a collation version differs.
 HAS_OUTDATED = """
 SELECT 1 FROM pg_database WHERE datname = current_database() AND datcollversion <> pg_database_collation_actual_version(oid)
 UNION ALL
@@ -56,7 +56,7 @@ FROM pg_settings WHERE name = ANY (%s) ORDER BY 1"""
 
 
 def inspect(options: Mapping[str, Any]) -> list[Finding]:
-    """Return the findings. options are those of ARGUMENTS. Raises Refusal and the driver's errors."""
+    """Return the findings for the local server. See ARGUMENTS for the options. Raises Refusal and driver errors."""
     options = {**{name: option.get("default") for name, option in ARGUMENTS.items()}, **options}
     with connect(options, "postgres", []) as session:
         findings = list(drift(options["name"], options["parameters"], session.inspect(SETTINGS)))
@@ -67,7 +67,7 @@ def inspect(options: Mapping[str, Any]) -> list[Finding]:
         logins = {row["rolname"] for row in session.inspect("SELECT rolname FROM pg_roles WHERE rolcanlogin")}
         databases = [row["datname"] for row in session.inspect(DATABASES)]
     if undeclared := sorted(logins - {*options["users"], *own_users.POSTGRESQL}):
-        remedy = "Add them to patroni_users, with `state: absent` to remove them."
+        remedy = "Add the users to patroni_users. To remove them, set `state: absent`."
         findings.append(
             Finding(
                 "undeclared_logins", "info", "PostgreSQL", f"{_listed(undeclared)} can log in", "declared users", remedy
@@ -80,9 +80,16 @@ def inspect(options: Mapping[str, Any]) -> list[Finding]:
                 session.query("SET statement_timeout = '5s'")
                 findings += _tables(session, f"database {database}")
         except find_driver().Error as error:
-            found = f"its tables could not be inspected: {one_line(error)}"
+            found = f"tables could not be inspected: {one_line(error)}"
             findings.append(
-                Finding("unlogged_tables", "warning", f"database {database}", found, "an answer", "Check again.")
+                Finding(
+                    "unlogged_tables",
+                    "warning",
+                    f"database {database}",
+                    found,
+                    "a successful query",
+                    "Rerun check.yml.",
+                )
             )
     return findings
 
@@ -92,7 +99,7 @@ def tuned(options: Mapping[str, Any]) -> list[dict[str, str]]:
     try:
         record = json.loads(Path(TUNING).read_text(encoding="utf-8"))
     except FileNotFoundError as error:
-        raise Refusal(f"{TUNING} is missing", "Run site.yml") from error
+        raise Refusal(f"{TUNING} is missing", "Run site.yml.") from error
     with connect(options, "postgres", []) as session:
         rows = session.inspect(TUNED, list(record["reasons"]))
     profile = {"name": "patroni_workload", "value": record["workload"], "reason": "the profile that site.yml applied"}
@@ -100,7 +107,7 @@ def tuned(options: Mapping[str, Any]) -> list[dict[str, str]]:
 
 
 def drift(member: str, parameters: Mapping[str, Any], rows: Sequence[Mapping[str, Any]]) -> Iterator[Finding]:
-    """Yield the settings whose value is not the declared one, or will not be after a reload. rows are those of SETTINGS."""
+    """Yield settings that differ from the declared value now or after a reload. `rows` is the result of SETTINGS."""
     declared = {name.lower(): value for name, value in parameters.items() if value is not None}
     for row in rows:
         name, setting = row["name"], Setting(row["name"], row["vartype"], row["unit"])
@@ -113,12 +120,12 @@ def drift(member: str, parameters: Mapping[str, Any], rows: Sequence[Mapping[str
             values.append((row["reset_val"], "ALTER SYSTEM, since reset", f"Reload or restart PostgreSQL on {member}."))
         elif name in declared:
             source = "the default" if row["configured"] is None else "Patroni's configuration"
-            values.append((in_file, source, "Run site.yml, which applies the declared value."))
-            # The server rewrites some names and texts, and a pending restart has its own rule.
+            values.append((in_file, source, "Run site.yml to apply the declared value."))
+            # The server normalizes some string and enum values, and pending restarts have a separate rule.
             reloadable = row["context"] != "postmaster" and row["source"] in ("configuration file", "default")
             if reloadable and setting.kind not in ("string", "enum"):
                 values.append(
-                    (row["reset_val"], "an earlier configuration", f"Reload PostgreSQL on {member}, and read its log.")
+                    (row["reset_val"], "an earlier configuration", f"Reload PostgreSQL on {member} and check its log.")
                 )
         for value, source, remedy in values:
             if not name.startswith(IGNORED) and normalized(setting, value) != normalized(setting, expected):
@@ -130,7 +137,7 @@ def drift(member: str, parameters: Mapping[str, Any], rows: Sequence[Mapping[str
 
 def _tables(session: Session, where: str) -> Iterator[Finding]:
     if names := [row["name"] for row in session.inspect(UNLOGGED)]:
-        found = f"unlogged tables, which every switchover or failover empties: {_listed(names)}"
+        found = f"unlogged tables, which are emptied on every switchover or failover: {_listed(names)}"
         remedy = "Run ALTER TABLE ... SET LOGGED, unless the contents are disposable."
         yield Finding("unlogged_tables", "warning", where, found, "logged tables", remedy)
     if names := [row["name"] for row in session.inspect(KEYLESS)]:
@@ -141,8 +148,8 @@ def _tables(session: Session, where: str) -> Iterator[Finding]:
         )
     sorted_objects = session.inspect(SORTED)[0]["sorted"] if session.inspect(HAS_OUTDATED) else []
     if names := [item["name"] for item in sorted_objects if item["outdated"]]:
-        found = f"sorted by an earlier collation version: {_listed(names)}"
-        remedy = "REINDEX them, then refresh the collation version; see docs/runbooks/drift.md."
+        found = f"objects built with an earlier collation version: {_listed(names)}"
+        remedy = "REINDEX the affected objects, then refresh the collation version. See docs/runbooks/drift.md."
         yield Finding("collation_version", "warning", where, found, "the version of the installed library", remedy)
 
 

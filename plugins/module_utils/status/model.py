@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""From the answers of modules to one plain model of the whole cluster, printed as text or as JSON. No I/O."""
+"""Combine module results into a cluster status model for text or JSON output. No I/O."""
 
 from __future__ import annotations
 
@@ -12,8 +12,8 @@ from .targets import OWN, OWN_RULES, WHOLE, WHOLE_RULES
 
 ENGINES = ("patroni", "etcd", "valkey")
 FRONTENDS = ("read_write", "read_only", "synchronous")
-NO_HOST = {"errors": ["no host of its group can be reached"]}
-# What an answer has where the service itself is silent.
+NO_HOST = {"errors": ["no host in the group is reachable"]}
+# Default results for services that do not respond.
 SILENT: dict[str, dict[str, Any]] = {
     "haproxy": {"frontends": {}, "backends": {}},
     "pgbouncer": {"version": "", "pools": [], "databases": [], "servers": []},
@@ -22,13 +22,13 @@ Answer = Mapping[str, Any]
 
 
 def by_question(reported: Sequence[Answer], again: Sequence[Answer]) -> dict[str, list[Answer]]:
-    """Return the answers of hosts as build and verdict.judge take them.
+    """Group host results by query, for build and verdict.evaluate.
 
-    Parameters: told, results of the module status, one for each host, empty where it was not asked; again, those of the second time.
+    `reported` has one status module result per host, empty if the host was not queried. `again` has the retry results.
     """
     hosts = [{**one.get("answers", {}), **two.get("answers", {})} for one, two in zip(reported, again, strict=True)]
     found = {name: [host.get(name, {}) for host in hosts] for name in (*OWN, *OWN_RULES, *WHOLE, *WHOLE_RULES)}
-    # Why a host is away, it tells of itself alone.
+    # Report connection errors only under the host query.
     away = [{"errors": result["errors"]} if result.get("errors") else {} for result in reported]
     found["host"] = [answer or error for answer, error in zip(found["host"], away, strict=True)]
     for service, empty in SILENT.items():
@@ -52,13 +52,16 @@ def build(
     authorities: Collection[str] = (),
     zones: Mapping[str, str] | None = None,
 ) -> dict[str, Any]:
-    """Return the model.
+    """Build the status model.
 
-    Parameters: cluster, its name; time, of the reading; timing, the profile; vip, empty for none; addresses by host;
-    engines that the inventory has (etcd, patroni, valkey); answers by kind (host, haproxy, pgbouncer and the engines),
-    one for each host in the order of addresses, empty where the host was not asked; asked, served, backup, programs and trends
-    may be missing; declared, timings that Patroni should have, in seconds; authorities, digests of those that the controller has;
-    zones by host.
+    cluster, time, timing: the cluster name, collection time and timing profile.
+    vip: the virtual IP, or an empty string.
+    addresses, zones: values by host name.
+    engines: the engines in the inventory (etcd, patroni, valkey).
+    answers: results by query (host, haproxy, pgbouncer and the engines), one per host in the order of `addresses`, empty if the host
+        was not queried. The keys asked, served, backup, programs and trends are optional.
+    declared: the expected Patroni timings, in seconds.
+    authorities: digests of the controller's CA certificates.
     """
     served = answers.get("served") or [{}] * len(addresses)
     programs = answers.get("programs") or [{}] * len(addresses)
@@ -111,7 +114,7 @@ def _host(name: str, address: str, answer: Answer, shown: Answer, own: Answer) -
     return {
         "name": name,
         "address": address,
-        "error": None if result else one_line("; ".join(answer.get("errors", []))) or "not asked",
+        "error": None if result else one_line("; ".join(answer.get("errors", []))) or "not queried",
         "units": list(result.get("units", [])),
         "certificates": list(result.get("certificates", [])),
         "authorities": list(result.get("authorities", [])),
@@ -130,7 +133,7 @@ def _host(name: str, address: str, answer: Answer, shown: Answer, own: Answer) -
 
 
 def one_line(text: object) -> str:
-    """Return a message without its line breaks."""
+    """Collapse a message to a single line."""
     return " ".join(str(text or "").split())
 
 
@@ -189,7 +192,7 @@ def _routing(name: str, answer: Answer) -> dict[str, Any]:
 
 
 def _asked(answer: Answer | None) -> dict[str, Any] | None:
-    """What came back through the balancers, None where nobody was asked."""
+    """Return the route probe results, or None if no probe ran."""
     if answer is None:
         return None
     result = answer.get("result") or {}

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Answers, on a host, what status.yml, check.yml and report.yml ask: all questions in one process, those that wait for others at once."""
+"""Run the queries for status.yml, check.yml and report.yml in one process per host, concurrently where possible."""
 
 from __future__ import annotations
 
@@ -35,16 +35,16 @@ from . import activity, host_state, member, trends
 
 Options = dict[str, Any]
 Answer = dict[str, Any]
-# Whose text alone tells what is wrong.
+# These errors are clear without the exception type.
 SELF_EXPLANATORY = (Refusal, PatroniError, ValkeyError, OSError)
 
 
 @dataclass(frozen=True)
 class Question:
-    """How a question is answered.
+    """A status query.
 
-    answer: takes what runs programs, and options as `arguments` have them; may raise what it likes. is_alone: it acts as another user
-    for a moment, and so would whatever runs beside it.
+    `answer` receives a command runner and options validated against `arguments`, and may raise any exception.
+    `is_alone` prevents concurrent execution for queries that temporarily change the process's effective user.
     """
 
     answer: Callable[[Run, Options], Answer]
@@ -108,7 +108,7 @@ def _programs(_run: Run, options: Options) -> Answer:
 
 
 TIMEOUT = {"type": "float", "default": 5}
-# By name; the options are those of the modules that ask the same alone.
+# Each query accepts the same options as the corresponding standalone module.
 QUESTIONS = {
     "host": Question(host_state.inspect, host_state.ARGUMENTS),
     "served": Question(
@@ -157,10 +157,10 @@ QUESTIONS = {
 
 
 def ask(run: Run, asked: Mapping[str, Mapping[str, Any]]) -> dict[str, Answer]:
-    """Return by question its `result`, empty without one, and the `errors` of those that did not answer.
+    """Run the queries and return each one's `result` (empty on failure) and per-server `errors`.
 
-    Parameters: asked, by question its `options`, and `candidates`: of each server that may answer the options that only it has. The first
-    that answers is enough, and is named in `answered_by`. Raises ValueError for what can't be meant.
+    `asked` maps query names to shared `options` and `candidates`, a list of server-specific options. The first server to respond
+    is used and reported in `answered_by`. Raises ValueError for invalid options.
     """
     spec = {name: {"type": "list", "elements": "dict", "options": QUESTIONS[name].arguments} for name in asked}
     whole = {name: [{**each["options"], **own} for own in each["candidates"]] for name, each in asked.items()}
@@ -180,13 +180,13 @@ def ask(run: Run, asked: Mapping[str, Mapping[str, Any]]) -> dict[str, Answer]:
 
 
 def _ask(run: Run, name: str, tries: Mapping[str, Options]) -> Answer:
-    """Return the first answer. Parameters: tries, options by server."""
+    """Return the first successful result. `tries` maps servers to their options."""
     errors: list[str] = []
     for server, options in tries.items():
         try:
             return {"answered_by": server, "errors": errors, "result": QUESTIONS[name].answer(run, options)}
         except Exception as error:
-            # It hides no other answer.
+            # One failure must not discard the other results.
             said = str(error) if isinstance(error, SELF_EXPLANATORY) else f"{type(error).__name__}: {error}"
             text = " ".join(said.split())
             errors.append(text if server in text else f"{server}: {text}")

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Asks a host about itself: its units, addresses and certificates, and what restarts its services."""
+"""Inspect a host's units, addresses, certificates and automatic restart policy."""
 
 from __future__ import annotations
 
@@ -12,9 +12,9 @@ from ..tls.ca import digests
 from .host import days_left, parse_addresses, parse_units, split_certificates
 
 POLICY = "/usr/sbin/policy-rc.d"
-# Answer of the policy that forbids what it was asked for (invoke-rc.d(8)).
+# The policy-rc.d exit status for a forbidden action (invoke-rc.d(8)).
 FORBIDDEN = 101
-# A restart of these is seen by no client, so packages may do it.
+# Package upgrades may restart these services, since clients are not affected.
 UNSEEN = ("prometheus", "holdfast-metrics")
 NEEDRESTART = "/usr/sbin/needrestart"
 OVERRIDES = "/etc/needrestart/conf.d/holdfast.conf"
@@ -22,17 +22,17 @@ PROPERTIES = "Id,LoadState,ActiveState,SubState,ActiveEnterTimestamp"
 
 
 def units(run: Run, names: Sequence[str]) -> list[dict[str, str]]:
-    """Return name, state and since of units."""
+    """Return {name, state, since} for each unit."""
     return parse_units(run("systemctl", "show", f"--property={PROPERTIES}", *names)[1]) if names else []
 
 
 def addresses(run: Run) -> list[str]:
-    """Return the host's addresses, without loopback's."""
+    """Return the host's addresses, excluding loopback."""
     return parse_addresses(run("ip", "-json", "address", "show")[1])
 
 
 def certificates(run: Run, folder: str) -> list[dict[str, object]]:
-    """Return file and days left of each certificate in the folder."""
+    """Return the file name and days until expiration for each certificate in a directory."""
     if not os.path.isdir(folder):
         return []
     names = sorted(name for name in os.listdir(folder) if name.endswith((".crt", ".pem")))
@@ -41,14 +41,14 @@ def certificates(run: Run, folder: str) -> list[dict[str, object]]:
 
 
 def soonest(run: Run, path: str, now: float) -> int:
-    """Return the days left of the certificate in a file that ends first: there are several while an authority is replaced."""
+    """Return the days until the earliest expiration in a file, which contains several certificates during a CA rotation."""
     with open(path, encoding="utf-8") as stream:
         found = split_certificates(stream.read())
     return min(days_left(run("openssl", "x509", "-noout", "-enddate", data=text)[1], now) for text in found)
 
 
 def restarters(run: Run, names: Sequence[str]) -> list[str]:
-    """Return what may restart the units by itself."""
+    """Return the mechanisms that could restart the units automatically."""
     found = [f"packages, {name}" for name in names if not name.startswith(UNSEEN) and not forbidden(run, name)]
     if os.path.exists(NEEDRESTART) and not os.path.exists(OVERRIDES):
         found.append("needrestart")
@@ -56,7 +56,7 @@ def restarters(run: Run, names: Sequence[str]) -> list[str]:
 
 
 def forbidden(run: Run, unit: str) -> bool:
-    """Return whether the host's policy keeps packages from restarting a unit. None at all allows everything."""
+    """Return whether policy-rc.d prevents packages from restarting a unit. Without a policy, all restarts are allowed."""
     return os.access(POLICY, os.X_OK) and run(POLICY, unit, "restart", check=False)[0] == FORBIDDEN
 
 
@@ -67,7 +67,7 @@ def lacks_firewall(run: Run) -> bool:
 
 
 def authorities(path: str) -> list[str]:
-    """Return the digests of the authorities in a file; none without it."""
+    """Return the digests of the CA certificates in a file, or an empty list if the file is missing."""
     if not os.path.exists(path):
         return []
     with open(path, encoding="utf-8") as stream:

@@ -1,15 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Whom status.yml, check.yml and report.yml ask which questions. No I/O."""
+"""Assign the queries for status.yml, check.yml and report.yml to hosts. No I/O."""
 
 from __future__ import annotations
 
 import json
 from collections.abc import Collection, Mapping, Sequence
 
-# What every host tells of itself, and what one host of a group tells of the whole.
+# Local queries run on every host. Cluster-wide queries run on one host per group.
 OWN = ("host", "served", "haproxy", "pgbouncer", "backup", "queries", "tuning")
 WHOLE = {"patroni": "postgresql", "routes": "postgresql", "etcd": "etcd", "valkey": "valkey"}
-# The same for those who ask whether every rule holds.
+# Additional queries for health checks.
 OWN_RULES = ("programs", "clients", "member")
 WHOLE_RULES = {"replication": "postgresql", "shards": "valkey", "trends": "monitoring"}
 
@@ -17,10 +17,10 @@ WHOLE_RULES = {"replication": "postgresql", "shards": "valkey", "trends": "monit
 def questions(
     host: str, groups: Mapping[str, Sequence[str]], rules: bool, silent: Collection[str] | None = None
 ) -> list[str]:
-    """Return what a host is asked, by the names of status.questions.
+    """Return the names of the queries to run on a host.
 
-    Parameters: groups, their hosts that are asked at all; silent, hosts that did not answer, where it is asked a second time: only for
-    what they were to tell of the whole.
+    `groups` lists the eligible hosts by group. On a retry, `silent` lists the hosts that did not respond,
+    and only their cluster-wide queries are reassigned.
     """
     whole = {**WHOLE, **WHOLE_RULES} if rules else WHOLE
     first = {question: next(iter(groups.get(group, ())), "") for question, group in whole.items()}
@@ -31,5 +31,5 @@ def questions(
 
 
 def single_query(name: str, /, **options: object) -> dict[str, str]:
-    """Return the arguments with which the module `_status` runs one query on its own host."""
+    """Return the `_status` module arguments for a single local query."""
     return {"questions": json.dumps({name: {"candidates": [{}], "options": options}})}

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Asks Prometheus for the few series of the last day that a report shows.
+"""Query Prometheus for the report's 24-hour trends.
 
 Source: Prometheus' documentation, "HTTP API", "Range queries".
 """
@@ -27,20 +27,20 @@ ARGUMENTS = {
 }
 STEP = 5 * MINUTE
 TIMEOUT = 20
-# Title, unit, query. Each takes the worst of a step, so that no peak falls between two points.
+# Title, unit, query. Each query uses the maximum per step so that short spikes are not missed.
 SERIES = (
     ("Critical findings", "", 'sum(max_over_time(holdfast_finding{severity="critical"}[5m]))'),
-    ("Lag of the slowest replica", "bytes", "max(max_over_time(holdfast_postgresql_lag_bytes[5m]))"),
-    ("Answer of the slowest route", "seconds", "max(max_over_time(holdfast_route_seconds[5m]))"),
-    ("Longest wait in a pool", "seconds", "max(max_over_time(holdfast_pool_wait_seconds[5m]))"),
-    ("Memory of the fullest Valkey server", "bytes", "max(max_over_time(holdfast_valkey_memory_used_bytes[5m]))"),
+    ("Replication lag", "bytes", "max(max_over_time(holdfast_postgresql_lag_bytes[5m]))"),
+    ("Route latency", "seconds", "max(max_over_time(holdfast_route_seconds[5m]))"),
+    ("Pool wait time", "seconds", "max(max_over_time(holdfast_pool_wait_seconds[5m]))"),
+    ("Valkey memory per server", "bytes", "max(max_over_time(holdfast_valkey_memory_used_bytes[5m]))"),
 )
 
 
 def read(options: Mapping[str, Any]) -> dict[str, Any]:
-    """Return `step` in seconds, and `series`: of each that has data its `title`, `unit` and `points`, (seconds since 1970, value).
+    """Return `step` in seconds and the nonempty `series`, each with a `title`, `unit` and (Unix timestamp, value) `points`.
 
-    Parameters: options, as ARGUMENTS. Raises Refusal and OSError.
+    See ARGUMENTS for the options. Raises Refusal and OSError.
     """
     context = ssl.create_default_context(cafile=options["ca_cert"])
     context.load_cert_chain(options["client_cert"])
@@ -57,6 +57,6 @@ def _points(link: http.client.HTTPConnection, query: str, now: int) -> list[tupl
     link.request("GET", f"/api/v1/query_range?{asked}")
     answer = link.getresponse()
     if answer.status != 200:
-        raise Refusal(f"Prometheus answers {answer.status} {answer.reason}")
+        raise Refusal(f"Prometheus returned {answer.status} {answer.reason}.")
     values = (pair for series in json.load(answer)["data"]["result"] for pair in series["values"])
     return [(moment, float(value)) for moment, value in values if math.isfinite(float(value))]

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Rules over the whole cluster that no engine's own check covers, and the text of all findings. No I/O."""
+"""Evaluate cluster-wide rules not covered by the engine checks, and format findings. No I/O."""
 
 from __future__ import annotations
 
@@ -16,10 +16,10 @@ Model = Mapping[str, Any]
 def evaluate(
     model: Model, checks: Mapping[str, Model | None], certificate_days: tuple[int, int] = (30, 7)
 ) -> list[Finding]:
-    """Return all findings, the gravest first.
+    """Return all findings, most severe first.
 
-    Parameters: model, of model.build; checks, answers of the engines' check modules by engine, None for an engine that
-    the inventory does not have; certificate_days, from how many days left downwards a certificate is a warning, critical.
+    `model` comes from model.build. `checks` maps each engine to its check result, or None if it is not in the inventory.
+    `certificate_days` gives the warning and critical thresholds in days until expiration.
     """
     findings = [*_hosts(model["hosts"], certificate_days), *_authorities(model), *_one_authority(model["hosts"])]
     findings += [*_address(model["vip"]), *_moved(model)]
@@ -42,8 +42,8 @@ def _backup(answers: Iterable[Model]) -> Iterator[Finding]:
                 "critical",
                 answer["host"],
                 error,
-                "the host reports its backups",
-                f"Run site.yml, then holdfast-backup catalogue on {answer['host']}.",
+                "a readable backup catalog",
+                f"Run site.yml, then run `holdfast-backup catalogue` on {answer['host']}.",
             )
         yield from _reported(answer["findings"])
 
@@ -57,11 +57,11 @@ def _hosts(hosts: Iterable[Model], certificate_days: tuple[int, int]) -> Iterato
                 "critical",
                 name,
                 host["error"],
-                "Ansible reaches the host",
-                "Start the host or repair its network; if the host is lost for good, run remove_node.yml.",
+                "the host is reachable by Ansible",
+                "Start the host or restore its network connection. If the host is permanently lost, run remove_node.yml.",
             )
         for path in host.get("missing_mounts", ()):
-            expected = "the file system that held the cluster's data"
+            expected = "the cluster's data file system is mounted"
             yield Finding("data_mounted", "critical", name, f"{path} is not mounted", expected, f"{mounts.REMEDY}.")
         for unit in host["units"]:
             if unit["state"] != "active":
@@ -71,7 +71,7 @@ def _hosts(hosts: Iterable[Model], certificate_days: tuple[int, int]) -> Iterato
                     name,
                     f"{unit['name']} is {unit['state']}",
                     "active",
-                    f"Read journalctl -u {unit['name']} on {name}; site.yml starts it again.",
+                    f"Check `journalctl -u {unit['name']}` on {name}, then run site.yml to start the service.",
                 )
         if host.get("lacks_firewall"):
             yield Finding(
@@ -79,7 +79,7 @@ def _hosts(hosts: Iterable[Model], certificate_days: tuple[int, int]) -> Iterato
                 "critical",
                 name,
                 "the nftables table inet holdfast is missing or empty",
-                "the rules of /etc/holdfast/firewall.nft",
+                "the rules in /etc/holdfast/firewall.nft",
                 "Run site.yml --tags host, and find out what flushed the ruleset.",
             )
         if host["restarted_by"]:
@@ -87,9 +87,9 @@ def _hosts(hosts: Iterable[Model], certificate_days: tuple[int, int]) -> Iterato
                 "restarts_held",
                 "warning",
                 name,
-                f"{'; '.join(host['restarted_by'])}: restarted by an upgrade of packages at any time",
+                f"package upgrades can restart services at any time ({'; '.join(host['restarted_by'])})",
                 "only update.yml restarts the cluster's services",
-                "Run site.yml; where the host has a policy-rc.d of its own, let that one answer 101 for these services.",
+                "Run site.yml. If the host has a custom policy-rc.d, configure it to return 101 for these services.",
             )
         for certificate in host["certificates"]:
             yield from _certificate(name, certificate, certificate_days)
@@ -99,22 +99,22 @@ def _hosts(hosts: Iterable[Model], certificate_days: tuple[int, int]) -> Iterato
                 "critical",
                 f"{name}, {server}",
                 problem,
-                "it uses the certificates on disk",
-                "Run site.yml, or a rotation of certificates again; then read the service's journal.",
+                "the service uses the certificates on disk",
+                "Run site.yml or repeat the certificate rotation, then check the service's journal.",
             )
         yield from _programs(host)
 
 
 def _programs(host: Model) -> Iterator[Finding]:
-    """The collection's own programs: there, whole, and of the collection that checks. What runs without its file ends for good."""
+    """Check that the agents are installed, intact and current. A running agent cannot restart if its file is missing."""
     if host.get("programs_error"):
         yield Finding(
             "program_current",
             "critical",
             host["name"],
             host["programs_error"],
-            "the host reports the collection's programs",
-            "Repair what the message names, then check again.",
+            "the installed agents can be inspected",
+            "Fix the reported error, then rerun check.yml.",
         )
     for program in host.get("programs", []):
         if program["state"] != "current":
@@ -123,13 +123,13 @@ def _programs(host: Model) -> Iterator[Finding]:
                 "critical" if program["state"] == "missing" else "warning",
                 f"{host['name']}, {program['name']}",
                 program["found"],
-                f"version {program['wanted']}, of the collection that checks",
-                "Run site.yml: it installs the collection's programs.",
+                f"version {program['wanted']}, matching the collection on the controller",
+                "Run site.yml to install the collection's agents and commands.",
             )
 
 
 def _authorities(model: Model) -> Iterator[Finding]:
-    """Hosts trust each other where they have an authority in common, and obey a controller that has it, too."""
+    """Check that all hosts and the controller trust a common CA."""
     trusting = [host for host in model["hosts"] if host["authorities"]]
     common = set.intersection(*(set(host["authorities"]) for host in trusting)) if trusting else set()
     if trusting and not common:
@@ -143,9 +143,9 @@ def _authorities(model: Model) -> Iterator[Finding]:
             "; ".join(
                 f"{', '.join(names)} trust {' and '.join(one[:12] for one in held)}" for held, names in groups.items()
             ),
-            "an authority that all hosts trust",
-            "Bring the controller's folder of secrets with which the cluster was set up, then run site.yml; "
-            "open connections work until then, new ones fail.",
+            "a CA trusted by all hosts",
+            "Restore the cluster's original secrets directory on the controller, then run site.yml. "
+            "Until then, existing connections continue to work but new connections fail.",
         )
     for host in trusting if common else []:
         if not set(model["authorities"]) & set(host["authorities"]):
@@ -153,14 +153,14 @@ def _authorities(model: Model) -> Iterator[Finding]:
                 "authority_known",
                 "critical",
                 host["name"],
-                "certificates of an authority that this controller does not have",
-                "the controller's folder of secrets is the cluster's",
-                "Bring the folder of secrets from the controller that has it; change nothing from here before.",
+                "certificates issued by a CA unknown to this controller",
+                "the controller's secrets directory matches the cluster",
+                "Copy the secrets directory from the original controller before making any changes from this one.",
             )
 
 
 def _one_authority(hosts: Iterable[Model]) -> Iterator[Finding]:
-    """Whoever signs for applications must not be trusted between members."""
+    """Check that the client CA is not trusted for connections between members."""
     open_to_clients = [
         host["name"]
         for host in hosts
@@ -171,10 +171,10 @@ def _one_authority(hosts: Iterable[Model]) -> Iterator[Finding]:
             "authorities_apart",
             "warning",
             ", ".join(open_to_clients),
-            "one authority for members and clients: an application's certificate opens etcd, Patroni and Valkey's bus",
-            "an authority for members and another one for clients",
-            "Run rotate_certificates.yml with rotate_certificates_ca=begin, switch and finish: it brings the second authority "
-            "while clients work. With tls_provider own, put the clients' into clients-ca.crt.",
+            "members and clients share a CA, so etcd, Patroni and the Valkey cluster bus accept application certificates",
+            "separate internal and client CAs",
+            "Run rotate_certificates.yml with rotate_certificates_ca=begin, switch and finish to add the second CA "
+            "without downtime. With tls_provider=own, put the client CA in clients-ca.crt.",
         )
 
 
@@ -187,8 +187,8 @@ def _certificate(host: str, certificate: Model, limits: tuple[int, int]) -> Iter
             "critical" if days <= critical else "warning",
             f"{host}, {certificate['file']}",
             f"{days} days left",
-            f"more than {warning} (critical from {critical})",
-            "Run site.yml: it renews certificates in time.",
+            f"more than {warning} days (critical at {critical})",
+            "Run site.yml to renew the certificate.",
         )
 
 
@@ -200,14 +200,14 @@ def _address(vip: Model) -> Iterator[Finding]:
             vip["address"],
             f"held by {' and '.join(vip['holders']) or 'no host'}",
             "held by one host",
-            "Look at keepalived, PgBouncer and HAProxy on the balancers, and whether VRRP passes between them.",
+            "Check keepalived, PgBouncer and HAProxy on the balancers, and verify that VRRP traffic is allowed between them.",
         )
 
 
 def _moved(model: Model) -> Iterator[Finding]:
-    """Members that others look for in another place than the inventory says."""
+    """Report members whose registered address differs from the inventory."""
     addresses = {host["name"]: host["address"] for host in model["hosts"] if host["address"]}
-    # A host that judges itself knows no addresses of the inventory.
+    # Inventory addresses are not available when a host runs the checks locally.
     for where, host, known in _known(model) if addresses else ():
         declared = addresses.get(host, "")
         if known and known != declared and (declared or known not in addresses.values()):
@@ -215,21 +215,21 @@ def _moved(model: Model) -> Iterator[Finding]:
                 "member_address",
                 "critical",
                 where,
-                f"known at {known}",
+                f"registered at {known}",
                 f"{declared}, its cluster_address" if declared else "the cluster_address of a host",
-                "Run renumber.yml, which carries the cluster to the inventory's addresses; or correct the inventory.",
+                "Run renumber.yml to move the cluster to the inventory addresses, or correct the inventory.",
             )
 
 
 def _known(model: Model) -> Iterator[tuple[str, str, str]]:
-    """Yield each member as (name for people, host or empty where the engine knows none, address)."""
+    """Yield (display name, host, address) for each member. The host is empty if the engine does not record it."""
     for member in model["etcd"]["members"] if model["etcd"] else []:
         for url in member["peer_urls"]:
             yield f"{member['name']}, etcd", member["name"], urlsplit(url).hostname or ""
     for member in model["patroni"]["members"] if model["patroni"] else []:
         yield f"{member['name']}, Patroni", member["name"], member.get("host", "")
     for node in model["valkey"]["nodes"] if model["valkey"] else []:
-        yield f"Valkey's node {node['address']}:{node['port']}", "", node["address"]
+        yield f"Valkey node {node['address']}:{node['port']}", "", node["address"]
 
 
 def _routing(model: Model) -> Iterator[Finding]:
@@ -245,9 +245,9 @@ def _routing(model: Model) -> Iterator[Finding]:
                 "routes_to_leader",
                 "critical",
                 f"{balancer}, read-write",
-                f"HAProxy sends to {', '.join(to) or 'nobody'}",
+                f"HAProxy routes to {', '.join(to) or 'no server'}",
                 f"{leader}, Patroni's leader",
-                f"Look at HAProxy's checks on {balancer}: it must reach Patroni's REST API of {leader}.",
+                f"Verify that the HAProxy health checks on {balancer} can reach the Patroni REST API on {leader}.",
             )
         for frontend in ("read_only", "synchronous"):
             if not line["routes"][frontend] and len(model["patroni"]["members"] if model["patroni"] else []) > 1:
@@ -255,14 +255,14 @@ def _routing(model: Model) -> Iterator[Finding]:
                     "routes_to_replicas",
                     "warning",
                     f"{balancer}, {frontend.replace('_', '-')}",
-                    "HAProxy sends to nobody",
+                    "HAProxy has no available server",
                     "at least one replica",
-                    "Look at the replicas' state and lag, then at HAProxy's checks.",
+                    "Check the state and lag of the replicas, then the HAProxy health checks.",
                 )
 
 
 def _asked(model: Model) -> Iterator[Finding]:
-    """What clients get behind each port of each balancer, in place of what HAProxy believes."""
+    """Check which server clients actually reach through each balancer port, regardless of HAProxy's reported state."""
     asked, leader = model["asked"], (model["patroni"] or {}).get("leader")
     if asked is None:
         return
@@ -272,8 +272,8 @@ def _asked(model: Model) -> Iterator[Finding]:
             "critical",
             "balancers",
             error,
-            "a PostgreSQL host asks through every balancer",
-            "Repair what the message names, then check again.",
+            "every balancer can be probed from a PostgreSQL host",
+            "Fix the reported error, then rerun check.yml.",
         )
     for line in asked["answers"]:
         where = f"{line['balancer']}, {line['port'].replace('_', '-')}"
@@ -283,17 +283,17 @@ def _asked(model: Model) -> Iterator[Finding]:
                 "critical" if line["port"] == "read_write" else "warning",
                 where,
                 line["error"],
-                "a server answers",
-                f"Look at HAProxy of {line['balancer']} and at the servers that it sends to.",
+                "a response from a server",
+                f"Check HAProxy on {line['balancer']} and its backend servers.",
             )
         elif line["port"] == "read_write" and (line["replica"] or (leader and line["member"] != leader)):
             yield Finding(
                 "routes_answered",
                 "critical",
                 where,
-                f"{line['member']} answers" + (", a replica" if line["replica"] else ""),
-                f"{leader or 'the leader'} answers",
-                f"Look at HAProxy's checks on {line['balancer']}; clients there can't write.",
+                f"connections reach {line['member']}" + (", a replica" if line["replica"] else ""),
+                f"connections reach {leader or 'the leader'}",
+                f"Inspect the HAProxy health checks on {line['balancer']}. Clients cannot write through this balancer.",
             )
 
 
@@ -306,8 +306,8 @@ def _timing(model: Model) -> Iterator[Finding]:
                 "warning",
                 f"Patroni, {name}",
                 f"{found[name]} s",
-                f"{requested} s, of the profile {model['timing']}",
-                "Run site.yml: it declares the dynamic configuration.",
+                f"{requested} s, from the {model['timing']} profile",
+                "Run site.yml to apply the dynamic configuration.",
             )
 
 
@@ -322,7 +322,7 @@ def _pools(pools: Iterable[Model]) -> Iterator[Finding]:
                 f"{line['balancer']}, database {database}",
                 "paused",
                 "not paused",
-                "RESUME it on PgBouncer's console, unless a switchover is under way.",
+                "Run RESUME in the PgBouncer admin console, unless a switchover is in progress.",
             )
 
 
@@ -333,8 +333,8 @@ def _silent(service: str, host: str, error: str) -> Finding:
         "critical",
         host,
         error,
-        "an answer",
-        f"Start it: `systemctl status {unit}` shows why it stopped.",
+        "a response",
+        f"Check `systemctl status {unit}` for the cause, then start the service.",
     )
 
 
@@ -345,7 +345,7 @@ def _etcd_answer(etcd: Model | None) -> Model | None:
 
 
 def _check(engine: str, answer: Model) -> Iterator[Finding]:
-    """The findings of an engine's check module; that it could not run is a finding too."""
+    """Yield an engine's findings, or a critical finding if its check could not run."""
     result = answer.get("result") or {}
     yield from _reported(result.get("findings", []))
     if "findings" not in result:
@@ -353,9 +353,9 @@ def _check(engine: str, answer: Model) -> Iterator[Finding]:
             "check_ran",
             "critical",
             engine,
-            "; ".join(answer.get("errors", [])) or "no host of its group can be reached",
-            "its rules can be checked",
-            "Repair what the message names, then check again.",
+            "; ".join(answer.get("errors", [])) or "no host in the group is reachable",
+            "a completed health check",
+            "Fix the reported error, then rerun check.yml.",
         )
 
 
@@ -364,24 +364,24 @@ def _reported(findings: Iterable[Model]) -> list[Finding]:
 
 
 def text(cluster: str, findings: Sequence[Finding]) -> list[str]:
-    """Return the findings as lines for a person."""
+    """Format the findings as lines of text."""
     lines = ["", f"{cluster}: {headline(findings)}"]
     for finding in findings:
         lines += [
             "",
             f"{finding.severity.upper()}  {finding.where}  [{finding.rule}]",
-            f"    found    {finding.found}",
-            f"    allowed  {finding.allowed}",
-            f"    remedy   {finding.remedy}",
+            f"    Found:    {finding.found}",
+            f"    Expected: {finding.allowed}",
+            f"    Remedy:   {finding.remedy}",
         ]
     return [*lines, ""]
 
 
 def headline(findings: Sequence[Finding]) -> str:
-    """Return how many findings there are of each severity."""
+    """Summarize the number of findings by severity."""
     counts = [
         f"{count} {severity}"
         for severity in ("critical", "warning", "info")
         if (count := sum(finding.severity == severity for finding in findings))
     ]
-    return ", ".join(counts) or "every rule holds"
+    return ", ".join(counts) or "all checks passed"

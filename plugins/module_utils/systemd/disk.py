@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Files of units on this host, and what is remembered of those that running units have loaded."""
+"""Read unit files, and record which file contents each running unit has loaded."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ RECORDS = "/run/holdfast/units"
 
 
 def read_file_state(path: str) -> FileState:
-    """Return digest and ctime of the file at path. Raises IsADirectoryError for a folder."""
+    """Return a file's digest and ctime. Raises IsADirectoryError for a directory."""
     try:
         with open(path, "rb") as stream:
             digest = hashlib.file_digest(stream, "sha256").hexdigest()
@@ -25,7 +25,7 @@ def read_file_state(path: str) -> FileState:
 
 
 def files_of_unit(name: str) -> tuple[list[str], list[str]]:
-    """Return (unit files, drop-ins) of a unit on disk, resolved, in the order in which systemd prefers them."""
+    """Return the resolved paths of (unit files, drop-ins) in systemd's order of precedence."""
     fragments, drop_ins = [], []
     for own in unit_names(name):
         for folder in SEARCH_PATH:
@@ -37,7 +37,7 @@ def files_of_unit(name: str) -> tuple[list[str], list[str]]:
 
 
 def resolved(status: Status) -> Status:
-    """Return the status of a unit with the real paths of its files."""
+    """Return the unit status with symlinks in its paths resolved."""
     return replace(
         status,
         fragment=os.path.realpath(status.fragment) if status.fragment else "",
@@ -46,17 +46,17 @@ def resolved(status: Status) -> Status:
 
 
 def is_unloaded(status: Status, name: str) -> bool:
-    """Return whether systemd has not loaded a unit's files as they are on disk."""
+    """Return whether the unit files on disk differ from those systemd has loaded."""
     return status.need_daemon_reload or has_unloaded_files(status, *files_of_unit(name))
 
 
 def record_path(name: str) -> str:
-    """Return where the record of a unit is kept."""
+    """Return the path of a unit's record."""
     return os.path.join(RECORDS, name + ".json")
 
 
 def read_record(name: str) -> Record | None:
-    """Return what is remembered of a unit."""
+    """Return a unit's record, or None if it is missing or invalid."""
     try:
         with open(record_path(name), encoding="utf-8") as stream:
             return Record.from_json(stream.read())
@@ -65,7 +65,7 @@ def read_record(name: str) -> Record | None:
 
 
 def write_record(name: str, record: Record | None) -> None:
-    """Remember, or forget with None; a killed run leaves the old record or the new one."""
+    """Write a unit's record atomically, or delete it if `record` is None."""
     path = record_path(name)
     if record is None:
         if os.path.exists(path):

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""What an error shows of a unit's journal. No I/O."""
+"""Extract journal excerpts for error messages. No I/O."""
 
 from __future__ import annotations
 
@@ -7,19 +7,19 @@ import re
 
 LAST_LINES = 20
 CAUSES = 3
-# Patroni writes dozens of lines after each start of PostgreSQL that fails.
+# Patroni logs dozens of lines after each failed PostgreSQL start.
 _SEARCHED_LINES = 500
-# PostgreSQL's gravest levels (manual, "Message Severity Levels"), but for its answers to those who knock while it starts or stops.
+# PostgreSQL's highest severities (manual, "Message Severity Levels"), excluding connection errors during startup and shutdown.
 _CAUSE = re.compile(r"\b(?:FATAL|PANIC):  (?!the database system is|terminating )(.+)")
 
 
 def command(unit: str) -> list[str]:
-    """Return the arguments of journalctl whose output `excerpt` takes."""
+    """Return the journalctl arguments that produce the input for excerpt()."""
     return ["--unit", unit, "--lines", str(_SEARCHED_LINES), "--no-pager", "--output", "cat"]
 
 
 def excerpt(journal: str) -> str:
-    """Return the last lines of a journal, after the last different FATAL and PANIC messages that those lines would hide."""
+    """Return the tail of a journal, preceded by the latest distinct FATAL and PANIC messages that it does not include."""
     lines = journal.strip().splitlines()
     last = "\n".join(lines[-LAST_LINES:])
     hidden: dict[str, str] = {}

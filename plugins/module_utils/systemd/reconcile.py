@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Brings a unit on this host to its wish, by systemctl."""
+"""Reconcile a local unit with its desired state using systemctl."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from . import journal
 from .disk import is_unloaded, read_file_state, read_record, resolved, write_record
 from .unit import PROPERTIES, DesiredState, Plan, Status, make_plan, make_record, parse_status
 
-# A process of Type=simple counts as started before it has read its configuration.
+# A Type=simple service is considered started before it has read its configuration.
 SETTLE_SECONDS = 0.5
 GUARD_PAUSE_SECONDS = 1.0
 UNIT: dict[str, dict[str, Any]] = {
@@ -42,21 +42,23 @@ class Systemd:
         self._systemctl = module.get_bin_path("systemctl", required=True)
 
     def show(self) -> Status:
-        """Read the unit by one call. Raises Refusal where systemd does not answer."""
+        """Read the unit status in a single call. Raises Refusal if systemd does not respond."""
         command = [self._systemctl, "show", self._name, "--property=" + ",".join(PROPERTIES)]
         code, out, err = self._run(command)
         if code != 0:
-            raise Refusal(f"{self._name}: systemctl show failed: {err.strip()}", "Is systemd running on this host?")
+            raise Refusal(
+                f"{self._name}: systemctl show failed: {err.strip()}", "Check that systemd is running on this host."
+            )
         return resolved(parse_status(out, time.time(), time.clock_gettime(time.CLOCK_MONOTONIC)))
 
     def take_over(self, command: list[str]) -> None:
-        """Let a command put a new process in the running one's place. Raises Refusal where it fails."""
+        """Run a command that replaces the running process. Raises Refusal on failure."""
         code, out, err = self._run(command)
         if code != 0:
             raise self.failure(f"`{' '.join(command)}` failed: {(err or out).strip()}")
 
     def do(self, action: str, no_block: bool) -> None:
-        """Carry out one action of a plan. Raises Refusal with the unit's last log lines where it fails."""
+        """Execute one planned action. On failure, raise Refusal with the unit's latest log lines."""
         verb = {"daemon_reload": "daemon-reload", "reset_failed": "reset-failed", "wait": "start"}.get(action, action)
         command = [self._systemctl, verb]
         if action != "daemon_reload":
@@ -69,18 +71,18 @@ class Systemd:
             raise self.failure(f"systemctl {verb} failed: {(err or out).strip()}")
 
     def failure(self, found: str) -> Refusal:
-        """Return an error that carries the last lines of the unit's journal."""
+        """Return an error that includes the tail of the unit's journal."""
         journalctl = self._module.get_bin_path("journalctl", required=True)
         code, out, err = self._run([journalctl, *journal.command(self._name)])
         reported = journal.excerpt(out) if code == 0 else f"(journalctl failed: {err.strip()})"
-        return Refusal(f"{self._name}: {found}", f"The last lines of its journal:\n{reported or '(empty)'}")
+        return Refusal(f"{self._name}: {found}", f"Recent journal entries:\n{reported or '(empty)'}")
 
     def _run(self, command: list[str], **environment: str) -> tuple[int, str, str]:
         return self._module.run_command(command, environ_update={"LC_ALL": "C", "SYSTEMD_COLORS": "0", **environment})
 
 
 def reload_manager_for_new_unit(systemd: Systemd, status: Status, check_mode: bool) -> Status:
-    """Return the status after a daemon-reload where systemd does not know the unit yet."""
+    """Run daemon-reload if the unit is not found, and return its current status."""
     if status.load_state != "not-found" or check_mode:
         return status
     systemd.do("daemon_reload", no_block=False)
@@ -88,17 +90,17 @@ def reload_manager_for_new_unit(systemd: Systemd, status: Status, check_mode: bo
 
 
 def refuse_missing(desired: DesiredState, status: Status, check_mode: bool) -> None:
-    """Raise Refusal for a unit that is not there, except in check mode, where its package may be missing only yet."""
+    """Raise Refusal for a missing unit, except in check mode, when its package may not be installed yet."""
     if status.load_state == "not-found" and not check_mode and (desired.state == "started" or desired.enabled):
-        raise Refusal(f"{desired.name}: systemd does not find the unit", "Install its package, or correct the name")
+        raise Refusal(f"{desired.name}: the unit was not found", "Install its package or correct the unit name.")
 
 
 def carry_out(systemd: Systemd, plan: Plan, status: Status, no_block: bool, restart_by: list[str]) -> Status:
-    """Do what the plan says and return the unit's state after it. Raises Refusal where the unit is not up then."""
+    """Execute the plan and return the resulting status. Raises Refusal if the unit fails to start."""
     actions = [action for action in plan.actions if not (no_block and action == "wait")]
     if not actions:
         return status
-    # Either makes systemd read all unit files anew, which takes long (systemctl(1), --no-reload).
+    # Both commands imply a daemon-reload, which is slow (systemctl(1), --no-reload).
     if {"enable", "disable"} & set(actions):
         actions = [action for action in actions if action != "daemon_reload"]
     for action in actions:
@@ -112,7 +114,7 @@ def carry_out(systemd: Systemd, plan: Plan, status: Status, no_block: bool, rest
         time.sleep(SETTLE_SECONDS)
         after = systemd.show()
     if started and not after.is_up and not (after.active_state == "inactive" and _may_be_inactive(after)):
-        raise systemd.failure(f"the unit is {after.active_state} ({after.sub_state}) after its start")
+        raise systemd.failure(f"the unit is {after.active_state} ({after.sub_state}) after being started")
     return after
 
 
@@ -126,14 +128,14 @@ def wait_for_guard(module: AnsibleModule, name: str, guard: list[str], timeout: 
         if time.monotonic() >= deadline:
             said = (err or out).strip()
             raise Refusal(
-                f"{name}: not restarted, because its guard `{' '.join(guard)}` still fails after {timeout} s: {said}",
-                "Bring what the guard names back to health, then run again",
+                f"{name} was not restarted because the health check `{' '.join(guard)}` was still failing after {timeout} s: {said}",
+                "Fix the reported problem and rerun the playbook.",
             )
         time.sleep(GUARD_PAUSE_SECONDS)
 
 
 def is_queued(plan: Plan, before: Status, after: Status) -> bool:
-    """Return whether a start that was not waited for has not begun yet, so that nothing is known about it."""
+    """Return whether a non-blocking start is still queued."""
     return bool({"start", "restart"} & set(plan.actions)) and after.invocation_id == before.invocation_id
 
 
@@ -142,12 +144,12 @@ def _may_be_inactive(status: Status) -> bool:
 
 
 def describe(status: Status) -> dict[str, str]:
-    """Return what a diff shows of a unit."""
+    """Return the unit properties shown in a diff."""
     return {"state": status.active_state, "enabled": status.unit_file_state}
 
 
 def expected(status: Status, plan: Plan, takes_over: bool = False) -> dict[str, str]:
-    """Return what a diff shows of the unit when the plan has been carried out; takes_over, whether a new process does without a stop."""
+    """Return the expected unit properties after the plan runs. `takes_over` means the process is replaced without a stop."""
     state, enabled = status.active_state, status.unit_file_state
     restarted = "active (a new process has taken over)" if takes_over and status.is_up else "active (restarted)"
     for action in plan.actions:
@@ -158,9 +160,9 @@ def expected(status: Status, plan: Plan, takes_over: bool = False) -> dict[str, 
 
 
 def keep_unit(module: AnsibleModule, options: Mapping[str, Any], defer: Collection[str] = ()) -> dict[str, Any]:
-    """Read, plan, act, remember. Raises Refusal and OSError.
+    """Reconcile a unit and record the files it has loaded. Raises Refusal and OSError.
 
-    Parameters: options, those of UNIT; what is left out has its default. Returns `changed`, `actions`, `reasons`, `state` and `diff`.
+    `options` follows the UNIT spec, with defaults for omitted keys. Returns `changed`, `actions`, `reasons`, `state` and `diff`.
     If the plan has one of the actions in defer, nothing is done and the result has `deferred`.
     """
     params = {**{name: option.get("default") for name, option in UNIT.items()}, **options}
@@ -195,7 +197,7 @@ def keep_unit(module: AnsibleModule, options: Mapping[str, Any], defer: Collecti
 
 
 def result(plan: Plan, before: Status, after: Status, takes_over: bool) -> dict[str, object]:
-    """Return what the module returns; a start that the unit's own conditions forbid is no change."""
+    """Build the module result. A start skipped because of a unit condition does not count as a change."""
     skipped = after.condition_failed and after.active_state == "inactive"
     actions = tuple(action for action in plan.actions if not (skipped and action == "start"))
     done = Plan(actions, plan.reasons)

@@ -16,7 +16,7 @@ PROPERTIES = "Id,LoadState,ActiveState,UnitFileState"
 
 
 def systemctl(module: AnsibleModule, *arguments: str) -> str:
-    """Return the output of systemctl; its failure ends the module."""
+    """Run systemctl and return its output. Fail the module on error."""
     _code, out, _err = module.run_command([module.get_bin_path("systemctl", required=True), *arguments], check_rc=True)
     return out
 
@@ -30,14 +30,14 @@ def read_units(module: AnsibleModule, names: list[str]) -> list[Unit]:
 
 
 def there(path: str) -> bool:
-    """Whether there is something to delete: an empty mount point is none."""
+    """Return whether the path exists and is not an empty mount point."""
     if not os.path.lexists(path):
         return False
     return not os.path.ismount(path) or bool(os.listdir(path))
 
 
 def measure(path: str) -> tuple[int, int]:
-    """Return number and bytes of the files at a path."""
+    """Return the number of files under a path and their total size in bytes."""
     if os.path.islink(path) or not os.path.isdir(path):
         return 1, os.lstat(path).st_size
     sizes = [size(os.path.join(folder, name)) for folder, _folders, names in os.walk(path) for name in names]
@@ -45,7 +45,7 @@ def measure(path: str) -> tuple[int, int]:
 
 
 def size(path: str) -> int:
-    """Return the bytes of a file, 0 for one that a running server has just deleted."""
+    """Return a file's size in bytes, or 0 if a running server has just deleted it."""
     try:
         return os.lstat(path).st_size
     except FileNotFoundError:
@@ -53,7 +53,7 @@ def size(path: str) -> int:
 
 
 def remove(path: str) -> None:
-    """Delete a file or a folder; a mount point is emptied. Raises OSError."""
+    """Delete a file or directory, or empty a mount point. Raises OSError."""
     if os.path.islink(path) or not os.path.isdir(path):
         os.unlink(path)
     elif os.path.ismount(path):
@@ -64,14 +64,14 @@ def remove(path: str) -> None:
 
 
 def remove_empty_folder(path: str) -> None:
-    """Delete the folder of drop-ins of a unit once the last drop-in is gone."""
+    """Delete a unit's drop-in directory if it is empty."""
     folder = os.path.dirname(path)
     if folder.endswith(".d") and os.path.dirname(folder) == "/etc/systemd/system" and not os.listdir(folder):
         os.rmdir(folder)
 
 
 def tear_down(module: AnsibleModule, units: list[Unit], paths: list[str]) -> None:
-    """Stop, disable, delete."""
+    """Stop and disable the units, then delete the paths."""
     for unit in units:
         if unit.runs:
             systemctl(module, "stop", unit.name)
@@ -97,5 +97,5 @@ def remove_all(module: AnsibleModule, names: list[str], wanted: list[str]) -> di
         tear_down(module, units, paths)
     return {
         "changed": bool(paths) or any(unit.runs or unit.starts_at_boot for unit in units),
-        "diff": {"before": before, "after": "", "before_header": "on this host", "after_header": "nothing of it"},
+        "diff": {"before": before, "after": "", "before_header": "on this host", "after_header": "after removal"},
     }

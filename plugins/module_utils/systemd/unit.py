@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""What to do with one systemd unit. No I/O.
+"""Plan the actions for one systemd unit. No I/O.
 
-A unit must be restarted when the files that its running process loaded are not the files on disk. What was loaded is
-remembered as a record (digests by path) together with the unit's InvocationID, which systemd changes at every start.
-So a run that is killed after a file was written and before the unit was restarted is completed by the next run.
+A unit needs a restart if the files its process loaded differ from those on disk. The digests of the loaded files are recorded
+with the unit's InvocationID, which changes on every start. If a run is interrupted between writing a file and restarting
+the unit, the next run therefore performs the restart.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from dataclasses import dataclass, field
 
 from ..refusal import Refusal
 
-# systemctl(1) show: the properties that parse_status() needs, read by one call.
+# The properties that parse_status() needs, read with a single `systemctl show` call.
 PROPERTIES = (
     "ActiveState",
     "CanReload",
@@ -32,7 +32,7 @@ PROPERTIES = (
     "UnitFileState",
 )
 
-# Where systemd looks for units and their drop-ins, first wins (systemd.unit(5), without generators and transient units).
+# Unit and drop-in search path in order of precedence (systemd.unit(5), excluding generators and transient units).
 SEARCH_PATH = (
     "/etc/systemd/system",
     "/run/systemd/system",
@@ -40,7 +40,7 @@ SEARCH_PATH = (
     "/usr/lib/systemd/system",
 )
 
-# File systems stamp ctime from a clock that ticks up to 10 ms late (CONFIG_HZ=100).
+# File systems set ctime from a coarse clock that can lag by up to 10 ms (CONFIG_HZ=100).
 CLOCK_GRAIN = 0.05
 
 ENABLED = frozenset({"enabled", "alias", "generated", "indirect"})
@@ -49,7 +49,7 @@ DISABLED = frozenset({"disabled", "enabled-runtime", ""})
 
 @dataclass(frozen=True)
 class Status:
-    """A unit as systemd sees it. Times are seconds since the epoch; started_at is None if it never started."""
+    """Unit status as reported by systemd. Times are seconds since the epoch; started_at is None if the unit never started."""
 
     load_state: str
     active_state: str
@@ -67,12 +67,12 @@ class Status:
 
     @property
     def is_up(self) -> bool:
-        """Whether a process with some loaded files is there."""
+        """Whether the unit is running."""
         return self.active_state in {"active", "reloading", "refreshing"}
 
     @property
     def is_starting(self) -> bool:
-        """Whether a start is under way, also one that systemd repeats after a crash."""
+        """Whether the unit is starting, including an automatic restart after a crash."""
         return self.active_state == "activating"
 
 
@@ -86,18 +86,18 @@ class FileState:
 
 @dataclass(frozen=True)
 class Record:
-    """What the running unit loaded: digests by path, valid for one invocation only."""
+    """Digests of the files a running unit has loaded, keyed by path. Valid for one invocation only."""
 
     invocation_id: str
     digests: Mapping[str, str] = field(default_factory=dict)
 
     def to_json(self) -> str:
-        """Return the text of the record's file."""
+        """Serialize the record as JSON."""
         return json.dumps({"invocation_id": self.invocation_id, "digests": dict(self.digests)}, sort_keys=True) + "\n"
 
     @classmethod
     def from_json(cls, text: str) -> Record | None:
-        """Return the record written as text, or None where the text is not a record (it is then made anew)."""
+        """Parse a record. Return None for invalid input so that the record is recreated."""
         try:
             data = json.loads(text)
         except ValueError:
@@ -112,7 +112,7 @@ class Record:
 
 @dataclass(frozen=True)
 class DesiredState:
-    """What the user asked for. pending: paths of files that will change (check mode only)."""
+    """The desired state of a unit. `pending` lists the files that would change (check mode only)."""
 
     name: str
     state: str = "started"
@@ -124,10 +124,10 @@ class DesiredState:
 
 @dataclass(frozen=True)
 class Plan:
-    """Actions in their order, and why.
+    """An ordered list of actions and the reasons for them.
 
     Actions: daemon_reload, enable, disable, reset_failed, start, restart, reload, stop, wait.
-    `wait` joins a start that is under way and is no change; `reset_failed` only prepares a start.
+    `wait` waits for a start in progress, and `reset_failed` prepares for a start. Neither counts as a change.
     """
 
     actions: tuple[str, ...] = ()
@@ -135,14 +135,14 @@ class Plan:
 
     @property
     def is_change(self) -> bool:
-        """Whether carrying the plan out changes the host."""
+        """Whether executing the plan changes the host."""
         return any(action not in {"wait", "reset_failed"} for action in self.actions)
 
 
 def parse_status(text: str, realtime: float, monotonic: float) -> Status:
-    """Read the output of `systemctl show` (one KEY=value a line, org.freedesktop.systemd1 properties).
+    """Parse `systemctl show` output (org.freedesktop.systemd1 properties, one KEY=value per line).
 
-    Parameters: realtime and monotonic, both clocks read together, in seconds; systemd's *Monotonic stamps are
+    `realtime` and `monotonic` are simultaneous clock readings in seconds. systemd's *Monotonic timestamps are
     microseconds of CLOCK_MONOTONIC, 0 meaning never.
     """
     found = dict(line.split("=", 1) for line in text.splitlines() if "=" in line)
@@ -166,7 +166,7 @@ def parse_status(text: str, realtime: float, monotonic: float) -> Status:
 
 
 def unit_names(name: str) -> tuple[str, ...]:
-    """Return the names under which a unit's file and drop-ins may stand: a@b.service also as a@.service."""
+    """Return the names to search for unit files and drop-ins, including the template a@.service for a@b.service."""
     stem, _dot, suffix = name.rpartition(".")
     if "@" not in stem or stem.endswith("@"):
         return (name,)
@@ -174,12 +174,12 @@ def unit_names(name: str) -> tuple[str, ...]:
 
 
 def has_unloaded_files(status: Status, fragments: Sequence[str], drop_ins: Sequence[str]) -> bool:
-    """Return whether systemd has not loaded the unit's files as they are on disk, though it may not say so.
+    """Return whether there are unit files on disk that systemd has not loaded.
 
-    NeedDaemonReload is answered from a cache of folders, so it misses new drop-in folders and new files that stand
-    before the loaded one.
+    NeedDaemonReload relies on a directory cache, so it misses new drop-in directories and new files that take precedence
+    over the loaded one.
 
-    Parameters: fragments and drop_ins, resolved paths of the files on disk in the order of SEARCH_PATH.
+    `fragments` and `drop_ins` are resolved paths in SEARCH_PATH order.
     """
     if not status.fragment:
         return False
@@ -189,7 +189,7 @@ def has_unloaded_files(status: Status, fragments: Sequence[str], drop_ins: Seque
 
 
 def first_by_name(paths: Sequence[str]) -> list[str]:
-    """Return the paths without those that an earlier one of the same file name hides."""
+    """Filter out paths that are shadowed by an earlier path with the same file name."""
     found: dict[str, str] = {}
     for path in paths:
         found.setdefault(path.rpartition("/")[2], path)
@@ -199,9 +199,9 @@ def first_by_name(paths: Sequence[str]) -> list[str]:
 def differing(
     paths: Iterable[str], files: Mapping[str, FileState], status: Status, record: Record | None
 ) -> tuple[str, ...]:
-    """Return those of paths that the running unit has not loaded as they are on disk.
+    """Return the paths that have changed since the running unit loaded them.
 
-    A path in a record of this very invocation is compared by digest. Any other path counts as loaded if the file
+    Paths recorded for the current invocation are compared by digest. Any other path counts as loaded if the file
     has not changed since the unit began to start (processes read their files at or after their start).
     """
     known: Mapping[str, str] = {}
@@ -219,7 +219,7 @@ def _differs(file: FileState, loaded: str | None, started_at: float | None) -> b
 
 
 def make_plan(desired: DesiredState, status: Status, files: Mapping[str, FileState], record: Record | None) -> Plan:
-    """Return what to do to bring the unit from status to wish. Raises Refusal where that is impossible."""
+    """Plan the actions needed to reach the desired state. Raises Refusal if it cannot be reached."""
     _refuse_impossible(desired, status)
     unit_files, unit_reasons = _plan_unit_files(desired, status)
     running, running_reasons = (
@@ -232,17 +232,17 @@ def _refuse_impossible(desired: DesiredState, status: Status) -> None:
     if status.load_state == "masked" and (desired.state == "started" or desired.enabled):
         raise Refusal(
             f"{desired.name}: the unit is masked",
-            f"Somebody masked it on purpose; run `systemctl unmask {desired.name}`",
+            f"If it no longer needs to be masked, run `systemctl unmask {desired.name}`.",
         )
     if status.load_state in {"error", "bad-setting"}:
         raise Refusal(
             f"{desired.name}: systemd cannot load the unit ({status.load_error or status.load_state})",
-            f"See `systemctl status {desired.name}` and `systemd-analyze verify {desired.name}`",
+            f"See `systemctl status {desired.name}` and `systemd-analyze verify {desired.name}`.",
         )
     if desired.enabled and status.unit_file_state == "static":
         raise Refusal(
             f"{desired.name}: the unit has no [Install] section, so it cannot be enabled",
-            "Leave `enabled` out, or enable the unit that starts it",
+            "Omit `enabled`, or enable the unit that starts it.",
         )
 
 
@@ -251,7 +251,7 @@ def _plan_unit_files(desired: DesiredState, status: Status) -> tuple[tuple[str, 
     reasons: list[str] = []
     if status.need_daemon_reload:
         actions.append("daemon_reload")
-        reasons.append("the unit's file or a drop-in changed on disk")
+        reasons.append("the unit file or a drop-in changed on disk")
     if desired.enabled is True and status.unit_file_state not in ENABLED:
         actions.append("enable")
         reasons.append(f"the unit is {status.unit_file_state or 'not enabled'}")
@@ -272,11 +272,11 @@ def _plan_started(
 ) -> tuple[tuple[str, ...], tuple[str, ...]]:
     if not status.is_up and not status.is_starting:
         prepare = ("reset_failed",) if status.active_state == "failed" else ()
-        return (*prepare, "start"), (f"the unit is {status.active_state or 'not there'}",)
+        return (*prepare, "start"), (f"the unit is {status.active_state or 'missing'}",)
     stale_restart = differing(desired.restart_on, files, status, record)
     stale_reload = differing(desired.reload_on, files, status, record)
     action = _refresh_action(desired, status, bool(stale_restart), bool(stale_reload))
-    reasons = [f"{path} is not as the running unit loaded it" for path in (*stale_restart, *stale_reload)]
+    reasons = [f"{path} has changed since the unit loaded it" for path in (*stale_restart, *stale_reload)]
     if action and not reasons:
         loads = (*desired.restart_on, *desired.reload_on)
         reasons = [f"{path} would change" for path in desired.pending if path in loads]
@@ -288,7 +288,7 @@ def _plan_started(
 
 
 def _refresh_action(desired: DesiredState, status: Status, stale_restart: bool, stale_reload: bool) -> str:
-    """Return restart, reload or nothing; a unit that cannot reload, or is only starting, is restarted."""
+    """Return `restart`, `reload` or an empty string. A unit that cannot reload or is still starting is restarted."""
     if stale_restart or set(desired.pending) & set(desired.restart_on):
         return "restart"
     if stale_reload or set(desired.pending) & set(desired.reload_on):
@@ -299,10 +299,10 @@ def _refresh_action(desired: DesiredState, status: Status, stale_restart: bool, 
 def make_record(
     desired: DesiredState, status: Status, files: Mapping[str, FileState], former: Record | None = None
 ) -> Record | None:
-    """Return what to remember after the plan was carried out, or None where no invocation is there to remember.
+    """Return the record to store after executing the plan, or None if the unit is not running.
 
-    Parameters: files, as they were read BEFORE the unit was started or reloaded; former, the record so far: what it
-    knows of other paths stays, so that several tasks may care for different files of one unit.
+    `files` must have been read BEFORE the unit was started or reloaded. Entries for other paths are carried over from `former`,
+    so that several tasks can manage different files of the same unit.
     """
     if not status.invocation_id or not (status.is_up or status.is_starting):
         return None

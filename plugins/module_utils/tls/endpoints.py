@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""What a TLS server showed and took, and what is wrong with it. No I/O."""
+"""Evaluate the results of TLS probes. No I/O."""
 
 from __future__ import annotations
 
@@ -8,10 +8,10 @@ from dataclasses import dataclass
 
 @dataclass(frozen=True)
 class Endpoint:
-    """A server to knock at. protocol: `tls`, or `postgresql`, where the client asks for TLS first (SSLRequest).
+    """A server to probe. `protocol` is `tls`, or `postgresql` if the client must send an SSLRequest first.
 
-    certificate: path of the PEM that it is to show; demands: whether it refuses certificates that it does not trust; clients: whether it
-    trusts the clients' authority beside the members'.
+    `certificate` is the path of the expected PEM certificate. `demands` is true if the server rejects untrusted client certificates,
+    and `clients` if it trusts the client CA in addition to the internal CA.
     """
 
     name: str
@@ -25,7 +25,7 @@ class Endpoint:
 
 @dataclass(frozen=True)
 class Handshake:
-    """What came of one connection. error: why there is none; shown: digest of the server's certificate; taken: the client's was."""
+    """A handshake result: the connection error, the server certificate digest, and whether the client certificate was accepted."""
 
     error: str = ""
     shown: str = ""
@@ -34,7 +34,7 @@ class Handshake:
 
 @dataclass(frozen=True)
 class Seen:
-    """All knocks at one endpoint. trusted and distrusted are None where there was no such certificate to try."""
+    """The probe results for one endpoint. `trusted` and `distrusted` are None if no such test certificate was available."""
 
     own: Handshake
     trusted: Handshake | None = None
@@ -42,22 +42,19 @@ class Seen:
 
 
 def problem(endpoint: Endpoint, requested: str, seen: Seen) -> str:
-    """Return what is wrong, or nothing.
-
-    Parameters: wished, digest of the certificate that it is to show.
-    """
+    """Describe the endpoint's problem, or return an empty string. `requested` is the digest of the expected certificate."""
     if seen.own.error:
-        return f"a client of the cluster cannot connect: {seen.own.error}"
+        return f"cannot connect with the cluster's certificate: {seen.own.error}"
     if seen.own.shown != requested:
-        return f"it shows another certificate than the one in {endpoint.certificate}"
+        return f"the server certificate does not match {endpoint.certificate}"
     if not seen.own.taken:
-        return "it refuses the cluster's own certificate"
+        return "the server rejects the cluster's own certificate"
     return _trust_problem(seen) if endpoint.demands else ""
 
 
 def _trust_problem(seen: Seen) -> str:
     if seen.trusted is not None and not seen.trusted.taken:
-        return "it does not trust the new authority yet" + (f" ({seen.trusted.error})" if seen.trusted.error else "")
+        return "the server does not trust the new CA yet" + (f" ({seen.trusted.error})" if seen.trusted.error else "")
     if seen.distrusted is not None and seen.distrusted.taken:
-        return "it still trusts the old authority"
+        return "the server still trusts the old CA"
     return ""

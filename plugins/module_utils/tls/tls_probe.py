@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Knocks at TLS servers: which certificate each shows, and whose it takes."""
+"""Probe TLS servers to determine which certificates they present and accept."""
 
 from __future__ import annotations
 
@@ -15,14 +15,14 @@ from typing import Any
 from .endpoints import Endpoint, Handshake, Seen, problem
 
 CONNECT_SECONDS = 5
-# A server that refuses a certificate says so at once; one that takes it waits for a request. The second one is for the proof that a server
-# trusts an authority: where a busy one is late to refuse, the rotation would take the old authority away too early.
+# A server rejects a certificate immediately, but accepts one by silently waiting for a request. Verifying trust in a CA uses the longer
+# timeout: if a busy server's late rejection were mistaken for acceptance, the rotation would remove the old CA too early.
 REFUSAL_SECONDS = 0.5
 PROOF_SECONDS = 3.0
 PAUSE_SECONDS = 0.5
-# Message of PostgreSQL's protocol: its length, then the code of SSLRequest.
+# PostgreSQL's SSLRequest message: the length, followed by the request code.
 SSL_REQUEST = struct.pack("!ii", 8, 80877103)
-# A server as the options of a module have it.
+# Argument spec for one server.
 ENDPOINT: dict[str, Any] = {
     "name": {"type": "str", "required": True},
     "address": {"type": "str", "required": True},
@@ -37,9 +37,9 @@ ENDPOINT: dict[str, Any] = {
 def problems(
     servers: Sequence[Mapping[str, Any]], ca_cert: str, strangers: Mapping[str, str], patience: float
 ) -> dict[str, str]:
-    """Return what is wrong, by the name of the server, once nothing is or `patience` seconds are over.
+    """Probe until all servers pass or `patience` seconds elapse, and return the remaining problems by server name.
 
-    Parameters: servers, as ENDPOINT has them; strangers, paths of PEMs by the names of tls_check's options.
+    `servers` follows the ENDPOINT spec. `strangers` maps _tls_check option names to the paths of test certificates.
     """
     endpoints = [Endpoint(**server) for server in servers]
     deadline = time.monotonic() + patience
@@ -54,17 +54,17 @@ def problems(
 
 
 def handshake(endpoint: Endpoint, ca_cert: str, client: str, seconds: float = REFUSAL_SECONDS) -> Handshake:
-    """Connect with the client's PEM and see what the server shows, and whether it hangs up within seconds."""
+    """Connect with a client certificate, and record the server certificate and whether the server disconnects within `seconds`."""
     try:
         context = ssl.create_default_context(cafile=ca_cert)
-        # The server is told by its certificate itself.
+        # The server is identified by its certificate digest instead.
         context.check_hostname = False
         context.load_cert_chain(client)
         with socket.create_connection((endpoint.address, endpoint.port), CONNECT_SECONDS) as plain:
             if endpoint.protocol == "postgresql":
                 plain.sendall(SSL_REQUEST)
                 if plain.recv(1) != b"S":
-                    return Handshake("it does not speak TLS")
+                    return Handshake("the server does not support TLS")
             with context.wrap_socket(plain) as secure:
                 certificate = secure.getpeercert(binary_form=True) or b""
                 return Handshake("", hashlib.sha256(certificate).hexdigest(), stays(secure, seconds))
@@ -73,7 +73,7 @@ def handshake(endpoint: Endpoint, ca_cert: str, client: str, seconds: float = RE
 
 
 def stays(secure: ssl.SSLSocket, seconds: float) -> bool:
-    """Return whether the server keeps the connection: with TLS 1.3 it looks at the client's certificate after the handshake."""
+    """Return whether the connection stays open. With TLS 1.3, the server verifies the client certificate after the handshake."""
     secure.settimeout(seconds)
     try:
         return bool(secure.recv(1))
@@ -98,14 +98,14 @@ def presents_certificate(endpoint: Endpoint, ca_cert: str) -> bool:
 
 
 def inspect(endpoint: Endpoint, ca_cert: str, strangers: Mapping[str, str]) -> str:
-    """Return what is wrong with a server, or nothing.
+    """Probe a server and describe its problem, or return an empty string.
 
-    Parameters: strangers, paths of PEMs by the names of the module's options.
+    `strangers` maps _tls_check option names to the paths of test certificates.
     """
     try:
         requested = digest_of(endpoint.certificate)
     except (OSError, ValueError) as error:
-        return f"{endpoint.certificate} cannot be read ({error}): run the role tls"
+        return f"{endpoint.certificate} cannot be read ({error}) and must be redeployed with the tls role"
     own = handshake(endpoint, ca_cert, endpoint.certificate)
     prefix = "clients_" if endpoint.clients else ""
     trusted, distrusted = (

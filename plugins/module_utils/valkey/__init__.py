@@ -1,2 +1,2 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""A Valkey cluster: its shape, what its servers report, and the connections to them."""
+"""Valkey cluster topology, server state and client connections."""

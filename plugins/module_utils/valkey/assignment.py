@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""From slots that an operator assigns, and what servers say, to a plan. No I/O."""
+"""Build a plan from an operator's slot assignments and the current cluster state. No I/O."""
 
 from __future__ import annotations
 
@@ -17,10 +17,10 @@ from .slots import DesiredState
 
 @dataclass(frozen=True)
 class Request:
-    """What is asked for. Nodes are called by id, address:port or name.
+    """The requested slot assignment. Nodes are identified by ID, address:port or name.
 
-    layout: the slots of every primary, all of them. weights: shares of primaries, 1 for those not named.
-    drain: primaries that give all their slots. pins: slots that a primary has to own, as pairs since a node may come twice.
+    layout: the complete slot map. weights: the relative share of each primary (default 1).
+    drain: primaries to empty. pins: (node, slots) pairs; not a mapping, because a node may be listed twice.
     """
 
     layout: tuple[tuple[str, Ranges], ...] = ()
@@ -30,9 +30,9 @@ class Request:
 
 
 class Assigner:
-    """Plans a request for the members of a cluster.
+    """Planner for a slot assignment request.
 
-    states: of all members. names: what people call nodes, by address:port.
+    states: the state of every member. names: display names, keyed by address:port.
     """
 
     def __init__(self, request: Request, states: States, names: Mapping[str, str]) -> None:
@@ -47,7 +47,7 @@ class Assigner:
         }
 
     def plan(self) -> Plan:
-        """Return the plan. Raises Refusal when there can't be one."""
+        """Return the plan. Raises Refusal if the request cannot be satisfied."""
         desired = self._desired()
         owned = shape.owners(self.states.values())
         healed = shape.heal(self.by_id, owned, self.names)
@@ -58,21 +58,21 @@ class Assigner:
         return Plan(assign=found.assignments, move=found.moves)
 
     def staying(self, _plan: Plan) -> list[Endpoint]:
-        """Return the servers that are members after the plan: all."""
+        """Return all servers, because assigning slots never changes membership."""
         return list(self.states)
 
     def _desired(self) -> DesiredState:
         weights = {node: Fraction(1) for node in self._primaries()}
         weights.update({self._primary(name): weight for name, weight in self.request.weights.items()})
-        # What is a replica now has nothing to give: a drained primary may have turned into one.
+        # Skip replicas: a primary may have become one after it was drained.
         drained = [node for node in map(self._member, self.request.drain) if node in weights]
         weights.update(dict.fromkeys(drained, Fraction(0)))
         pins = self._pins(self.request.layout or self.request.pins)
         for node in drained:
             if node in pins:
                 raise Refusal(
-                    f"{self._name(node)} is drained, and slots {ranges.text(pins[node])} are pinned to it",
-                    "Drain it or pin slots to it",
+                    f"Cannot drain {self._name(node)}: slots {ranges.text(pins[node])} are pinned to it",
+                    "Remove the node from either drain or pins.",
                 )
         if not self.request.layout:
             return DesiredState(weights, pins)
@@ -87,16 +87,16 @@ class Assigner:
         return self.by_id[node].view.myself.slots
 
     def _pins(self, wanted: Iterable[tuple[str, Ranges]]) -> dict[str, Ranges]:
-        """Slots by node. Refuses those that are given to two."""
+        """Return the pinned slots by node. Raises Refusal if a slot is assigned to two nodes."""
         taken: dict[int, str] = {}
         for name, slots_of in wanted:
             node = self._primary(name)
             double = [slot for slot in ranges.expand(slots_of) if taken.setdefault(slot, node) != node]
             if double:
                 raise Refusal(
-                    f"slots {ranges.text(ranges.to_ranges(double))} are given to {self._name(taken[double[0]])} and to"
+                    f"Slots {ranges.text(ranges.to_ranges(double))} are assigned to both {self._name(taken[double[0]])} and"
                     f" {self._name(node)}",
-                    "Give each slot to one node",
+                    "Assign each slot to only one node.",
                 )
         found: dict[str, list[int]] = {}
         for slot, node in taken.items():
@@ -108,26 +108,26 @@ class Assigner:
         missing = ranges.to_ranges(set(range(ranges.SLOT_COUNT)) - given)
         if missing:
             raise Refusal(
-                f"layout leaves {ranges.count(missing)} slots without a node: {ranges.text(missing)}",
-                "Give all of 0-16383, or use pins for some of them",
+                f"layout leaves {ranges.count(missing)} slots unassigned: {ranges.text(missing)}",
+                "Assign all slots (0-16383), or use pins to assign a subset.",
             )
 
     def _member(self, name: str) -> str:
-        """Return the id of a member by what people call it."""
+        """Resolve a member's name to its node ID."""
         for endpoint, state in self.states.items():
             if name in (state.id, str(endpoint), state.view.myself.endpoint, self.names.get(state.id)):
                 return state.id
         known = ", ".join(self._name(node) for node in self._primaries())
-        raise Refusal(f"{name} is not a member of the cluster", f"Name one of {known}, or a node id")
+        raise Refusal(f"{name} is not a member of the cluster", f"Choose from {known}, or specify a node ID.")
 
     def _primary(self, name: str) -> str:
-        """Return the id of a primary by what people call it."""
+        """Resolve a primary's name to its node ID."""
         node = self.by_id[self._member(name)].view.myself
         if node.is_replica:
             primary = self._name(node.primary_id or "")
             raise Refusal(
-                f"{name} is a replica of {primary} and can't own slots",
-                f"Name {primary}, or let {name} lead its shard first (valkey_failover)",
+                f"{name} is a replica of {primary} and cannot own slots",
+                f"Specify {primary} instead, or promote {name} with valkey_failover first.",
             )
         return node.id
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Asks every declared server and judges what they say: for the module that checks replication, and for the hosts' own metrics."""
+"""Query the declared servers and evaluate the health rules, for valkey_replication_check and the host metrics."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ ARGUMENTS: dict[str, Any] = {
 
 
 def inspect(params: Mapping[str, Any]) -> list[Finding]:
-    """Return the findings. Parameters: params, as ARGUMENTS have them. Raises Refusal, ValkeyError."""
+    """Return the findings for module parameters that conform to ARGUMENTS. Raises Refusal, ValkeyError."""
     limits = rules.Limits(**{name: params[name] for name in ("replicas", "lag_warning", "lag_critical", "silence")})
     declared = [declared_node(item) for item in params["nodes"]]
     return check(declared, connection.options_from(params), limits, endpoints(params["balancers"]))

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Reads what the servers of a cluster say of themselves."""
+"""Gather the state of each server in a cluster."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from .topology import parse_info, parse_nodes, parse_server, parse_spaces, versi
 class Cluster:
     """A set of servers.
 
-    wait_timeout: seconds in which they have to agree after a change. forming: what changes who is in it. agreement: what is waited for.
+    wait_timeout: convergence timeout in seconds. forming changes the membership, and agreement waits for convergence.
     """
 
     def __init__(self, fleet: Fleet, endpoints: Iterable[Endpoint], *, wait_timeout: float = 120.0) -> None:
@@ -30,7 +30,7 @@ class Cluster:
         self.forming = Forming(fleet, self.agreement)
 
     def observe(self) -> dict[Endpoint, State]:
-        """Read the state of every server, changing nothing. Raises ValkeyError."""
+        """Read the state of every server. Raises ValkeyError."""
         replies = self.fleet.each(
             {
                 endpoint: [
@@ -50,7 +50,7 @@ class Cluster:
         return {endpoint: version_of(parse_info(reply)) for endpoint, reply in replies.items()}
 
     def _with_keys(self, states: dict[Endpoint, State]) -> dict[Endpoint, State]:
-        """Add how many keys each server has of the slots in doubt, in all its databases."""
+        """Add each server's key counts, across all databases, for slots with unclear ownership."""
         nodes = [state.view.myself for state in states.values()]
         owned = {slot for node in nodes for slot in ranges.expand(node.slots)}
         doubt = sorted(slot_repair.doubtful(nodes, owned))
@@ -63,10 +63,10 @@ class Cluster:
 
 
 def observe_available(fleet: Fleet, endpoints: Iterable[Endpoint]) -> tuple[dict[Endpoint, State], dict[Endpoint, str]]:
-    """Return the states of the servers that answer, and the errors of the others. Raises ValkeyError if one fails meanwhile."""
+    """Return the states of reachable servers and the errors for the rest. Raises ValkeyError if a server fails midway."""
     endpoints = list(endpoints)
     errors = {endpoint: error.problem for endpoint, error in fleet.connect(endpoints).items()}
-    # A server that is busy with a script accepts the login, but no command.
+    # A server that is busy running a script accepts the login but rejects commands.
     for endpoint in [endpoint for endpoint in endpoints if endpoint not in errors]:
         try:
             fleet.client(endpoint).call("INFO", "server")
@@ -76,7 +76,7 @@ def observe_available(fleet: Fleet, endpoints: Iterable[Endpoint]) -> tuple[dict
 
 
 def settled(states: States, endpoints: Iterable[Endpoint]) -> bool:
-    """Return whether these servers already agree, with nobody down and nobody half met, by what they said last."""
+    """Return whether the last observed views match and show no failed nodes or pending handshakes."""
     views = [states[endpoint].view for endpoint in endpoints]
     for node in (node for view in views for node in view.nodes):
         if node.failed or node.suspected or node.handshake or not (node.link_up or node.myself):
@@ -85,13 +85,13 @@ def settled(states: States, endpoints: Iterable[Endpoint]) -> bool:
 
 
 def flagged_primaries(states: States, endpoints: Sequence[Endpoint]) -> set[str]:
-    """Return the IDs of those servers that own slots, but that one of the others flags as failed."""
+    """Return the IDs of slot owners that another server has flagged as failed."""
     flagged = {node.id for endpoint in endpoints for node in states[endpoint].view.nodes if node.failed and node.slots}
     return flagged & {states[endpoint].id for endpoint in endpoints}
 
 
 def members(states: States) -> dict[str, Member]:
-    """Return the primaries as migration engines want them. A server may not know its address; its port it does."""
+    """Return the primaries as migration members. If a server does not report its own address, use the one reported by its peers."""
     known = {node.id: node for state in states.values() for node in state.view.members if node.address}
     found = {}
     for endpoint, state in states.items():
@@ -106,7 +106,7 @@ def members(states: States) -> dict[str, Member]:
 
 
 def count_keys(fleet: Fleet, endpoint: Endpoint, moves: Iterable[Move]) -> int:
-    """Return how many keys a server has in the slots of moves, in all its databases. Raises ValkeyError."""
+    """Count a server's keys in the slots to be moved, across all databases. Raises ValkeyError."""
     client = fleet.client(endpoint)
     slots = [slot for move in moves for slot in ranges.expand([move.slots])]
     filled = parse_spaces(parse_info(client.call("INFO", "keyspace")))

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Connections to Valkey servers: the options that all modules share, one client, and many clients at once.
+"""Shared connection options, and clients for one or many Valkey servers.
 
-The library `valkey` is used where it is installed, else `redis`: both have the same connection class.
+Uses the `valkey` library if it is installed and falls back to `redis`, which provides the same connection class.
 """
 
 from __future__ import annotations
@@ -35,12 +35,12 @@ Command = Sequence[Any]
 
 MAX_CONNECTING = 16
 PIPELINE_CHUNK = 500
-# The option of the doc fragment holdfast.persistence.valkey.sentinel.
+# Documented in the holdfast.persistence.valkey.sentinel fragment.
 SENTINEL_ARGUMENTS = {"sentinel_port": {"type": "int", "default": 0}}
 
 
 class Endpoint(NamedTuple):
-    """Where a server listens for clients."""
+    """A server's address and client port."""
 
     address: str
     port: int
@@ -50,9 +50,9 @@ class Endpoint(NamedTuple):
 
 
 class ValkeyError(Exception):
-    """A server could not do what was asked.
+    """A request to a server failed.
 
-    endpoint: which server; problem: what it said or what failed; remedy: what a person does next.
+    endpoint: the server. problem: the error reply or failure reason. remedy: the suggested fix.
     """
 
     def __init__(self, endpoint: Endpoint, problem: str, remedy: str = "") -> None:
@@ -63,15 +63,15 @@ class ValkeyError(Exception):
 
 
 class UnreachableError(ValkeyError):
-    """No connection, or the connection broke."""
+    """The connection could not be established or was lost."""
 
 
 class RefusedError(ValkeyError):
-    """The server doesn't let this user in, or the certificates don't fit."""
+    """Authentication or TLS verification failed."""
 
 
 class ReplyError(ValkeyError):
-    """The server answered a command with an error. code: its first word, such as ERR or CLUSTERDOWN."""
+    """The server returned an error reply. code is the error prefix, such as ERR or CLUSTERDOWN."""
 
     def __init__(self, endpoint: Endpoint, command: Command, problem: str) -> None:
         super().__init__(endpoint, f"{_name(command)}: {problem}")
@@ -80,16 +80,16 @@ class ReplyError(ValkeyError):
 
 
 def _name(command: Command) -> str:
-    """The command without its arguments' values, which may be secret or long."""
+    """Return the command name without its arguments, which may be long or sensitive."""
     words = [str(word) for word in command[:2]]
     return " ".join(words if words[0].upper() in ("CLUSTER", "CONFIG", "ACL", "CLIENT") else words[:1])
 
 
 @dataclass(frozen=True)
 class Options:
-    """How to reach servers.
+    """Connection options.
 
-    server_name: what certificates are checked for in place of the address. timeout: seconds for a connection and for each reply.
+    server_name: the name to verify certificates against instead of the address. timeout: connect and read timeout in seconds.
     sentinel_port: the port of the Sentinel on each server's host in replication mode, and 0 in cluster mode.
     """
 
@@ -105,7 +105,7 @@ class Options:
 
 
 def argument_spec() -> dict[str, Any]:
-    """Return the module options of the doc fragment holdfast.persistence.valkey, without host and port."""
+    """Return the argument spec for the holdfast.persistence.valkey fragment, which excludes host and port."""
     return {
         "username": {"type": "str"},
         "password": {"type": "str", "no_log": True},
@@ -119,23 +119,25 @@ def argument_spec() -> dict[str, Any]:
 
 
 def need_library() -> None:
-    """Raise Refusal where this Python can't speak to servers."""
+    """Raise Refusal if no client library is installed."""
     if library is None:
-        raise Refusal("neither valkey nor redis is installed for this Python", "On Debian install python3-redis")
+        raise Refusal(
+            "Neither the valkey nor the redis Python library is installed", "On Debian, install python3-redis."
+        )
 
 
 def server_argument_spec() -> dict[str, Any]:
-    """Return the options host and port of the doc fragment holdfast.persistence.valkey.server."""
+    """Return the argument spec for the holdfast.persistence.valkey.server fragment."""
     return {"host": {"type": "str", "default": "127.0.0.1"}, "port": {"type": "int", "default": 6379}}
 
 
 def options_from(params: Mapping[str, Any]) -> Options:
-    """Return the options out of a module's parameters."""
+    """Build the connection options from module parameters."""
     return Options(**{name: params[name] for name in argument_spec()}, sentinel_port=params.get("sentinel_port", 0))
 
 
 class Client:
-    """One connection. Replies are text unless a method says otherwise; errors are ValkeyError."""
+    """A connection to one server. Replies are decoded to text unless noted otherwise, and failures raise ValkeyError."""
 
     def __init__(self, endpoint: Endpoint, options: Options) -> None:
         """Connect and log in. Raises UnreachableError or RefusedError."""
@@ -149,12 +151,12 @@ class Client:
         self._connection.disconnect()
 
     def send(self, commands: Iterable[Command]) -> None:
-        """Send commands without waiting; as many receive calls must follow. Raises UnreachableError."""
+        """Send commands without waiting for replies. Call receive once per command afterward. Raises UnreachableError."""
         with _Translated(self.endpoint):
             self._connection.send_packed_command(self._connection.pack_commands(commands))
 
     def receive_raw(self) -> Any:
-        """Read one reply, strings as bytes; an error reply is returned as an exception of the library.
+        """Read one reply without decoding it. An error reply is returned as a library exception.
 
         Raises UnreachableError.
         """
@@ -165,19 +167,19 @@ class Client:
                 return error
 
     def receive(self, command: Command) -> Any:
-        """Read the reply of a command that was sent; an error reply comes as ReplyError. Raises UnreachableError."""
+        """Read the reply to a previously sent command. An error reply is returned as a ReplyError. Raises UnreachableError."""
         reply = self.receive_raw()
         if isinstance(reply, Exception):
             return ReplyError(self.endpoint, command, str(reply))
         return as_text(reply)
 
     def call(self, *command: Any) -> Any:
-        """Do one command and return its reply. Raises ReplyError for an error reply, UnreachableError."""
+        """Run one command and return its reply. Raises ReplyError, UnreachableError."""
         self.send([command])
         return checked(self.receive(command))
 
     def pipeline(self, commands: Sequence[Command]) -> list[Any]:
-        """Do many commands in order; an error reply stands in its place as ReplyError. Raises UnreachableError."""
+        """Run commands in a pipeline. Error replies are returned as ReplyError items. Raises UnreachableError."""
         replies: list[Any] = []
         for start in range(0, len(commands), PIPELINE_CHUNK):
             chunk = commands[start : start + PIPELINE_CHUNK]
@@ -187,14 +189,14 @@ class Client:
 
 
 def checked(reply: Any) -> Any:
-    """Return the reply. Raises it when it is a ReplyError."""
+    """Return the reply, or raise it if it is a ReplyError."""
     if isinstance(reply, ReplyError):
         raise reply
     return reply
 
 
 def as_text(reply: Any) -> Any:
-    """Return a reply with bytes as text at every depth; bytes that are no UTF-8 survive as surrogates."""
+    """Decode a reply recursively, preserving invalid UTF-8 bytes as surrogates."""
     if isinstance(reply, bytes):
         return reply.decode("utf-8", "surrogateescape")
     if isinstance(reply, list):
@@ -216,10 +218,10 @@ def _connection(endpoint: Endpoint, options: Options) -> Any:
 
 
 def _secured(options: Options) -> Any:
-    """Return a class of connections with TLS.
+    """Return a TLS connection class.
 
-    The library's own class checks certificates for no name but the host's, and adds all authorities of the system to the one that it
-    is given, reading them anew for each connection (SSLConnection of valkey 6.2 and redis 4 to 7).
+    SSLConnection (valkey 6.2, redis 4 to 7) can only verify certificates against the host it connects to. It also trusts the system
+    CAs in addition to the configured one, and reloads them for every connection.
     """
     base: Any = library.connection.Connection
 
@@ -233,7 +235,7 @@ def _secured(options: Options) -> Any:
 
 
 class _Translated:
-    """Turns the library's exceptions into ours."""
+    """Context manager that converts library exceptions to ValkeyError."""
 
     def __init__(self, endpoint: Endpoint) -> None:
         self._endpoint = endpoint
@@ -253,19 +255,23 @@ def _translate(endpoint: Endpoint, error: BaseException) -> ValkeyError | None:
     exceptions = library.exceptions
     problem = str(error)
     if isinstance(error, exceptions.AuthenticationError) or "WRONGPASS" in problem or "NOAUTH" in problem:
-        return RefusedError(endpoint, f"login refused: {problem}", "Check username and password")
+        return RefusedError(
+            endpoint, f"authentication failed: {problem.rstrip('.')}", "Check the username and password."
+        )
     if isinstance(error, (ssl.SSLError, exceptions.ConnectionError)) and _is_tls(error):
         return RefusedError(
-            endpoint, f"TLS failed: {problem}", "Check ca_cert, client_cert and the server's certificate"
+            endpoint, f"TLS failed: {problem.rstrip('.')}", "Check ca_cert, client_cert and the server's certificate."
         )
     if isinstance(error, (exceptions.TimeoutError, TimeoutError)):
-        return UnreachableError(endpoint, "no answer in time", "Check that the server runs and that its port is open")
+        return UnreachableError(endpoint, "timed out", "Check that the server is running and its port is open.")
     if isinstance(error, (exceptions.ConnectionError, OSError)):
         return UnreachableError(
-            endpoint, f"unreachable: {problem}", "Check that the server runs and that its port is open"
+            endpoint, f"unreachable: {problem.rstrip('.')}", "Check that the server is running and its port is open."
         )
     if isinstance(error, exceptions.ResponseError):
-        return RefusedError(endpoint, f"login refused: {problem}", "Check username, password and the user's ACL")
+        return RefusedError(
+            endpoint, f"authentication failed: {problem.rstrip('.')}", "Check the username, password and ACL rules."
+        )
     return None
 
 
@@ -279,7 +285,7 @@ def _is_tls(error: BaseException) -> bool:
 
 
 class Fleet:
-    """Clients of many servers, kept open, asked all at once: a command goes to all before the first reply is read."""
+    """Persistent connections to multiple servers. Commands are sent to every server before any reply is read."""
 
     def __init__(self, options: Options) -> None:
         self.options = options
@@ -298,7 +304,7 @@ class Fleet:
         self._clients.clear()
 
     def connect(self, endpoints: Iterable[Endpoint]) -> dict[Endpoint, ValkeyError]:
-        """Connect to servers that aren't connected yet, several at once. Returns the errors by endpoint."""
+        """Open any missing connections in parallel, and return the errors by endpoint."""
         missing = [endpoint for endpoint in dict.fromkeys(endpoints) if endpoint not in self._clients]
         if not missing:
             return {}
@@ -314,19 +320,19 @@ class Fleet:
             return error
 
     def client(self, endpoint: Endpoint) -> Client:
-        """Return the client of a server, connecting if need be. Raises UnreachableError or RefusedError."""
+        """Return the client for a server, connecting if necessary. Raises UnreachableError or RefusedError."""
         if endpoint not in self._clients:
             self._clients[endpoint] = Client(endpoint, self.options)
         return self._clients[endpoint]
 
     def drop(self, endpoint: Endpoint) -> None:
-        """Close the connection to one server; the next use connects again."""
+        """Close the connection to one server. It is reopened on next use."""
         client = self._clients.pop(endpoint, None)
         if client is not None:
             client.close()
 
     def each(self, requests: Mapping[Endpoint, Sequence[Command]]) -> dict[Endpoint, list[Any]]:
-        """Do each server's commands, all servers at once. Error replies stand in their places as ReplyError.
+        """Run a list of commands on each server concurrently. Error replies are returned as ReplyError items.
 
         Raises UnreachableError or RefusedError for the first server that fails.
         """
@@ -344,11 +350,11 @@ class Fleet:
         try:
             return action(self.client(endpoint))
         except ValkeyError:
-            # Replies of other servers are still on their way: none of these connections can be used again.
+            # The other connections still have unread replies, so they cannot be reused.
             self.close()
             raise
 
     def all(self, endpoints: Iterable[Endpoint], *command: Any) -> dict[Endpoint, Any]:
-        """Do one command on many servers at once. Raises the first error, an error reply too."""
+        """Run one command on multiple servers concurrently. Raises on the first failure or error reply."""
         replies = self.each({endpoint: [command] for endpoint in endpoints})
         return {endpoint: checked(reply) for endpoint, [reply] in replies.items()}

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Waits until the servers of a cluster agree: whom they know, who owns what, whose link is up."""
+"""Wait for a cluster to converge on membership, slot ownership and link state."""
 
 from __future__ import annotations
 
@@ -19,23 +19,23 @@ NOT_YET = ("LOADING", "MASTERDOWN", "BUSY")
 
 @dataclass(frozen=True)
 class Disagreement:
-    """Why servers don't agree yet: the server and what is missing there."""
+    """The reason why a server has not converged yet."""
 
     endpoint: Endpoint
     reason: str
 
 
 def unsettled(seconds: float, disagreements: Sequence[Disagreement]) -> Refusal:
-    """Return the refusal to continue with servers that did not come to agree within so many seconds."""
+    """Build the error for a convergence timeout."""
     found = "; ".join(f"{item.endpoint}: {item.reason}" for item in disagreements[:5])
     return Refusal(
-        f"after {seconds:.0f} s the servers don't agree: {found}",
-        "Check that every node reaches the others' client and bus ports, then run again",
+        f"The cluster did not converge within {seconds:.0f} s: {found}",
+        "Check that all nodes can reach each other's client and cluster bus ports, then rerun the playbook.",
     )
 
 
 class Agreement:
-    """What servers have to agree on. wait_timeout: seconds in which they have to after a change."""
+    """Convergence checks. wait_timeout is the maximum number of seconds to wait for each condition."""
 
     def __init__(
         self,
@@ -51,14 +51,14 @@ class Agreement:
         self.sleep = sleep
 
     def agree(self, endpoints: Sequence[Endpoint], replicas: Iterable[str] = ()) -> None:
-        """Wait until servers know each other and have the same owners, roles and epochs, and links of replicas are up.
+        """Wait until the servers agree on membership, slot owners, roles and epochs, and the replication links are up.
 
-        replicas: ids of the replicas whose links are waited for. Raises Refusal after wait_timeout, ValkeyError.
+        replicas: IDs of the replicas to wait for. Raises Refusal after wait_timeout, ValkeyError.
         """
         self._wait_for(lambda: self.disagreements(endpoints, set(replicas)), len(endpoints))
 
     def await_serving(self, endpoints: Sequence[Endpoint]) -> None:
-        """Wait until servers serve: one that has just started, or was cut off, says CLUSTERDOWN for up to 5 s after it is back.
+        """Wait until the servers accept requests. After a restart or network partition, a server returns CLUSTERDOWN for up to 5 s.
 
         Source: clusterUpdateState of Valkey 8.1 (CLUSTER_WRITABLE_DELAY, CLUSTER_MAX_REJOIN_DELAY). Raises Refusal after
         wait_timeout, ValkeyError.
@@ -66,17 +66,17 @@ class Agreement:
         self._wait_for(lambda: self.not_serving(endpoints), len(endpoints))
 
     def await_open(self, endpoints: Sequence[Endpoint]) -> None:
-        """Wait until servers know each other and, where all slots have owners, serve. Raises Refusal after wait_timeout, ValkeyError."""
+        """Wait for full membership and, if all slots are assigned, for cluster_state ok. Raises Refusal on timeout, ValkeyError."""
         self._wait_for(lambda: self._not_open(endpoints), len(endpoints))
 
     def await_known(self, endpoints: Sequence[Endpoint]) -> None:
-        """Wait until servers know each other and the owner of every slot. Raises Refusal after wait_timeout, ValkeyError."""
+        """Wait until every server has discovered all nodes and slot owners. Raises Refusal after wait_timeout, ValkeyError."""
         self._wait_for(lambda: self._not_knowing(endpoints), len(endpoints))
 
     def await_owners(self, endpoints: Sequence[Endpoint], slots: Iterable[int]) -> None:
-        """Wait until servers know an owner of each of these slots: one that does not yet takes no key of the slot.
+        """Wait until every server lists an owner for these slots. A server rejects keys in slots that it considers unassigned.
 
-        The owner may have got the slot a moment ago (CLUSTER ADDSLOTS), and the others hear of that by gossip.
+        A recent CLUSTER ADDSLOTS takes time to propagate through gossip.
         Source: getNodeByQuery of Valkey 8.1 (CLUSTER_REDIR_DOWN_UNBOUND, "CLUSTERDOWN Hash slot not served").
         Raises Refusal after wait_timeout, ValkeyError.
         """
@@ -105,7 +105,7 @@ class Agreement:
             self.sleep(POLL)
 
     def disagreements(self, endpoints: Sequence[Endpoint], replicas: set[str]) -> list[Disagreement]:
-        """Return what servers don't agree on now; the cheap questions first. Raises ValkeyError."""
+        """Return the current disagreements, running the cheapest checks first. Raises ValkeyError."""
         return self._not_open(endpoints) or self._differing(endpoints, replicas)
 
     def _not_open(self, endpoints: Sequence[Endpoint]) -> list[Disagreement]:
@@ -116,7 +116,7 @@ class Agreement:
                 continue
             info = parse_info(reply)
             if int(info["cluster_known_nodes"]) < len(endpoints):
-                missing.append(Disagreement(endpoint, f"knows {info['cluster_known_nodes']} of {len(endpoints)} nodes"))
+                missing.append(Disagreement(endpoint, f"lists {info['cluster_known_nodes']} of {len(endpoints)} nodes"))
             elif info["cluster_state"] != "ok" and int(info["cluster_slots_assigned"]) == ranges.SLOT_COUNT:
                 missing.append(Disagreement(endpoint, "cluster_state is not ok"))
         return missing
@@ -128,7 +128,7 @@ class Agreement:
             nodes, slots = (int(info.get(name, 0)) for name in ("cluster_known_nodes", "cluster_slots_assigned"))
             if nodes < len(endpoints) or slots < ranges.SLOT_COUNT:
                 missing.append(
-                    Disagreement(endpoint, f"knows {nodes} of {len(endpoints)} nodes and the owners of {slots} slots")
+                    Disagreement(endpoint, f"lists {nodes} of {len(endpoints)} nodes and {slots} assigned slots")
                 )
         return missing
 
@@ -137,7 +137,7 @@ class Agreement:
         for endpoint, reply in self._ask(endpoints, "CLUSTER", "NODES").items():
             unknown = slots if isinstance(reply, ReplyError) else slots - parse_nodes(reply).owners.keys()
             if unknown:
-                missing.append(Disagreement(endpoint, f"knows no owner of slot {min(unknown)}"))
+                missing.append(Disagreement(endpoint, f"lists no owner for slot {min(unknown)}"))
         return missing
 
     def _differing(self, endpoints: Sequence[Endpoint], replicas: set[str]) -> list[Disagreement]:
@@ -148,19 +148,19 @@ class Agreement:
         sights = {endpoint: parse_sight(reply) for endpoint, reply in replies.items()}
         missing = [Disagreement(e, reason) for e, sight in sights.items() if (reason := _unsettled(sight))]
         common = next(iter(sights.values())).signature
-        missing += [Disagreement(e, "sees another topology") for e, s in sights.items() if s.signature != common]
+        missing += [Disagreement(e, "reports a different topology") for e, s in sights.items() if s.signature != common]
         return missing or self._links_down([e for e, sight in sights.items() if sight.me in replicas])
 
     def _links_down(self, endpoints: Sequence[Endpoint]) -> list[Disagreement]:
         replies = self._ask(endpoints, "INFO", "replication")
         return [
-            Disagreement(endpoint, "the link to its primary is not up")
+            Disagreement(endpoint, "replication link is down")
             for endpoint, reply in replies.items()
             if isinstance(reply, ReplyError) or parse_info(reply).get("master_link_status") != "up"
         ]
 
     def not_serving(self, endpoints: Sequence[Endpoint]) -> list[Disagreement]:
-        """Return which servers do not serve now. Raises ValkeyError."""
+        """Return the servers whose cluster_state is not ok. Raises ValkeyError."""
         replies = self._ask(endpoints, "CLUSTER", "INFO")
         return [
             Disagreement(endpoint, "cluster_state is not ok")
@@ -176,7 +176,7 @@ class Agreement:
             self.sleep(max(POLL, servers * 0.001))
 
     def _ask(self, endpoints: Sequence[Endpoint], *command: str) -> dict[Endpoint, Any]:
-        """Ask many servers; an error that passes by itself stands in its place as ReplyError."""
+        """Query multiple servers. Transient errors are returned as ReplyError instead of being raised."""
         found = {}
         for endpoint, [reply] in self.fleet.each({e: [command] for e in endpoints}).items():
             if isinstance(reply, ReplyError) and reply.problem.split(": ", 1)[-1].split(" ")[0] not in NOT_YET:
@@ -198,5 +198,5 @@ def _flagging(replies: Mapping[Endpoint, Any], nodes: Collection[str]) -> list[D
 
 def _unsettled(sight: Sight) -> str:
     if sight.handshake:
-        return "is still meeting nodes"
+        return "handshake still in progress"
     return f"has no link to {', '.join(sight.unlinked[:3])}" if sight.unlinked else ""

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""The databases of a cluster: one before Valkey 9.0, as many as the setting `cluster-databases` says since. No I/O.
+"""Support for multiple databases in cluster mode (`cluster-databases`, Valkey 9.0 and later). No I/O.
 
-A slot has its keys in all of them, but CLUSTER COUNTKEYSINSLOT, CLUSTER GETKEYSINSLOT and MIGRATE see the one that a
-connection has selected (https://valkey.io/commands/cluster-countkeysinslot/).
+A slot spans all databases, but CLUSTER COUNTKEYSINSLOT, CLUSTER GETKEYSINSLOT and MIGRATE only operate on the currently
+selected one (https://valkey.io/commands/cluster-countkeysinslot/).
 """
 
 from __future__ import annotations
@@ -16,18 +16,18 @@ SETTING = "cluster-databases"
 
 
 def limit(reply: Sequence[str]) -> int:
-    """Return how many databases a server has, out of its reply to CONFIG GET of the setting: 1 where it has no such setting."""
+    """Return the number of databases from a CONFIG GET reply, or 1 if the server does not support the setting."""
     return int(reply[1]) if reply else 1
 
 
 def counting(slots: Collection[int], databases: Collection[int]) -> list[Command]:
-    """Return the commands that count the keys of slots in databases. The connection is in database 0 after them."""
+    """Return the commands that count keys per slot and database. They leave database 0 selected."""
     counts = [("CLUSTER", "COUNTKEYSINSLOT", slot) for slot in slots]
     return [*(command for database in databases for command in (("SELECT", database), *counts)), ("SELECT", 0)]
 
 
 def counted(slots: Collection[int], databases: Collection[int], replies: Sequence[Any]) -> dict[int, dict[int, int]]:
-    """Return by slot and database the numbers of keys, 0 left out, from the replies to `counting`. Raises ReplyError."""
+    """Parse the replies to `counting` into nonzero key counts by slot and database. Raises ReplyError."""
     answers = iter([checked(reply) for reply in replies])
     found: dict[int, dict[int, int]] = {slot: {} for slot in slots}
     for database in databases:
@@ -40,5 +40,5 @@ def counted(slots: Collection[int], databases: Collection[int], replies: Sequenc
 
 
 def total(counts: Mapping[int, int]) -> int:
-    """Return how many keys a slot has in all databases."""
+    """Return a slot's key count across all databases."""
     return sum(counts.values())

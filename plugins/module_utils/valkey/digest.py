@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""What a key holds, as a digest that two servers agree on whatever their hash seeds and encodings are. No I/O."""
+"""Compute value digests that are independent of a server's hash seed and encodings. No I/O."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ import hashlib
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-# How a key of each type is read as a whole. Sets, hashes and sorted sets have no order that servers share.
+# The command that reads the full value of each type. Element order in sets, hashes and sorted sets can differ between servers.
 _READERS: Mapping[str, tuple[str, tuple[str, ...], int]] = {
     "string": ("GET", (), 0),
     "list": ("LRANGE", ("0", "-1"), 0),
@@ -18,18 +18,18 @@ _READERS: Mapping[str, tuple[str, tuple[str, ...], int]] = {
 }
 TYPES = tuple(_READERS)
 
-# First byte of the DUMP payload of a hash whose fields expire one by one (Valkey 9 and later).
+# First byte of the DUMP payload for a hash with per-field expiration (Valkey 9 and later).
 EXPIRING_FIELDS = 22
 
 
 def reader(kind: str, key: bytes) -> list[Any]:
-    """Return the command that reads a key of a type of TYPES."""
+    """Return the command that reads a key. kind must be one of TYPES."""
     name, words, _group = _READERS[kind]
     return [name, key, *words]
 
 
 def digest(kind: str, reply: Any) -> str:
-    """Return the digest of what reader's command answered, strings as bytes."""
+    """Return the digest of the undecoded reply to a `reader` command."""
     group = _READERS[kind][2]
     if group:
         reply = sorted(tuple(reply[start : start + group]) for start in range(0, len(reply), group))
@@ -39,7 +39,7 @@ def digest(kind: str, reply: Any) -> str:
 
 
 def _feed(found: Any, item: Any) -> None:
-    """Feed a reply with the lengths of its parts, so that no two replies look the same."""
+    """Hash a reply with length prefixes, so that distinct replies never produce the same input."""
     if isinstance(item, Sequence) and not isinstance(item, (bytes, str)):
         found.update(b"*%d" % len(item))
         for part in item:
@@ -51,5 +51,5 @@ def _feed(found: Any, item: Any) -> None:
 
 
 def is_lasting(payload: bytes) -> bool:
-    """Whether the value of a key, by its DUMP payload, stays as it is until somebody writes it."""
+    """Return whether a DUMP payload describes a value that only changes when it is written."""
     return payload[:1] != bytes([EXPIRING_FIELDS])

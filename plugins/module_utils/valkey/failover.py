@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Whether a replica may take over from its primary, which one should, and what that may cost. No I/O."""
+"""Validate a manual failover, select the replica and assess potential data loss. No I/O."""
 
 from __future__ import annotations
 
@@ -18,10 +18,11 @@ MODES = (PLANNED, FORCE, TAKEOVER)
 
 @dataclass(frozen=True)
 class Decision:
-    """promote: id of the replica that takes over, empty for nothing to do. primary: id of the primary that it takes over from.
+    """The result of failover planning.
 
-    reason: why nothing has to happen. lag: bytes that the replica is behind, None where its primary does not answer.
-    risk: what may be lost, empty for a planned failover.
+    promote: ID of the replica to promote, or empty if no failover is needed. primary: ID of its current primary.
+    reason: why no failover is needed. lag: replication lag in bytes, or None if the primary is unreachable.
+    risk: a description of the potential data loss, empty for a planned failover.
     """
 
     promote: str = ""
@@ -32,30 +33,30 @@ class Decision:
 
 
 def find(view: View, name: str) -> Node:
-    """Return the member that is named by its id or by address:port. Raises Refusal."""
+    """Look up a member by node ID or address:port. Raises Refusal."""
     for node in view.members:
         if name in (node.id, node.endpoint):
             return node
     known = ", ".join(sorted(node.endpoint for node in view.members))
-    raise Refusal(f"{name} is not a member of the cluster", f"Name one of {known}, or a node id")
+    raise Refusal(f"{name} is not a member of the cluster", f"Choose from {known}, or specify a node ID.")
 
 
 def decide(view: View, servers: Mapping[str, Server], mode: str, *, target: str = "", away_from: str = "") -> Decision:
-    """Return what to do. Either target or away_from is given, as an id or address:port.
+    """Plan a failover. Pass either target or away_from, as a node ID or address:port.
 
-    view: the cluster as one member sees it. servers: what each node that answers says of itself, by id.
-    mode: planned, force or takeover. target: the replica that shall lead. away_from: the node that shall not lead.
+    view: one member's view of the cluster. servers: the state of each reachable node, by ID.
+    mode: planned, force or takeover. target: the replica to promote. away_from: the primary to demote.
     Raises Refusal.
     """
     if away_from:
         leader = find(view, away_from)
         if leader.is_replica or not leader.slots:
-            return Decision(reason=f"{leader.endpoint} leads no slots")
+            return Decision(reason=f"{leader.endpoint} owns no slots")
         replica = best_replica(view, servers, leader)
     else:
         replica = find(view, target)
         if replica.is_primary:
-            return Decision(reason=f"{replica.endpoint} is a primary already")
+            return Decision(reason=f"{replica.endpoint} is already a primary")
         leader = _leader_of(view, replica)
     lag = _lag(servers, replica, leader)
     if mode != TAKEOVER:
@@ -64,12 +65,12 @@ def decide(view: View, servers: Mapping[str, Server], mode: str, *, target: str 
         _check_planned(servers, replica, leader)
         return Decision(replica.id, leader.id, lag=lag)
     if replica.id not in servers:
-        raise Refusal(f"{replica.endpoint} does not answer", "Name a replica that runs")
+        raise Refusal(f"{replica.endpoint} is unreachable", "Specify a running replica.")
     return Decision(replica.id, leader.id, lag=lag, risk=_risk(mode, replica, leader, lag))
 
 
 def best_replica(view: View, servers: Mapping[str, Server], leader: Node) -> Node:
-    """Return the replica of a primary that answers, is linked and has received most. Raises Refusal."""
+    """Return the reachable, connected replica with the highest replication offset. Raises Refusal."""
     fit = [
         node
         for node in view.replicas_of(leader.id)
@@ -77,7 +78,7 @@ def best_replica(view: View, servers: Mapping[str, Server], leader: Node) -> Nod
     ]
     if not fit:
         raise Refusal(
-            f"{leader.endpoint} has no replica that is in sync", "Bring a replica back, and wait until its link is up"
+            f"{leader.endpoint} has no in-sync replica", "Start a replica and wait until its replication link is up."
         )
     return max(fit, key=lambda node: (servers[node.id].offset, node.id))
 
@@ -85,10 +86,11 @@ def best_replica(view: View, servers: Mapping[str, Server], leader: Node) -> Nod
 def _leader_of(view: View, replica: Node) -> Node:
     leader = view.by_id.get(replica.primary_id or "")
     if leader is None:
-        raise Refusal(f"{replica.endpoint} is not a replica of a known primary", "Attach it with valkey_cluster")
+        raise Refusal(f"{replica.endpoint} is not a replica of a known primary", "Attach it with valkey_cluster.")
     if not leader.slots:
         raise Refusal(
-            f"{replica.endpoint} replicates {leader.endpoint}, which owns no slot", "Name a replica of a shard"
+            f"{replica.endpoint} replicates from {leader.endpoint}, which owns no slots",
+            "Specify a replica whose primary owns slots.",
         )
     return leader
 
@@ -100,57 +102,58 @@ def _lag(servers: Mapping[str, Server], replica: Node, leader: Node) -> int | No
 
 
 def _check_majority(view: View) -> None:
-    """Elections are won by the votes of most primaries that own slots."""
+    """Require a majority of the slot-owning primaries, whose votes are needed to win an election."""
     alive = [node for node in view.primaries if not (node.failed or node.suspected)]
     if len(alive) * 2 <= len(view.primaries):
         raise Refusal(
-            f"only {len(alive)} of {len(view.primaries)} primaries are up, so no majority can vote",
-            "Bring primaries back; mode takeover needs no vote; its documentation says what it may lose",
+            f"Only {len(alive)} of {len(view.primaries)} primaries are up, but an election requires a majority",
+            "Recover the failed primaries, or use takeover mode to skip the election. See its documentation for the risk of data loss.",
         )
 
 
 def _check_planned(servers: Mapping[str, Server], replica: Node, leader: Node) -> None:
     if leader.failed or leader.suspected or leader.id not in servers:
         raise Refusal(
-            f"the primary {leader.endpoint} does not answer, so a planned failover is impossible",
-            "Wait for the automatic failover; mode force works without the primary; its documentation says what it may lose",
+            f"Cannot perform a planned failover: the primary {leader.endpoint} is unreachable",
+            "Wait for automatic failover, or use force mode to proceed without the primary. See its documentation for the risk of"
+            " data loss.",
         )
     if replica.id not in servers:
-        raise Refusal(f"{replica.endpoint} does not answer", "Name a replica that runs")
+        raise Refusal(f"{replica.endpoint} is unreachable", "Specify a running replica.")
     if not servers[replica.id].link_up:
-        doing = "is loading a full copy" if servers[replica.id].syncing else "is down"
+        doing = "is still synchronizing" if servers[replica.id].syncing else "is down"
         raise Refusal(
-            f"the link of {replica.endpoint} to its primary {leader.endpoint} {doing}",
-            "Wait until it is up; see the replica's log for network, replication password and certificate",
+            f"The replication link between {replica.endpoint} and its primary {leader.endpoint} {doing}",
+            "Wait until the link is up. Check the replica's log for network, authentication or certificate errors.",
         )
 
 
 def _risk(mode: str, replica: Node, leader: Node, lag: int | None) -> str:
-    behind = f"{lag} bytes at the last look" if lag is not None else f"unknown, as {leader.endpoint} does not answer"
+    behind = f"lag: {lag} bytes" if lag is not None else f"lag unknown because {leader.endpoint} is unreachable"
     text = (
-        f"slots {ranges.text(leader.slots)}: writes that {leader.endpoint} acknowledged and {replica.endpoint} has not received"
-        f" are lost ({behind})"
+        f"Writes to slots {ranges.text(leader.slots)} that {leader.endpoint} acknowledged but {replica.endpoint} has not received"
+        f" will be lost ({behind})"
     )
     if mode == TAKEOVER:
         text += (
-            f"; nobody votes, so if {leader.endpoint} still serves clients behind a network cut, its writes until it learns of"
-            " this are lost too"
+            f". A takeover skips the election, so if {leader.endpoint} is still serving clients behind a network partition, any writes"
+            " it accepts before detecting the takeover will also be lost"
         )
     return text
 
 
 def not_yet(views: Mapping[str, View], decision: Decision, slots: ranges.Ranges) -> list[str]:
-    """Return which members do not see the new primary yet, with what they see; empty when all do.
+    """Return a message for each member whose view does not reflect the failover yet.
 
-    views: by what people call the member. slots: those that the old primary owned.
+    views: keyed by display name. slots: the slots owned by the old primary.
     """
     late = []
     for name, view in sorted(views.items()):
         node = view.by_id.get(decision.promote)
         if node is None or not node.is_primary:
-            late.append(f"{name} does not see it as a primary")
+            late.append(f"{name} does not list it as a primary")
         elif node.slots != slots:
-            late.append(f"{name} sees it with slots {ranges.text(node.slots) or 'none'}")
+            late.append(f"{name} lists its slots as {ranges.text(node.slots) or 'none'}")
         elif view.myself.id == decision.primary and view.myself.primary_id != decision.promote:
-            late.append(f"{name} does not follow it")
+            late.append(f"{name} is not replicating from it")
     return late

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Which members of a Valkey cluster stood on a machine that is gone, and whether they may be forgotten. No I/O."""
+"""Identify the cluster nodes of a lost host and check that they can be removed. No I/O."""
 
 from __future__ import annotations
 
@@ -12,10 +12,10 @@ from .topology import Node, View
 
 
 def plan(views: Sequence[View], gone: Sequence[Endpoint], answering: Mapping[Endpoint, str]) -> dict[str, str]:
-    """Return what has to be forgotten: address:port by id.
+    """Return the address:port of each node to forget, keyed by node ID.
 
-    views: the cluster as each member that stays sees it. gone: where the lost instances listened.
-    answering: node ids of those of them that answer. Raises Refusal.
+    views: the view of each remaining member. gone: the endpoints of the lost instances.
+    answering: the node IDs at those endpoints that still respond. Raises Refusal.
     """
     found: dict[str, str] = {}
     for view in views:
@@ -29,17 +29,16 @@ def plan(views: Sequence[View], gone: Sequence[Endpoint], answering: Mapping[End
 def _check(node: Node, answering: Mapping[Endpoint, str]) -> None:
     if answering.get(Endpoint(node.address, node.port)) == node.id:
         raise Refusal(
-            f"{node.endpoint} ({node.id}) still answers and is a member",
-            "Only instances that are gone are forgotten: drain a living host with remove_node.yml; if the machine was"
-            " replaced already, run site.yml",
+            f"{node.endpoint} ({node.id}) is still a running cluster member",
+            "Use remove_node.yml to remove a running host. If the host has already been replaced, run site.yml.",
         )
     if node.slots:
         raise Refusal(
             f"{node.endpoint} ({node.id}) owns slots {ranges.text(node.slots)}",
-            "Wait until a replica has taken over; if it had none, restore the shard or bring the host back",
+            "Wait until a replica has been promoted. If the shard has no replica, restore it from a backup or recover the host.",
         )
     if not node.failed:
         raise Refusal(
-            f"{node.endpoint} ({node.id}) is not seen as down by the cluster yet",
-            "Wait cluster-node-timeout and run again",
+            f"{node.endpoint} ({node.id}) has not been marked as failed yet",
+            "Wait for cluster-node-timeout to elapse, then rerun the playbook.",
         )

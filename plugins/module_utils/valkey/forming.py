@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Makes one cluster of servers, as a plan says: gossip at a quick pace, slots, meetings, replicas, takeovers, farewells."""
+"""Apply the membership steps of a plan: assign slots, join and remove nodes, and attach and promote replicas."""
 
 from __future__ import annotations
 
@@ -13,34 +13,34 @@ from .consensus import POLL, Agreement, Disagreement, unsettled
 from .shape import Plan, States
 from .topology import parse_info
 
-# For which servers may have a brief node timeout.
+# Maximum time that servers run with a shortened node timeout.
 HURRIED_SECONDS = 2.0
-# A server that leaves sends clients on until it has sent none for so long, and not longer than that.
+# A departing server keeps redirecting clients until it has been idle for UNASKED_SECONDS, up to a maximum of ASKED_SECONDS.
 UNASKED_SECONDS = 1.0
 ASKED_SECONDS = 10.0
 
 
 def do(fleet: Fleet, requests: Mapping[Endpoint, Sequence[Sequence[Any]]]) -> None:
-    """Send commands to many servers at a time, each of which has to succeed. Raises ValkeyError."""
+    """Run commands on multiple servers concurrently. Raises ValkeyError if any command fails."""
     for replies in fleet.each(requests).values():
         for reply in replies:
             checked(reply)
 
 
 class Gossip:
-    """The pace at which servers tell each other."""
+    """Temporary gossip tuning that speeds up cluster formation."""
 
     def __init__(self, fleet: Fleet, agreement: Agreement) -> None:
         self._fleet, self._agreement = fleet, agreement
 
     @contextmanager
     def quick(self, endpoints: Sequence[Endpoint]) -> Iterator[None]:
-        """Let servers gossip fast inside the block; set and verify their own pace after it, whatever happened in it."""
+        """Speed up gossip for the duration of the block. Always restore and verify the original settings on exit."""
         self._quicken(endpoints)
         try:
             yield
         except ValkeyError:
-            # A broken server must not keep the others at the pace; the first error is the one to tell.
+            # Restore the other servers even if one has failed, and report the original error.
             for endpoint in endpoints:
                 self._calm_quietly(endpoint)
             raise
@@ -63,7 +63,7 @@ class Gossip:
         do(self._fleet, requests)
 
     def calm(self, endpoints: Iterable[Endpoint]) -> None:
-        """Give servers that are at our pace their own back, and read it back. Raises ValkeyError."""
+        """Restore and verify the original settings on servers with accelerated gossip. Raises ValkeyError."""
         replies = self._fleet.all(endpoints, "CONFIG", "GET", pace.SETTING)
         delays = {endpoint: pace.read(reply) for endpoint, reply in replies.items()}
         ours = {endpoint: delay for endpoint, delay in delays.items() if delay is not None}
@@ -77,14 +77,16 @@ class Gossip:
         )
         for endpoint, reply in self._fleet.all(ours, "CONFIG", "GET", pace.SETTING).items():
             if pace.read(reply) is not None:
-                raise ValkeyError(endpoint, f"{pace.SETTING} was not reset", f"Set it to {pace.NORMAL} by CONFIG SET")
+                raise ValkeyError(
+                    endpoint, f"{pace.SETTING} was not reset", f"Set it to {pace.NORMAL} with CONFIG SET."
+                )
 
     def hasten(self, endpoints: Sequence[Endpoint]) -> None:
-        """Let the primaries of a new cluster serve as soon as they know each other.
+        """Shorten the delay before the primaries of a new cluster accept requests.
 
-        A primary without slots counts as one of a minority; once it has some it waits a node timeout, 5 s at most, before
-        it serves (among_minority_time in clusterUpdateState of Valkey 8.1). So that timeout is brief for a moment, when
-        everything else is there. Many servers are left to wait, as they would suspect each other. Raises Refusal and ValkeyError.
+        A primary without slots is treated as part of a minority partition. After receiving slots, it waits for the node timeout (at
+        most 5 s) before serving requests (among_minority_time in clusterUpdateState, Valkey 8.1), so the timeout is briefly lowered as
+        the last step. This is skipped in large clusters, where it would trigger failure detection. Raises Refusal, ValkeyError.
         """
         if not pace.may_hurry(len(endpoints), tls=self._fleet.options.tls):
             return
@@ -103,7 +105,7 @@ class Gossip:
         do(self._fleet, {e: [("CONFIG", "SET", pace.SETTING, i, pace.TIMEOUT, t)] for e, (i, t) in desired.items()})
 
     def _timeouts(self, endpoints: Iterable[Endpoint]) -> dict[Endpoint, pace.Timeouts]:
-        """Return the timeouts of the servers that are at our pace."""
+        """Return the timeouts of the servers with accelerated gossip."""
         questions = [("CONFIG", "GET", pace.SETTING), ("CONFIG", "GET", pace.TIMEOUT)]
         found = {}
         for endpoint, [interval, timeout] in self._fleet.each(dict.fromkeys(endpoints, questions)).items():
@@ -120,20 +122,20 @@ class Gossip:
 
 
 class Forming:
-    """Membership, slots of nodes that have none, and roles."""
+    """Operations that change membership, initial slot assignments and roles."""
 
     def __init__(self, fleet: Fleet, agreement: Agreement) -> None:
         self._fleet, self._agreement = fleet, agreement
         self._gossip = Gossip(fleet, agreement)
 
     def calm(self, endpoints: Iterable[Endpoint]) -> None:
-        """Give servers that are at our pace their own back. Raises ValkeyError."""
+        """Restore the original settings on servers with accelerated gossip. Raises ValkeyError."""
         self._gossip.calm(endpoints)
 
     def introduce(self, states: States, plan: Plan, staying: Sequence[Endpoint]) -> None:
-        """Carry out the part of a plan that makes a cluster of nodes: epochs, slots, meetings, replicas.
+        """Apply the formation steps of a plan: set epochs, assign slots, join nodes and attach replicas.
 
-        staying: the servers that are members or become some. Returns when these agree.
+        staying: the current and joining members. Blocks until they have converged.
         Raises ValkeyError and Refusal.
         """
         endpoint_of = {state.id: endpoint for endpoint, state in states.items()}
@@ -153,7 +155,7 @@ class Forming:
             self._agreement.agree(staying, replicas=plan.replicate)
 
     def _set_epochs(self, states: States, endpoints: Sequence[Endpoint]) -> None:
-        """Give nodes that know no other an epoch each; without, every meeting of two primaries is a collision."""
+        """Assign a unique epoch to each new node, to avoid an epoch collision whenever two primaries meet."""
         highest = max(state.view.myself.epoch for state in states.values())
         fresh = [e for e in endpoints if states[e].view.alone and states[e].view.myself.epoch == 0]
         do(self._fleet, {e: [("CLUSTER", "SET-CONFIG-EPOCH", highest + n)] for n, e in enumerate(fresh, start=1)})
@@ -165,14 +167,14 @@ class Forming:
         do(self._fleet, {endpoint: [("CLUSTER", "ADDSLOTSRANGE", *words)] for endpoint, words in bounds.items()})
 
     def _meet(self, states: States, strangers: Sequence[str], staying: Sequence[Endpoint]) -> None:
-        """Let one node, of the group that the strangers join, meet them all; gossip at the quick pace does the rest."""
+        """Send CLUSTER MEET for every new node from one existing member. Gossip propagates the change to the others."""
         core = [endpoint for endpoint in staying if states[endpoint].id not in strangers]
         seed = core[0] if core else staying[0]
         others = [e for e in staying if states[e].id in strangers and e != seed]
         do(self._fleet, {seed: [("CLUSTER", "MEET", endpoint.address, endpoint.port) for endpoint in others]})
 
     def _replicate(self, follows: Mapping[str, str], endpoint_of: Mapping[str, Endpoint]) -> None:
-        """Attach each replica as soon as it knows its primary."""
+        """Attach each replica as soon as it has discovered its primary."""
         waiting = {endpoint_of[replica]: primary for replica, primary in follows.items()}
         start = self._agreement.clock()
         while waiting:
@@ -183,14 +185,16 @@ class Forming:
                 checked(reply)
                 del waiting[endpoint]
             if waiting and self._agreement.clock() - start > self._agreement.wait_timeout:
-                reasons = [Disagreement(e, f"does not know its primary {primary}") for e, primary in waiting.items()]
+                reasons = [
+                    Disagreement(e, f"has not discovered its primary {primary}") for e, primary in waiting.items()
+                ]
                 raise unsettled(self._agreement.clock() - start, reasons)
             if waiting:
                 self._agreement.sleep(POLL)
 
     def settle(self, states: States, marked: Mapping[str, ranges.Ranges]) -> None:
         """Clear migrating and importing marks on primaries and their replicas. Raises Refusal and ValkeyError."""
-        # A replica learns of this only from the replication stream: a full synchronization leaves its marks in place.
+        # The change only reaches a replica through the replication stream. A full synchronization leaves its marks in place.
         nodes = {endpoint: state.view.myself for endpoint, state in states.items()}
         self._agreement.await_linked([e for e, node in nodes.items() if node.marks and node.primary_id in marked])
         endpoint_of = {state.id: endpoint for endpoint, state in states.items()}
@@ -203,15 +207,15 @@ class Forming:
         )
 
     def reset(self, states: States, replicas: Sequence[str]) -> None:
-        """Let replicas begin anew: empty, primary, alone. They keep their ids and are met again. Raises ValkeyError."""
+        """Reset replicas to empty, standalone primaries. They keep their node IDs and rejoin later. Raises ValkeyError."""
         endpoint_of = {state.id: endpoint for endpoint, state in states.items()}
         do(self._fleet, {endpoint_of[node]: [("CLUSTER", "RESET", "SOFT")] for node in replicas})
 
     def promote(self, states: States, promotions: Mapping[str, str], staying: Sequence[Endpoint]) -> None:
-        """Let replicas take over from their primaries without losing a write, one after the other.
+        """Promote replicas one at a time without losing writes.
 
-        staying: the servers that have to agree after each.
-        Raises Refusal when a takeover doesn't happen, ValkeyError.
+        staying: the servers that must converge after each promotion.
+        Raises Refusal if a promotion times out, ValkeyError.
         """
         endpoint_of = {state.id: endpoint for endpoint, state in states.items()}
         for replica in promotions.values():
@@ -221,10 +225,10 @@ class Forming:
             self._agreement.agree(staying)
 
     def forget(self, states: States, leaving: Sequence[str]) -> None:
-        """Take nodes out of the cluster: all others forget them, they forget all others. Raises ValkeyError.
+        """Remove nodes from the cluster and reset them. Raises ValkeyError.
 
-        From then on they answer clients CLUSTERDOWN, which to some is an error and to others a wait, so they send them on for a while.
-        They can't stay after the others have forgotten them: they would meet them again.
+        A reset node returns CLUSTERDOWN, which causes clients to fail or stall, so it is first given time to redirect them.
+        The reset cannot be postponed after CLUSTER FORGET, because the node would rejoin the cluster.
         """
         staying = [endpoint for endpoint, state in states.items() if state.id not in leaving]
         self._send_on([endpoint for endpoint, state in states.items() if state.id in leaving])
@@ -236,7 +240,7 @@ class Forming:
         do(self._fleet, {e: [("CLUSTER", "RESET", "HARD")] for e, state in states.items() if state.id in leaving})
 
     def _send_on(self, endpoints: Sequence[Endpoint]) -> None:
-        """Wait until servers without slots have sent no client on (MOVED) for UNASKED_SECONDS, at most for ASKED_SECONDS."""
+        """Wait until the drained servers have sent no MOVED redirect for UNASKED_SECONDS, up to a maximum of ASKED_SECONDS."""
         start = self._agreement.clock()
         sent: dict[Endpoint, str] = {}
         while endpoints and self._agreement.clock() - start < ASKED_SECONDS:

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Libraries of functions: every primary needs the same, since each is asked for the keys of its slots.
+"""Keep function libraries consistent across primaries, since a function runs on whichever primary owns its keys.
 
-A server hands libraries to its replicas, never to other primaries (https://valkey.io/topics/functions-intro/, "Functions in
-cluster"), and moving slots, by whatever way, takes none along.
+Libraries propagate to replicas but not to other primaries (https://valkey.io/topics/functions-intro/, "Functions in
+cluster"), and neither slot migration method copies them.
 """
 
 from __future__ import annotations
@@ -17,13 +17,13 @@ from .connection import Endpoint, Fleet, checked
 
 LIST = ("FUNCTION", "LIST", "WITHCODE")
 
-# Code by the library's name.
+# Source code, keyed by library name.
 Libraries = Mapping[str, str]
 
 
 @dataclass(frozen=True)
 class Load:
-    """A library that a node gets: name and code; replace where it has another one of that name."""
+    """A library to load on a node. replace is true if the node has a different library with the same name."""
 
     node: str
     name: str
@@ -32,21 +32,21 @@ class Load:
 
 
 def parse_libraries(reply: Sequence[Any]) -> dict[str, str]:
-    """Read the reply of FUNCTION LIST WITHCODE: flat lists of names and values, or maps."""
+    """Parse a FUNCTION LIST WITHCODE reply, whose entries are maps or flat name/value lists."""
     items = [item if isinstance(item, Mapping) else dict(zip(item[::2], item[1::2], strict=True)) for item in reply]
     return {item["library_name"]: item["library_code"] for item in items}
 
 
 def read(fleet: Fleet, endpoints: Iterable[Endpoint]) -> dict[Endpoint, dict[str, str]]:
-    """Return the libraries of servers. Raises ValkeyError."""
+    """Return the libraries loaded on each server. Raises ValkeyError."""
     return {endpoint: parse_libraries(reply) for endpoint, reply in fleet.all(endpoints, *LIST).items()}
 
 
 def plan(libraries: Mapping[str, Libraries], owners: Collection[str], targets: Collection[str]) -> tuple[Load, ...]:
-    """Return what nodes lack before they get slots.
+    """Return the libraries to load on nodes before they receive slots.
 
-    Parameters: libraries, by node, of owners and targets; owners, primaries that own slots; targets, who is to get some. A target
-    that owns none gets what the owners have, in the code that most of them have; one that owns slots gets only what it has not at all.
+    libraries: keyed by node. owners: primaries that own slots. targets: nodes that will receive slots. A target without slots receives
+    the most common version of each library. A target that already owns slots only receives the libraries it is missing.
     """
     requested = _common(libraries[owner] for owner in sorted(owners))
     found = []
@@ -59,7 +59,7 @@ def plan(libraries: Mapping[str, Libraries], owners: Collection[str], targets: C
 
 
 def _common(libraries: Iterable[Libraries]) -> dict[str, str]:
-    """Return for each name the code that most have, of equals the first."""
+    """Return the most common version of each library, preferring the first in a tie."""
     codes: dict[str, Counter[str]] = {}
     for each in libraries:
         for name, code in each.items():
@@ -68,11 +68,11 @@ def _common(libraries: Iterable[Libraries]) -> dict[str, str]:
 
 
 def load(fleet: Fleet, loads: Iterable[Load], endpoint_of: Mapping[str, Endpoint]) -> None:
-    """Load libraries where they are lacking. Raises ValkeyError."""
+    """Load the planned libraries. Raises ValkeyError."""
     commands: dict[Endpoint, list[Sequence[Any]]] = {}
     for item in loads:
         words = ("FUNCTION", "LOAD", *(("REPLACE",) if item.replace else ()))
-        # What is not UTF-8 came as surrogates.
+        # Invalid UTF-8 bytes were decoded as surrogates.
         code = item.code.encode("utf-8", "surrogateescape")
         commands.setdefault(endpoint_of[item.node], []).append((*words, code))
     for replies in fleet.each(commands).values():
@@ -81,5 +81,5 @@ def load(fleet: Fleet, loads: Iterable[Load], endpoint_of: Mapping[str, Endpoint
 
 
 def digest(code: str) -> str:
-    """Return a short digest of a library's code, for people."""
+    """Return a short digest of a library's code for display."""
     return hashlib.sha256(code.encode("utf-8", "surrogateescape")).hexdigest()[:12]

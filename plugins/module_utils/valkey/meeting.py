@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Who has to be met again after the servers of a Valkey cluster came back with other addresses. No I/O.
+"""Plan the CLUSTER MEET commands that reconnect a cluster after its addresses have changed. No I/O.
 
-The cluster bus knows addresses only; host names that servers announce do not help it, and one meeting joins two servers and
-tells neither where a third is now (Valkey 8.1.1 and 9.1.2). So one server has to meet every other.
+The cluster bus uses IP addresses and ignores announced host names. CLUSTER MEET reconnects two servers but does not update
+the address of any other node (Valkey 8.1.1 and 9.1.2), so one server must meet all the others.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from .topology import View
 
 @dataclass(frozen=True)
 class Meeting:
-    """One server meets others. seed: who meets; others: whom, where they are now; strangers: servers that are no members of its cluster."""
+    """A reconnection plan. seed runs CLUSTER MEET for each endpoint in others. `strangers` lists the non-members."""
 
     seed: Endpoint
     others: tuple[Endpoint, ...]
@@ -24,10 +24,10 @@ class Meeting:
 
 
 def plan(views: Mapping[Endpoint, View]) -> Meeting:
-    """Return who meets whom.
+    """Select the seed and the servers to reconnect.
 
-    views: the cluster as each server sees it, by where the server is now; at least one.
-    A server whose id the seed does not know is a stranger: a meeting would merge two clusters, or take in an empty server.
+    views: each server's view, keyed by its current endpoint. Must not be empty.
+    Servers missing from the seed's view are excluded, because meeting them would merge two clusters or add an empty server.
     """
     seed = max(views, key=lambda endpoint: (_reached(endpoint, views), len(views[endpoint].members), endpoint))
     known = views[seed].by_id
@@ -40,10 +40,10 @@ def plan(views: Mapping[Endpoint, View]) -> Meeting:
 
 
 def outdated(views: Mapping[Endpoint, View]) -> tuple[str, ...]:
-    """Return a line for each server that another has lost, sorted: who does not reach whom."""
+    """Return a sorted line for each broken link between two servers."""
     return tuple(
         sorted(
-            f"{where} does not reach {other}"
+            f"{where} cannot reach {other}"
             for where, view in views.items()
             for other, seen in views.items()
             if seen.myself.id in view.by_id and where != other and not _in_touch(view, seen.myself.id, other)

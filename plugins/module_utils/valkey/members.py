@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Reads the members of a Valkey cluster, each with its own state."""
+"""List the members of a Valkey cluster and their state."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from .topology import Node, View, parse_info, parse_nodes
 
 
 def ordered(view: View) -> list[Node]:
-    """Return members, primaries by first slot, each followed by its replicas; then the rest."""
+    """Return the primaries ordered by first slot, each followed by its replicas, and then any other members."""
     found = []
     for primary in sorted((n for n in view.members if n.is_primary), key=lambda n: (not n.slots, n.slots, n.id)):
         found += [primary, *view.replicas_of(primary.id)]
@@ -24,7 +24,7 @@ def ordered(view: View) -> list[Node]:
 
 
 def described(node: Node, state: State | None, error: str, states: Mapping[str, State]) -> dict[str, Any]:
-    """Return a member for the result: state, what it says itself; error, why it says nothing."""
+    """Build the result entry for a member. If it is unreachable, state is None and error gives the reason."""
     row = {
         "id": node.id,
         "address": node.address,
@@ -57,7 +57,7 @@ def described(node: Node, state: State | None, error: str, states: Mapping[str, 
 
 
 def inspect(params: Mapping[str, Any]) -> dict[str, Any]:
-    """Ask the servers and return what valkey_cluster_info returns. Raises ValkeyError, Refusal."""
+    """Query the servers and build the valkey_cluster_info result. Raises ValkeyError, Refusal."""
     seed = Endpoint(params["host"], params["port"])
     with Fleet(connection.options_from(params)) as fleet:
         info = parse_info(fleet.client(seed).call("CLUSTER", "INFO"))
@@ -81,7 +81,7 @@ def inspect(params: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def inspect_group(params: Mapping[str, Any]) -> dict[str, Any]:
-    """Return the same for the servers in `nodes` in replication mode, with the number of `sentinels` that answer."""
+    """Build the equivalent of `inspect` for replication mode, including the number of reachable Sentinels."""
     with Fleet(connection.options_from(params)) as fleet:
         group = observe(fleet, endpoints(params["nodes"]))
     states = {state.id: state for state in group.states.values()}

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Moving slots with their keys between servers: what an engine takes and gives.
+"""The interface shared by the slot migration engines.
 
-An engine may be interrupted anywhere: what it leaves is open slots, which `healing` reads and turns into moves again.
+An engine can be interrupted at any point. `slot_repair` detects the slots left open and plans the moves that complete them.
 """
 
 from __future__ import annotations
@@ -17,10 +17,10 @@ from .slots import Move
 
 @dataclass(frozen=True)
 class Member:
-    """A primary as an engine sees it.
+    """A primary that can take part in a migration.
 
-    endpoint: where we reach it. address and port: where the other servers reach it, as CLUSTER NODES tells.
-    known: whether clients can know it because it owns slots already. databases: how many it has.
+    endpoint: the endpoint to connect to. address, port: the endpoint used by its peers, from CLUSTER NODES.
+    known: whether it already owns slots and is therefore visible to clients. databases: the number of databases.
     """
 
     id: str
@@ -34,12 +34,12 @@ class Member:
 
 @dataclass(frozen=True)
 class Limits:
-    """How hard an engine may work. None means no limit.
+    """Migration limits. None means unlimited.
 
-    batch_keys and batch_bytes (by MEMORY USAGE): bounds of one MIGRATE. parallel: movers at once.
-    round_seconds: how long the MIGRATEs that a mover sends together may take. keys_per_second: rate of all together.
-    max_p99: milliseconds that the 99th percentile of a probe of the servers may take.
-    migrate_timeout: milliseconds without progress after which a server gives up a MIGRATE.
+    batch_keys, batch_bytes: maximum size of one MIGRATE, with bytes measured by MEMORY USAGE. parallel: number of workers.
+    round_seconds: maximum duration of one MIGRATE pipeline. keys_per_second: combined rate of all workers.
+    max_p99: maximum 99th percentile probe latency in milliseconds.
+    migrate_timeout: MIGRATE idle timeout in milliseconds.
     """
 
     batch_keys: int = 100
@@ -53,7 +53,7 @@ class Limits:
 
 @dataclass(frozen=True)
 class Progress:
-    """How far a run is. bytes: of the keys, by MEMORY USAGE; 0 where it was not measured. seconds since its start."""
+    """Migration progress. bytes is the total MEMORY USAGE of the keys, or 0 if not measured. seconds is the elapsed time."""
 
     slots_done: int
     slots_total: int
@@ -63,12 +63,12 @@ class Progress:
 
     @property
     def keys_per_second(self) -> float:
-        """Rate so far."""
+        """The average migration rate."""
         return self.keys / self.seconds if self.seconds > 0 else 0.0
 
     @property
     def seconds_left(self) -> float | None:
-        """Estimate for the rest, at the pace so far; None before the first slot."""
+        """The estimated time remaining, or None until the first slot has moved."""
         if not self.slots_done:
             return None
         return self.seconds / self.slots_done * (self.slots_total - self.slots_done)
@@ -76,7 +76,7 @@ class Progress:
 
 @dataclass(frozen=True)
 class Outcome:
-    """What a run did: moves done and remaining (a move may be split), how it was done (`keys`, `atomic`), what to tell."""
+    """The result of a migration. A move may be split between done and remaining. way is the method used (`keys`, `atomic`)."""
 
     done: tuple[Move, ...]
     remaining: tuple[Move, ...]
@@ -86,30 +86,30 @@ class Outcome:
 
 
 def apart(move: Move, others: Iterable[Move]) -> bool:
-    """Return whether a move may continue beside others: no server gives and takes at the same time.
+    """Return whether a move can run concurrently with others. No server may be both a source and a target.
 
-    Two servers that MIGRATE to each other wait for each other, serving nobody, until the time is out. One that takes slots
-    atomically while it hands others over can end in a failed assertion (seen with 9.1.2).
+    Two servers that MIGRATE to each other deadlock and block all clients until the timeout. A server that imports and exports
+    slots atomically at the same time can hit an assertion failure (observed in 9.1.2).
     """
     return all(move.source != other.target and move.target != other.source for other in others)
 
 
 class Engine(Protocol):
-    """Carries out moves.
+    """A slot migration engine.
 
-    A slot is either moved whole, with its owner known to source and target, or it is in `remaining`; none is left open
-    when run returns. Raises ValkeyError when a server fails; slots may be open then.
+    When run returns, no slot is open: each is either fully migrated, with its owner updated on both source and target, or listed
+    in `remaining`. Raises ValkeyError if a server fails, which may leave slots open.
     """
 
     def run(self, moves: Sequence[Move], budget: float | None = None) -> Outcome:
-        """Carry out moves in order until all are done or about budget seconds (None: unlimited) have passed."""
+        """Run the moves in order, stopping after approximately budget seconds unless budget is None."""
 
 
 @dataclass
 class Context:
-    """What engines work with.
+    """The dependencies of a migration engine.
 
-    members: all primaries by id, movers or not. report is called now and then.
+    members: all primaries by ID, including those not involved. report: a periodic progress callback.
     """
 
     fleet: Fleet

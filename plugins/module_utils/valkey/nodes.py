@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""The option `nodes` of the Valkey modules, and what becomes of it."""
+"""Define and parse the `nodes` option of the Valkey modules."""
 
 from __future__ import annotations
 
@@ -27,15 +27,18 @@ NODE_OPTIONS: dict[str, Any] = {
 
 
 def declared_node(item: Mapping[str, Any]) -> Declared:
-    """Turn one item of the option nodes into a Declared. Raises Refusal for slots that are none, and the like."""
+    """Convert an entry of the `nodes` option to a Declared. Raises Refusal if a value is invalid."""
     if not math.isfinite(item["weight"]):
         raise Refusal(
-            f"{item['address']}:{item['port']}: weight {item['weight']} is not a number", "Write one such as 1.5"
+            f"{item['address']}:{item['port']}: weight {item['weight']} is not a number",
+            "Specify a finite number, such as 1.5.",
         )
     try:
         pinned = ranges.parse_ranges(item["slots"])
     except ValueError as error:
-        raise Refusal(f"{item['address']}:{item['port']}: {error}", "Write slots as 0-99 1000") from error
+        raise Refusal(
+            f"{item['address']}:{item['port']}: {error}", "Specify slots in the format '0-99 1000'."
+        ) from error
     return Declared(
         endpoint=Endpoint(resolved(item["address"]), item["port"]),
         host=item["host"] or item["address"],
@@ -48,20 +51,24 @@ def declared_node(item: Mapping[str, Any]) -> Declared:
 
 
 def resolved(address: str) -> str:
-    """Servers meet by numeric address only."""
+    """Resolve a host name, because CLUSTER MEET only accepts IP addresses."""
     try:
         return str(socket.getaddrinfo(address, None, type=socket.SOCK_STREAM)[0][4][0])
     except OSError as error:
-        raise Refusal(f"{address}: name not found ({error})", "Declare an address that resolves") from error
+        raise Refusal(
+            f"{address}: name not found ({error})", "Specify an IP address or a resolvable host name."
+        ) from error
 
 
 def endpoints(words: Iterable[str]) -> tuple[Endpoint, ...]:
-    """Turn address:port, an IPv6 address in brackets, into endpoints. Raises Refusal."""
+    """Parse address:port strings, with IPv6 addresses in brackets. Raises Refusal."""
     return tuple(_endpoint(word) for word in words)
 
 
 def _endpoint(word: str) -> Endpoint:
     address, _colon, port = word.rpartition(":")
     if not address or not port.isdigit():
-        raise Refusal(f"{word!r} is not an address:port", "Write 198.18.0.11:7001 or [2001:db8::1]:7001")
+        raise Refusal(
+            f"{word!r} is not in address:port format", "Use a value such as 198.18.0.11:7001 or [2001:db8::1]:7001."
+        )
     return Endpoint(resolved(address.strip("[]")), int(port))

@@ -1,13 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""The gossip pace of servers while they meet, and how an interrupted run tells what to go back to. No I/O.
+"""Compute the temporary gossip settings for cluster formation, and recover the originals after an interruption. No I/O.
 
-Nodes learn of each other by pings, so their interval limits how fast a cluster forms: `cluster-ping-interval` is a hidden setting
-(milliseconds in which a node pings every other one) whose default 0 is the built-in pace. The more nodes there are, the more
-each ping tells and the more pings there are, so the interval grows with them.
+Nodes discover each other through pings, so the ping interval limits how fast a cluster forms. The hidden `cluster-ping-interval`
+setting controls how often a node pings each peer, in milliseconds; the default of 0 selects the built-in rate. Both the number and
+the size of pings grow with the cluster, so larger clusters use a longer interval.
 
-While nodes meet, the interval is a step of the pace plus the node's `repl-diskless-sync-delay` (seconds), which is 0 meanwhile: the
-one number tells both values to go back to, also to a later run. At the end the node timeout is brief for a moment
-(forming.Gossip.hasten), and tells its own in the same way. None is written to the servers' configuration files.
+During formation, `repl-diskless-sync-delay` is set to 0 and its original value in seconds is added to the interval. A later run can
+therefore restore both settings from the interval alone. The shortened node timeout (forming.Gossip.hasten) encodes its original value
+in a similar way. None of these values is written to the configuration files.
 """
 
 from __future__ import annotations
@@ -21,18 +21,18 @@ TIMEOUT = "cluster-node-timeout"
 NORMAL = 0
 STEP = 200
 STEPS = 10
-# No round number, which might be an operator's own.
+# Avoids round numbers, which an operator might have configured.
 MARK = 7
 LONGEST_DELAY = 60
-# Added to the interval while the timeout is brief, and what is added to tenths of seconds to have a brief one.
+# HURRY is added to the interval while the timeout is shortened. The short timeout is BRIEF plus the original in tenths of a second.
 HURRY = 100
 BRIEF = 500
-# Tenths of seconds. What is no longer than a brief one needs none.
+# The timeouts that can be shortened, in tenths of a second. Lower values are already short enough.
 TIMEOUTS = range(12, 601)
-# Square of the number of nodes for which one millisecond of the interval is enough. Measured with 60, 120 and 200 nodes on two
-# cores: twice the pings cost more of the servers' time than they save, half of them keep roles waiting.
+# The interval in milliseconds is the squared node count divided by this value. Measured with 60, 120 and 200 nodes on two cores:
+# doubling the ping rate costs more time than it saves, and halving it delays role changes.
 NODES_SQUARED = 25
-# The same with TLS. At the quickest pace 46 such nodes on 23 hosts, which shared two cores, declared each other failed.
+# The divisor with TLS. At the fastest rate, 46 nodes on 23 hosts sharing two cores marked each other as failed.
 NODES_SQUARED_WITH_TLS = 2
 
 
@@ -41,53 +41,53 @@ def _steps(nodes: int, tls: bool) -> int:
 
 
 def interval(nodes: int, delay: int, *, tls: bool = False) -> int:
-    """Return the interval while so many nodes meet, in milliseconds, for a server with this delay in seconds."""
+    """Return the ping interval in milliseconds for a cluster size and a sync delay in seconds."""
     return _steps(nodes, tls) * STEP + MARK + delay
 
 
 def may_hurry(nodes: int, *, tls: bool = False) -> bool:
-    """Return whether so many nodes answer each other within a brief timeout: those which bear the quickest pace do."""
+    """Return whether the cluster is small enough for the fastest ping rate, and therefore for a shortened node timeout."""
     return _steps(nodes, tls) == 1
 
 
 def _rest(value: int) -> int | None:
-    """Return what an interval of ours tells beside its step, None for another one."""
+    """Return the value encoded in a temporary interval, or None for any other interval."""
     rest = value % STEP - MARK
     ours = STEP <= value < (STEPS + 1) * STEP and rest >= 0 and rest % HURRY <= LONGEST_DELAY
     return rest if ours else None
 
 
 def read(reply: Sequence[str]) -> int | None:
-    """Return the delay to go back to out of a reply of CONFIG GET, None when the pace is not ours."""
+    """Decode the original sync delay from a CONFIG GET reply. Return None if gossip is not accelerated."""
     value = dict(zip(reply[::2], reply[1::2], strict=True)).get(SETTING)
     rest = None if value is None else _rest(int(value))
     return None if rest is None else rest % HURRY
 
 
 def brief(timeout: int) -> int | None:
-    """Return the brief timeout, in milliseconds, that tells this one to go back to; None where there is none."""
+    """Return the short timeout in milliseconds that encodes the given timeout, or None if it cannot be encoded."""
     tenths, rest = divmod(timeout, 100)
     return None if rest or tenths not in TIMEOUTS else BRIEF + tenths
 
 
 @dataclass(frozen=True)
 class Timeouts:
-    """What says how long a server at our pace waits: its ping interval and its node timeout now, in milliseconds."""
+    """The current ping interval and node timeout of a server with accelerated gossip, in milliseconds."""
 
     interval: int
     now: int
 
     @property
     def hurried(self) -> bool:
-        """Whether the timeout is a brief one."""
+        """Whether the node timeout is currently shortened."""
         return (_rest(self.interval) or 0) >= HURRY
 
     @property
     def lasting(self) -> int:
-        """The server's own node timeout."""
+        """The original node timeout."""
         return (self.now - BRIEF) * 100 if self.hurried else self.now
 
     @property
     def brief(self) -> int | None:
-        """The brief one that tells it."""
+        """The short timeout that encodes the original."""
         return brief(self.lasting)

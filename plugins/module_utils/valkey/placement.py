@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Placement: which nodes are primaries and which replica follows which, by host and zone. No I/O.
+"""Select primaries and assign replicas based on hosts and zones. No I/O.
 
-Hard: no replica on its primary's host. Wished, in this order: no host holds so many primaries that its loss leaves no
-majority, the same of zones, every replica in another zone than its primary, primaries spread evenly over hosts,
-replicas of one primary on different hosts. What stands and fits stays.
+A replica never shares a host with its primary. The soft constraints, in priority order, are: a majority of primaries survives the
+loss of any host, and of any zone; replicas are outside their primary's zone; primaries are spread evenly across hosts; and a shard's
+replicas are on different hosts. Existing assignments that satisfy the constraints are preserved.
 """
 
 from __future__ import annotations
@@ -25,8 +25,8 @@ Apart = Callable[[str, str], bool]
 class Seat:
     """A node to be placed.
 
-    zone may be empty: then zones are not looked at for it. hint: `primary`, `replica` or empty, as declared.
-    shard: id of the shard's primary that owns slots now (its own id for that primary), empty for a node without one.
+    zone: if empty, zone constraints do not apply. hint: the declared role (`primary`, `replica` or empty).
+    shard: ID of the shard's current slot-owning primary, which may be this node. Empty if the node is not in a shard.
     """
 
     id: str
@@ -37,7 +37,7 @@ class Seat:
 
     @property
     def leads(self) -> bool:
-        """True for a primary that owns slots now."""
+        """True for a primary that currently owns slots."""
         return self.shard == self.id
 
 
@@ -46,11 +46,10 @@ PlaceOf = Callable[[Seat], str]
 
 @dataclass(frozen=True)
 class Placement:
-    """The wished roles.
+    """The desired roles.
 
-    primaries: ids of nodes that lead. follows: primary id by replica id. promotions: id of the replica that takes over,
-    by id of the primary that it takes over from (slots stay in the shard). drained: ids of primaries that give up
-    their slots.
+    primaries: IDs of the primaries. follows: primary ID by replica ID. promotions: ID of the replica to promote, by the ID of its
+    current primary (the slots stay in the shard). drained: IDs of the primaries to drain.
     """
 
     primaries: tuple[str, ...]
@@ -60,12 +59,12 @@ class Placement:
 
 
 def survivable(primaries: int) -> int:
-    """Return how many of so many primaries may be lost at once with a majority left."""
+    """Return the number of primaries that can fail simultaneously without losing the majority."""
     return (primaries - 1) // 2
 
 
 def crowded(places: Iterable[str], primaries: int) -> dict[str, int]:
-    """Return the places (host or zone of each primary) whose loss leaves no majority, with their numbers."""
+    """Return the primary count of each host or zone whose failure would leave no majority. places has one entry per primary."""
     counts = Counter(place for place in places if place)
     return {place: number for place, number in counts.items() if number > survivable(primaries)}
 
@@ -73,12 +72,12 @@ def crowded(places: Iterable[str], primaries: int) -> dict[str, int]:
 def place(seats: Sequence[Seat], replicas: int, primaries: int | None = None) -> Placement:
     """Return roles for all seats.
 
-    replicas: least number for each primary. primaries: number of primaries; without it, as many as seats suffice for and
-    survive the loss of any host (primaries.wished).
-    Raises Refusal when there are fewer than 3 primaries or hosts can't separate replicas from primaries.
+    replicas: minimum number of replicas per primary. primaries: the number of primaries, by default the largest feasible number
+    that tolerates the loss of any host (primaries.requested).
+    Raises Refusal if there are fewer than 3 primaries, or if replicas cannot be placed on different hosts from their primaries.
     """
     if replicas < 0:
-        raise Refusal(f"replicas is {replicas}", "Use 0 for none")
+        raise Refusal(f"replicas is {replicas}, but must not be negative", "Use 0 to run without replicas.")
     number = primaries if primaries is not None else _number(seats, replicas)
     _check(seats, replicas, number)
     leaders, promotions, drained = _leaders(seats, replicas, number)
@@ -94,42 +93,42 @@ def place(seats: Sequence[Seat], replicas: int, primaries: int | None = None) ->
 
 
 def _number(seats: Sequence[Seat], replicas: int) -> int:
-    """Return how many lead: the safe number, or as many as are declared to where the instances suffice for them."""
+    """Return the safe number of primaries, or the declared number if it is higher and there are enough instances."""
     declared = min(sum(seat.hint == PRIMARY for seat in seats), len(seats) // (replicas + 1))
     return max(requested(Counter(seat.host for seat in seats), replicas), declared)
 
 
 def _standing(seat: Seat, promotions: Mapping[str, str]) -> str:
-    """The primary that a seat would follow without any further change: its shard's, after promotions."""
+    """Return the primary of a seat's current shard after the planned promotions."""
     return promotions.get(seat.shard, seat.shard)
 
 
 def _check(seats: Sequence[Seat], replicas: int, number: int) -> None:
     if number < 3:
         raise Refusal(
-            f"{len(seats)} nodes with {replicas} replicas for each primary make {number} primaries,"
-            " and fewer than 3 can't elect a new one",
-            "Declare more nodes or fewer replicas",
+            f"{len(seats)} nodes with {replicas} replicas per primary allow only {number} primaries,"
+            " but failover requires at least 3",
+            "Add nodes or reduce the number of replicas.",
         )
     hinted = sum(seat.hint == PRIMARY for seat in seats)
     if hinted > number:
         raise Refusal(
-            f"{hinted} nodes are declared as primaries, but {len(seats)} nodes with {replicas} replicas for each make"
+            f"{hinted} nodes are declared as primaries, but {len(seats)} nodes with {replicas} replicas per primary allow only"
             f" {number}",
-            "Declare fewer primaries, more nodes or fewer replicas",
+            "Declare fewer primaries, add nodes or reduce the number of replicas.",
         )
     if sum(seat.hint != REPLICA for seat in seats) < number:
         raise Refusal(
-            f"{number} primaries are needed, and all but {sum(seat.hint != REPLICA for seat in seats)} nodes are"
+            f"{number} primaries are needed, but all except {sum(seat.hint != REPLICA for seat in seats)} nodes are"
             " declared as replicas",
-            "Declare fewer replicas",
+            "Declare fewer nodes as replicas.",
         )
     followers = len(seats) - number
     if followers < replicas * number:
         raise Refusal(
-            f"{number} primaries with {replicas} replicas each need {number * (replicas + 1)} nodes, declared are"
-            f" {len(seats)}",
-            "Declare more nodes or fewer replicas",
+            f"{number} primaries with {replicas} replicas each need {number * (replicas + 1)} nodes, but only"
+            f" {len(seats)} are declared",
+            "Add nodes or reduce the number of replicas.",
         )
     if followers:
         _check_hosts(seats, replicas, followers)
@@ -137,17 +136,17 @@ def _check(seats: Sequence[Seat], replicas: int, number: int) -> None:
 
 def _check_hosts(seats: Sequence[Seat], replicas: int, followers: int) -> None:
     for host, nodes in Counter(seat.host for seat in seats).items():
-        # Of the nodes on a host, those that lead need their replicas elsewhere and those that follow their primaries.
+        # Every primary on this host needs replicas on other hosts, and every replica needs a primary on another host.
         if _leaders_limit(nodes, replicas, followers) < 0 or nodes == len(seats):
             raise Refusal(
-                f"{nodes} of {len(seats)} nodes are on host {host}, so {replicas} replicas for each primary can't be"
-                " kept off their primary's host",
-                "Spread the nodes over more hosts or declare fewer replicas",
+                f"{nodes} of {len(seats)} nodes are on host {host}, so {replicas} replicas per primary cannot be"
+                " placed on different hosts from their primary",
+                "Spread the nodes over more hosts or reduce the number of replicas.",
             )
 
 
 def _leaders_limit(nodes: int, replicas: int, followers: int) -> int:
-    """How many nodes of a host may lead, so that its primaries find their replicas on other hosts; negative: none can.
+    """Return the maximum number of primaries on a host whose replicas fit on other hosts, or a negative number if infeasible.
 
     With p leaders on a host of n nodes, replicas x p must not exceed followers - (n - p).
     """
@@ -158,7 +157,7 @@ def _leaders_limit(nodes: int, replicas: int, followers: int) -> int:
 
 
 def _leaders(seats: Sequence[Seat], replicas: int, number: int) -> tuple[list[Seat], dict[str, str], list[Seat]]:
-    """Choose the primaries: those that stand, less the ones too many, plus new ones; then mend majorities."""
+    """Keep the existing primaries, drop or add some to reach the target count, then rebalance to protect the majority."""
     standing = [seat for seat in seats if seat.leads]
     keep = sorted(standing, key=lambda s: (s.hint == REPLICA, s.hint != PRIMARY, seats.index(s)))[:number]
     drained = [seat for seat in standing if seat not in keep]
@@ -175,7 +174,7 @@ def _leaders(seats: Sequence[Seat], replicas: int, number: int) -> tuple[list[Se
 
 
 def _members_needed(seats: Sequence[Seat], leaders: Sequence[Seat], replicas: int) -> set[str]:
-    """Replicas that their shard needs: better not made primaries."""
+    """Return the replicas that their shards still need, which are poor candidates for new primaries."""
     held: set[str] = set()
     for leader in leaders:
         fitting = [s for s in seats if s.shard == leader.id and not s.leads and s.host != leader.host]
@@ -214,7 +213,7 @@ def _next_leader(
 def _promotions(
     seats: Sequence[Seat], leaders: Sequence[Seat], number: int, limits: Mapping[str, int]
 ) -> dict[str, str]:
-    """Choose replicas that take over inside their shard: declared primaries, then whatever mends a majority."""
+    """Select the replicas to promote: declared primaries first, then any needed to protect the majority."""
     members: dict[str, list[Seat]] = {}
     for seat in seats:
         if seat.shard and not seat.leads and seat not in leaders:
@@ -238,7 +237,7 @@ def _zone_of(seat: Seat) -> str:
 
 
 def _repair(current: dict[str, Seat], members: Mapping[str, list[Seat]], number: int, place_of: PlaceOf) -> None:
-    """Move leadership off crowded places along the shortest chain of takeovers that ends at a place with room."""
+    """Move primaries off overloaded hosts or zones, using the shortest chain of failovers that reaches spare capacity."""
     cap = survivable(number)
     while True:
         counts = Counter(place_of(seat) for seat in current.values())
@@ -256,7 +255,7 @@ def _chain(
     cap: int,
     place_of: PlaceOf,
 ) -> dict[str, Seat] | None:
-    """Breadth-first search over places: each step lets one shard's leadership go from one place to the next."""
+    """Search hosts or zones breadth-first. Each edge is the failover of one shard."""
     counts = Counter(place_of(seat) for seat in current.values())
     queue: list[tuple[str, dict[str, Seat]]] = [(start, {})]
     seen = {start}
@@ -283,13 +282,13 @@ def _chain(
 
 
 def _worsens(current: Mapping[str, Seat], leader: Seat, seat: Seat, cap: int) -> bool:
-    """True when a takeover would crowd the new leader's host (looked at when zones are mended)."""
+    """Return whether a failover that rebalances zones would overload the new primary's host."""
     on_host = sum(other.host == seat.host for other in current.values())
     return leader.zone != seat.zone and leader.host != seat.host and on_host > cap
 
 
 class _Attachment:
-    """Matches replicas to primaries: a matching with augmenting paths, that starts from what stands."""
+    """Match replicas to primaries using augmenting paths, starting from the current assignments."""
 
     def __init__(
         self, leaders: Sequence[Seat], followers: Sequence[Seat], standing: Mapping[str, str], replicas: int
@@ -351,14 +350,14 @@ class _Attachment:
             self._link(leader, min(free, key=lambda follower: self._rank(leader, follower)))
 
     def _rank(self, leader: str, follower: str) -> tuple[object, ...]:
-        """Prefer hosts without a sibling, then host pairs that are rare so far, then the order of declaration."""
+        """Prefer hosts without a sibling replica, then the least used host pairs, then inventory order."""
         host = self.followers[follower].host
         siblings = {self.followers[other].host for other in self.of[leader]}
         stands_elsewhere = self.standing.get(follower, "") in self.leaders
         return host in siblings, stands_elsewhere, self.pairs[self.leaders[leader].host, host]
 
     def _augment(self, leader: str, apart: Apart) -> bool:
-        """Find one more replica for leader, by passing replicas on along a chain of primaries; the shortest one."""
+        """Find another replica for leader by reassigning replicas along the shortest chain of primaries."""
         came: dict[str, tuple[str, str]] = {}
         queue, seen = [leader], {leader}
         while queue:
@@ -386,13 +385,13 @@ class _Attachment:
         for leader, replicas in self.of.items():
             if len(replicas) < self.replicas:
                 raise Refusal(
-                    f"primary {leader} on host {self.leaders[leader].host} finds {len(replicas)} of {self.replicas}"
+                    f"Primary {leader} on host {self.leaders[leader].host} can be assigned only {len(replicas)} of {self.replicas}"
                     " replicas on other hosts",
-                    "Spread the nodes over more hosts or declare fewer replicas",
+                    "Spread the nodes over more hosts or reduce the number of replicas.",
                 )
 
     def _spare(self) -> None:
-        """Attach replicas beyond the number asked for: where they stand, else where there are fewest."""
+        """Attach each surplus replica to its current primary if possible, otherwise to the one with the fewest replicas."""
         for follower in [f for f in self.followers if f not in self.leader_of]:
             stands = self.standing.get(follower, "")
             for apart in (self._zones_apart, self._hosts_apart):
@@ -403,12 +402,12 @@ class _Attachment:
                     break
             else:
                 raise Refusal(
-                    f"replica {follower} on host {self.followers[follower].host} finds no primary on another host",
-                    "Spread the nodes over more hosts",
+                    f"Replica {follower} on host {self.followers[follower].host} cannot be assigned a primary on another host",
+                    "Spread the nodes over more hosts.",
                 )
 
     def _separate_siblings(self) -> None:
-        """Swap replicas so that those of one primary stand on different hosts, where that costs nothing else."""
+        """Swap replicas so that siblings run on different hosts, unless that violates another constraint."""
         for leader in self.leaders:
             hosts: set[str] = set()
             for follower in list(self.of[leader]):

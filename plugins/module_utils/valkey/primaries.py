@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""How many primaries a number of instances makes, and whether hosts can keep them apart. No I/O."""
+"""Calculate the number of primaries and check that they can be spread across hosts. No I/O."""
 
 from __future__ import annotations
 
@@ -10,11 +10,11 @@ FEWEST = 3
 
 
 def requested(instances: Mapping[str, int], replicas: int) -> int:
-    """Return the number of primaries: as many as have their replicas, and of these as many as survive the loss of any host.
+    """Return the largest number of primaries that has enough replicas and tolerates the loss of any host.
 
-    Parameters: instances, their number by host; replicas, the least number for each primary. Nine instances on three hosts with one
-    replica are four primaries by their number, but some host would hold two of them, and two are no majority of four: three
-    primaries are the safe shape, the other instances are further replicas. Where no number is safe it is that of the instances.
+    instances: instance count by host. replicas: minimum per primary. For example, nine instances on three hosts allow four primaries
+    with one replica each, but one host would run two of them and its failure would leave no majority. The result is therefore three,
+    and the other instances become extra replicas. If no number is safe, return the maximum that the instance count allows.
     """
     most = sum(instances.values()) // (replicas + 1)
     if replicas == 0:
@@ -24,16 +24,16 @@ def requested(instances: Mapping[str, int], replicas: int) -> int:
 
 
 def separable(instances: Mapping[str, int], primaries: int, replicas: int) -> bool:
-    """Tell whether every replica can live on another host than its primary and its sisters.
+    """Return whether all nodes of each shard can run on different hosts.
 
-    Parameters: instances, their number by host; primaries; replicas of each primary.
-    A shard takes at most one instance of a host, so a host can serve at most `primaries` instances; by the
-    theorem of Gale and Ryser for equal shards that is enough, too.
+    instances: instance count by host. replicas: number of replicas per primary.
+    A shard uses at most one instance per host, so a host can contribute at most `primaries` instances. For equally sized shards,
+    this condition is also sufficient (Gale-Ryser theorem).
     """
     return sum(min(count, primaries) for count in instances.values()) >= primaries * (1 + replicas)
 
 
 def majority_safe(instances: Mapping[str, int], primaries: int) -> bool:
-    """Tell whether the primaries can be spread so that a majority of them survives the loss of any one host."""
+    """Return whether the primaries can be placed so that a majority survives the loss of any one host."""
     most = (primaries - 1) // 2
     return sum(min(count, most) for count in instances.values()) >= primaries

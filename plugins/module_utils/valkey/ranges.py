@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Hash slots as ranges: the arithmetic that planner, parser and messages share. No I/O."""
+"""Parse, merge and format hash slot ranges. No I/O."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ SLOT_COUNT = 16384
 
 
 class SlotRange(NamedTuple):
-    """Slots first to last, both included."""
+    """An inclusive range of slots."""
 
     first: int
     last: int
@@ -23,7 +23,7 @@ Ranges = tuple[SlotRange, ...]
 
 
 def to_ranges(slots: Iterable[int]) -> Ranges:
-    """Return slots in any order as sorted ranges that don't touch."""
+    """Collapse unordered slots into sorted, non-adjacent ranges."""
     found: list[SlotRange] = []
     first = last = -2
     for slot in sorted(set(slots)):
@@ -36,7 +36,7 @@ def to_ranges(slots: Iterable[int]) -> Ranges:
 
 
 def merged(ranges: Iterable[tuple[int, int]]) -> Ranges:
-    """Return ranges in any order, which may overlap, as sorted ranges that don't touch."""
+    """Merge unordered, possibly overlapping ranges into sorted, non-adjacent ranges."""
     found: list[SlotRange] = []
     for first, last in sorted(ranges):
         if found and first <= found[-1].last + 1:
@@ -47,33 +47,33 @@ def merged(ranges: Iterable[tuple[int, int]]) -> Ranges:
 
 
 def expand(ranges: Iterable[SlotRange]) -> Iterator[int]:
-    """Yield every slot of the ranges."""
+    """Yield every slot in the ranges."""
     for first, last in ranges:
         yield from range(first, last + 1)
 
 
 def count(ranges: Iterable[SlotRange]) -> int:
-    """Return how many slots the ranges hold."""
+    """Return the number of slots in the ranges."""
     return sum(last - first + 1 for first, last in ranges)
 
 
 def text(ranges: Iterable[SlotRange]) -> str:
-    """Return ranges as people write them: `0-5460 5462`."""
+    """Format ranges for display, for example `0-5460 5462`."""
     return " ".join(str(SlotRange(*item)) for item in ranges)
 
 
 def parse_range(word: str) -> SlotRange:
-    """Read `7` or `0-5460`. Raises ValueError that names the word when it is not a range of slots."""
+    """Parse `7` or `0-5460`. Raises ValueError if the text is not a valid slot range."""
     first, dash, last = word.strip().partition("-")
     try:
         found = SlotRange(int(first), int(last) if dash else int(first))
     except ValueError as error:
-        raise ValueError(f"{word!r} is not a range of slots such as 0-5460") from error
+        raise ValueError(f"{word!r} is not a slot range such as 0-5460") from error
     if not 0 <= found.first <= found.last < SLOT_COUNT:
-        raise ValueError(f"{word!r} is outside of 0-{SLOT_COUNT - 1} or runs backwards")
+        raise ValueError(f"{word!r} is not an ascending range within 0-{SLOT_COUNT - 1}")
     return found
 
 
 def parse_ranges(words: str) -> Ranges:
-    """Read ranges separated by spaces or commas. Raises ValueError as parse_range does."""
+    """Parse ranges separated by spaces or commas. Raises ValueError if a range is invalid."""
     return merged(parse_range(word) for word in words.replace(",", " ").split())

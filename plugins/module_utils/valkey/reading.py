@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Keys of a server as clients see them, whatever bytes they are made of."""
+"""Read keys and values in a binary-safe way."""
 
 from __future__ import annotations
 
@@ -9,12 +9,12 @@ from typing import Any
 from . import digest
 from .connection import Client, Command, ReplyError, checked
 
-# Digest, and when it ends: milliseconds since 1970, -1 for never.
+# The digest and the expiration time in Unix milliseconds (-1 if the key does not expire).
 Value = tuple[str, int]
 
 
 def raw(client: Client, commands: Sequence[Command]) -> list[Any]:
-    """Do commands and return the replies with strings as bytes; an error reply stands in its place as ReplyError."""
+    """Run commands and return the undecoded replies. Error replies are returned as ReplyError items."""
     client.send(commands)
     found = []
     for command in commands:
@@ -24,7 +24,7 @@ def raw(client: Client, commands: Sequence[Command]) -> list[Any]:
 
 
 def read(client: Client, keys: Sequence[bytes], database: int = 0) -> dict[bytes, Value]:
-    """Return digest and end of each key that a database has; it stays selected. Raises ReplyError for a database that is not there."""
+    """Select a database and return the digest and expiration time of each existing key. Raises ReplyError if SELECT fails."""
     checked(raw(client, [("SELECT", database)])[0])
     kinds = raw(client, [("TYPE", key) for key in keys])
     known = [(key, kind.decode()) for key, kind in zip(keys, kinds, strict=True) if isinstance(kind, bytes)]

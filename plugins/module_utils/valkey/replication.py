@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""A primary with its replicas and Sentinels, and what may be done in their current state. No I/O.
+"""Model a primary with its replicas and Sentinels, and decide which operations are safe. No I/O.
 
 Protocol: https://valkey.io/topics/sentinel/, confirmed with Valkey 8.1.1.
 """
@@ -16,18 +16,18 @@ from .ranges import SLOT_COUNT, SlotRange
 from .shape import State
 from .topology import Node, Server, View
 
-RUNBOOK = "See docs/runbooks/valkey-sentinel.md"
-# HAProxy checks each Sentinel once a second, so by then it counts a restarted one again.
+RUNBOOK = "See docs/runbooks/valkey-sentinel.md."
+# HAProxy checks each Sentinel once per second, so a restarted Sentinel is marked up again within this time.
 SETTLED_SECONDS = 3
 
 
 @dataclass(frozen=True)
 class Sentinel:
-    """What one Sentinel reports.
+    """The state reported by one Sentinel.
 
-    name, epoch and flags are those of the monitored primary. candidates are the replicas that it could promote, peers the number
-    of other Sentinels that it knows, and connected the number of those that it reaches. uptime is in seconds.
-    undemoted are the replicas that were primaries when it last read their role, which it does every 10 seconds.
+    name, epoch and flags describe the monitored primary. candidates: the promotable replicas. peers: the number of other known
+    Sentinels. connected: the number of reachable peers. uptime: in seconds.
+    undemoted: replicas that were still primaries when Sentinel last polled their role, which it does every 10 seconds.
     """
 
     name: str
@@ -43,7 +43,7 @@ class Sentinel:
 
 @dataclass(frozen=True)
 class Group:
-    """The declared servers, and what they and their Sentinels report. Every mapping is keyed by the server's endpoint."""
+    """The state of the declared servers and their Sentinels. Every mapping is keyed by the server's endpoint."""
 
     nodes: Sequence[Endpoint]
     servers: Mapping[Endpoint, Server]
@@ -58,7 +58,7 @@ class Group:
 
     @property
     def primary(self) -> Endpoint | None:
-        """The server that a majority of the Sentinels names, whether or not it is running."""
+        """The primary according to a majority of the Sentinels, whether or not it is running."""
         votes = Counter(one.primary for one in self.sentinels.values())
         return next((node for node, number in votes.items() if number >= self.majority), None)
 
@@ -80,17 +80,17 @@ class Group:
                 f"the primary {self.primary} is unavailable ({self.errors.get(self.primary, 'not in the inventory')})"
             )
         if self.servers[self.primary].role != "primary":
-            return f"the Sentinels name {self.primary} as the primary, but it is a replica"
+            return f"the Sentinels report {self.primary} as the primary, but it is a replica"
         return ""
 
     def require_primary(self) -> Endpoint:
         """Return the primary. Raises Refusal during an outage."""
         if self.outage or self.primary is None:
-            raise Refusal(self.outage, RUNBOOK)
+            raise Refusal(f"Valkey has no usable primary: {self.outage}", RUNBOOK)
         return self.primary
 
     def view(self, myself: Endpoint | None) -> View:
-        """Return the group as a cluster of one shard, which is how backups, checks and the status treat it."""
+        """Represent the group as a single-shard cluster for backups, checks and status reports."""
         owner, nodes = None if self.outage else self.primary, []
         for node in self.nodes:
             server = self.servers.get(node)
@@ -110,15 +110,15 @@ class Group:
 
     @property
     def states(self) -> dict[Endpoint, State]:
-        """The state of each server that answers."""
+        """The state of each reachable server."""
         return {node: State(self.view(node), server) for node, server in self.servers.items()}
 
 
 def primary_at_start(group: Group, node: Endpoint, *, complete: bool, empty: bool, forced: bool) -> Endpoint:
     """Return the primary for a server that is starting, which may be that server. Raises Refusal while it has to wait.
 
-    complete: its files hold every write that it acknowledged. empty: it has never run with this data directory.
-    forced: the operator accepts a loss of data.
+    complete: every acknowledged write is on disk. empty: the server has never run with this data directory.
+    forced: the operator accepts data loss.
     """
     if forced and group.primary:
         return group.primary
@@ -126,51 +126,51 @@ def primary_at_start(group: Group, node: Endpoint, *, complete: bool, empty: boo
         # Sentinel would promote a replica that has not synchronized since its start, however old its data is.
         primary = group.require_primary()
         if any("o_down" in one.flags for one in group.sentinels.values()):
-            raise Refusal(f"the Sentinels still consider the primary {primary} down", RUNBOOK)
+            raise Refusal(f"The Sentinels still consider the primary {primary} down", RUNBOOK)
         return primary
     if empty:
-        raise Refusal("this primary has lost its data, and would erase that of its replicas", RUNBOOK)
+        raise Refusal("This primary has lost its data, and starting it would wipe its replicas", RUNBOOK)
     running = set(group.servers).union(*(one.candidates for one in group.sentinels.values()))
     if running - {node} and (group.failing_over or not complete):
-        raise Refusal("a replica may have more data than this primary, and has not been promoted yet", RUNBOOK)
+        raise Refusal("A replica may have more data than this primary, but has not been promoted yet", RUNBOOK)
     return node
 
 
 def require_spare_sentinel(group: Group, node: Endpoint, down: int = 0) -> None:
-    """Raise Refusal if restarting the Sentinel on a server's host would cost the majority, or interrupt a failover.
+    """Raise Refusal if restarting a host's Sentinel would break the quorum or interrupt a failover.
 
     If so many hosts are declared down that none is spare, all remaining Sentinels must be ready.
     """
-    # One that is unusable, for example because its certificate has expired, does not count toward the majority now either.
+    # An unusable Sentinel, such as one with an expired certificate, is already not contributing to the quorum.
     if node not in group.sentinels:
         return
     others = [one for other, one in group.sentinels.items() if other != node and one.uptime >= SETTLED_SECONDS]
     if len(others) < (required := min(group.majority, len(group.nodes) - down - 1)):
-        raise Refusal(f"{len(others)} other Sentinels are ready, and {required} are required", RUNBOOK)
+        raise Refusal(f"Only {len(others)} other Sentinels are ready, but {required} are required", RUNBOOK)
     if "failover_in_progress" in group.sentinels[node].flags:
-        raise Refusal("this Sentinel is performing a failover", RUNBOOK)
+        raise Refusal("This Sentinel is performing a failover", RUNBOOK)
 
 
 def coordinator(group: Group, max_lag: int) -> Endpoint:
-    """Return the server whose Sentinel can perform a switchover. Raises Refusal if a replica that it could choose is not ready.
+    """Return the server whose Sentinel can perform a switchover. Raises Refusal if any candidate replica is not ready.
 
-    max_lag is the number of bytes that a replica may be behind.
+    max_lag is the maximum replication lag in bytes.
     """
     primary = group.require_primary()
     if group.failing_over:
-        raise Refusal("a failover is in progress", "Run the switchover again when it has finished")
+        raise Refusal("A failover is in progress", "Retry the switchover after it has finished.")
     chosen = max(group.sentinels, key=lambda node: len(group.sentinels[node].candidates))
     if not group.sentinels[chosen].candidates:
         raise Refusal(f"{primary} has no replica that Sentinel can promote", RUNBOOK)
     for node in sorted({*group.servers, *group.sentinels[chosen].candidates} - {primary}):
         server = group.servers.get(node)
         if not (server and server.link_up and server.upstream == str(primary)):
-            raise Refusal(f"{node} is not replicating from {primary}", "Wait until it has synchronized, or stop it")
-        # That Sentinel would undo the promotion at once (findings/sentinel_demotes_without_grace_period.sh).
+            raise Refusal(f"{node} is not replicating from {primary}", "Wait until it has synchronized, or stop it.")
+        # That Sentinel would immediately undo the promotion (findings/sentinel_demotes_without_grace_period.sh).
         if any(node in one.undemoted for one in group.sentinels.values()):
-            raise Refusal(f"a Sentinel has not yet noticed that {node} is a replica", "Wait 10 seconds")
+            raise Refusal(f"A Sentinel has not yet detected that {node} is a replica", "Retry in 10 seconds.")
         if (lag := group.servers[primary].offset - server.offset) > max_lag:
-            raise Refusal(f"{node} is {lag} bytes behind {primary}", "Wait until it has caught up, or stop it")
+            raise Refusal(f"{node} is {lag} bytes behind {primary}", "Wait until it has caught up, or stop it.")
     return chosen
 
 
@@ -188,5 +188,5 @@ def initial_primary(group: Group, *, new: bool) -> tuple[Endpoint, int]:
         return group.nodes[0], 0
     raise Refusal(
         "Too few Sentinels are running to determine the current primary",
-        "Start valkey-sentinel@holdfast on the other hosts, and run site.yml without --limit",
+        "Start valkey-sentinel@holdfast on the other hosts, and run site.yml without --limit.",
     )

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Rules for replication in a Valkey cluster: from declared nodes and what servers say to findings. No I/O."""
+"""Health rules that compare the declared Valkey nodes with their actual state. No I/O."""
 
 from __future__ import annotations
 
@@ -16,13 +16,16 @@ from .shape import Declared, State, States, names_of
 from .topology import FULL, Server, parse_spaces
 
 WRITE_SETTINGS = ("min-replicas-to-write", "stop-writes-on-bgsave-error", "save")
-CONVERGE = "Run site.yml (or valkey_cluster), which repairs it"
-LOAD = "Load the right code there: FUNCTION LOAD REPLACE, see the runbook valkey-functions"
+CONVERGE = "Run site.yml (or valkey_cluster) to reconcile the cluster."
+CHECK_BUS = (
+    "Wait for the node timeout to elapse. If the problem persists, check cluster bus connectivity between the hosts."
+)
+LOAD = "Load the correct library on these nodes with FUNCTION LOAD REPLACE. See the valkey-functions runbook."
 
 
 @dataclass(frozen=True)
 class Limits:
-    """What the rules allow. replicas: for each primary. Lags in bytes behind the primary, silence in seconds."""
+    """Rule thresholds. replicas is the minimum per primary, lag is in bytes, and silence is in seconds."""
 
     replicas: int = 1
     lag_warning: int = 1024 * 1024
@@ -33,9 +36,9 @@ class Limits:
 def check(
     declared: Sequence[Declared], states: States, errors: Mapping[Endpoint, str], limits: Limits
 ) -> list[Finding]:
-    """Return the findings, worst first.
+    """Return the findings, most severe first.
 
-    states: of the servers that answered. errors: why the others didn't, by endpoint.
+    states: the reachable servers. errors: the error for each unreachable server, by endpoint.
     """
     said = (declared, states, errors, limits)
     return by_severity([*_Members(*said).findings(), *_Shards(*said).findings()])
@@ -44,7 +47,7 @@ def check(
 def check_group(
     declared: Sequence[Declared], group: Group, routes: Mapping[Endpoint, Server | str], limits: Limits
 ) -> list[Finding]:
-    """Return the findings in replication mode. routes has the server that each balancer reaches, or the error."""
+    """Return the findings for replication mode. routes maps each load balancer to the server it reaches, or to an error."""
     observed = (declared, group.states, group.errors, limits)
     members, shard = _Members(*observed), _Shards(*observed)
     found = [
@@ -76,26 +79,26 @@ def _sentinels(declared: Sequence[Declared], group: Group) -> Iterator[Finding]:
         if sentinel is None:
             problem = group.sentinel_errors[node.endpoint]
         elif group.primary and sentinel.primary != group.primary:
-            problem = f"it names {sentinel.primary} as the primary, and the majority names {group.primary}"
+            problem = f"Sentinel reports {sentinel.primary} as the primary, but the majority reports {group.primary}"
         elif sentinel.connected < len(group.sentinels) - 1:
-            problem = f"it reaches {sentinel.connected} of the {len(group.sentinels) - 1} other running Sentinels"
+            problem = f"Sentinel can reach only {sentinel.connected} of the {len(group.sentinels) - 1} other running Sentinels"
         elif not group.outage and "s_down" in sentinel.flags:
-            problem = f"it cannot reach the primary {sentinel.primary}"
+            problem = f"Sentinel cannot reach the primary {sentinel.primary}"
         elif len(group.servers) > 1 and not sentinel.candidates:
-            problem = "it knows no replica that it can promote"
+            problem = "Sentinel has no promotable replica"
         if problem:
             yield Finding(
                 "sentinel_unhealthy", "warning", node.host, problem, "every Sentinel can perform a failover", RUNBOOK
             )
         if sentinel and sentinel.peers >= len(declared):
             yield Finding(
-                "node_undeclared", "warning", node.host, f"its Sentinel counts {sentinel.peers + 1} Sentinels", str(len(declared)),
-                "Stop the Sentinel that is not in the inventory, then restart the others one at a time",
+                "node_undeclared", "warning", node.host, f"{sentinel.peers + 1} known Sentinels", str(len(declared)),
+                "Stop the Sentinel that is not in the inventory, then restart the others one at a time.",
             )  # fmt: skip
 
 
 def writes(name: str, info: Mapping[str, str], settings: Mapping[str, str]) -> Iterator[Finding]:
-    """Yield why a primary rejects writes, given its INFO and WRITE_SETTINGS. Source: processCommand in Valkey's server.c."""
+    """Report why a primary rejects writes, given its INFO and WRITE_SETTINGS. Source: processCommand in Valkey's server.c."""
     used, limit = int(info["used_memory"]) - int(info["mem_not_counted_for_evict"]), int(info["maxmemory"])
     policy, expiring = info["maxmemory_policy"], any(space.ends for space in parse_spaces(info).values())
     reasons = []
@@ -103,25 +106,25 @@ def writes(name: str, info: Mapping[str, str], settings: Mapping[str, str]) -> I
         reasons.append(
             (
                 f"OOM: {used >> 20} MiB used of {limit >> 20} MiB, policy {policy}",
-                "Raise maxmemory, add a shard, or delete keys",
+                "Increase maxmemory, add a shard, or delete keys.",
             )
         )
     stops = settings["stop-writes-on-bgsave-error"] == "yes" and settings["save"]
     if info["aof_last_write_status"] != "ok" or (stops and info["rdb_last_bgsave_status"] != "ok"):
         reasons.append(
-            ("MISCONF: the last write to disk failed", "Free disk space or repair the data directory, then run BGSAVE")
+            ("MISCONF: the last write to disk failed", "Free disk space or repair the data directory, then run BGSAVE.")
         )
     required = int(settings["min-replicas-to-write"])
     if (good := int(info.get("min_slaves_good_slaves", required))) < required:
         reasons.append(
-            (f"NOREPLICAS: {good} of {required} replicas", "Start the replicas, or lower valkey_min_replicas_to_write")
+            (f"NOREPLICAS: {good} of {required} replicas", "Start the replicas, or lower valkey_min_replicas_to_write.")
         )
     for found, remedy in reasons:
         yield Finding("writes_rejected", "critical", name, found, "every primary accepts writes", remedy)
 
 
 class _Seen:
-    """What was declared and what servers said."""
+    """The declared nodes and their observed state."""
 
     def __init__(
         self, declared: Sequence[Declared], states: States, errors: Mapping[Endpoint, str], limits: Limits
@@ -138,7 +141,7 @@ class _Seen:
 
     @property
     def primaries(self) -> dict[str, State]:
-        """Declared primaries that own slots, as they see themselves."""
+        """Declared nodes that report being slot-owning primaries."""
         return {n: s for n, s in self.states.items() if s.view.myself.is_primary and s.view.myself.slots}
 
     @property
@@ -148,10 +151,10 @@ class _Seen:
 
 
 class _Members(_Seen):
-    """Who is in the cluster, and whether all see the same."""
+    """Rules for cluster membership and consistency between nodes."""
 
     def findings(self) -> Iterator[Finding]:
-        """Return what does not hold."""
+        """Yield the rule violations."""
         yield from self.unreachable()
         if not self.states:
             return
@@ -163,12 +166,12 @@ class _Members(_Seen):
         yield from self.versions()
 
     def unreachable(self) -> Iterator[Finding]:
-        """Report the servers that do not answer."""
+        """Report unresponsive servers."""
         for node in self.declared:
             if "BUSY " in self.errors.get(node.endpoint, ""):
                 yield Finding(
-                    "node_busy", "critical", node.name, "BUSY: a script or function blocks the server", "every node answers",
-                    "Run SCRIPT KILL or FUNCTION KILL there; if the script has written, see docs/runbooks/valkey-writes.md",
+                    "node_busy", "critical", node.name, "BUSY: a script or function is blocking the server", "every node is responsive",
+                    "Run SCRIPT KILL or FUNCTION KILL on the node. If the script has written data, see docs/runbooks/valkey-writes.md.",
                 )  # fmt: skip
             elif node.endpoint in self.errors:
                 yield Finding(
@@ -176,27 +179,27 @@ class _Members(_Seen):
                     "critical",
                     node.name,
                     self.errors[node.endpoint],
-                    "every declared node answers",
-                    "Start the instance, or replace its host (replace_node.yml)",
+                    "every declared node is reachable",
+                    "Start the instance, or replace its host with replace_node.yml.",
                 )
 
     def _membership(self) -> Iterator[Finding]:
         for node, state in self.states.items():
             if state.view.alone and len(self.declared) > 1:
                 yield Finding(
-                    "node_outside", "critical", self._name(node), "knows no other node",
+                    "node_outside", "critical", self._name(node), "the node has not joined the cluster",
                     "every declared node is a member", CONVERGE,
                 )  # fmt: skip
         known = {node.id for state in self.states.values() for node in state.view.members}
         for node in sorted(known.difference(self.node_of)):
             if not self._declared_but_silent(node):
                 yield Finding(
-                    "node_undeclared", "warning", self._name(node), f"is a member ({node})",
-                    "members are declared", "Declare it, or take it out of the cluster with state absent",
+                    "node_undeclared", "warning", self._name(node), f"undeclared cluster member {node}",
+                    "every member is in the inventory", "Add the node to the inventory. To remove it, set its state to absent.",
                 )  # fmt: skip
 
     def _declared_but_silent(self, node: str) -> bool:
-        """True for a member whose address is that of a declared node that does not answer."""
+        """Return whether a member's address matches a declared but unreachable node."""
         silent = set(self.errors)
         for state in self.states.values():
             known = state.view.by_id.get(node)
@@ -214,9 +217,9 @@ class _Members(_Seen):
                 "topology_disagreement",
                 "critical",
                 ", ".join(others),
-                "other owners, roles or configuration epochs than the rest sees",
-                "all nodes see the same topology and epochs",
-                "Wait a node timeout; if it stays, check the bus ports between the hosts",
+                "slot owners, roles or configuration epochs differ from the rest of the cluster",
+                "all nodes report the same topology and epochs",
+                CHECK_BUS,
             )
         epochs = Counter(state.view.myself.epoch for state in self.primaries.values())
         double = sorted(epoch for epoch, number in epochs.items() if number > 1)
@@ -224,7 +227,7 @@ class _Members(_Seen):
             sharing = [self._name(n) for n, s in self.primaries.items() if s.view.myself.epoch == epoch]
             yield Finding(
                 "epoch_collision", "warning", ", ".join(sharing), f"configuration epoch {epoch}",
-                "each primary has its own configuration epoch", "Run CLUSTER BUMPEPOCH on one of them",
+                "each primary has a unique configuration epoch", "Run CLUSTER BUMPEPOCH on one of these primaries.",
             )  # fmt: skip
 
     def _flags(self) -> Iterator[Finding]:
@@ -241,16 +244,16 @@ class _Members(_Seen):
                 if rule == "node_suspected" and where in failed:
                     continue
                 yield Finding(
-                    rule, severity, self._name(where), f"down for {len(observers)} of {len(self.states)} nodes",
-                    "no node is seen as down", "Start the instance, or check its bus port from those hosts",
+                    rule, severity, self._name(where), f"reported down by {len(observers)} of {len(self.states)} nodes",
+                    "no node is reported down", "Start the instance, or check that the other hosts can reach its cluster bus port.",
                 )  # fmt: skip
 
     def _pace(self) -> Iterator[Finding]:
         for node, state in self.states.items():
             if state.pace is not None:
                 yield Finding(
-                    "formation_pace", "warning", self._name(node), "gossips at the pace of an interrupted formation",
-                    "the server's own pace", CONVERGE,
+                    "formation_pace", "warning", self._name(node), "a temporary ping interval left by an interrupted cluster formation",
+                    "the default ping interval", CONVERGE,
                 )  # fmt: skip
 
     def _databases(self) -> Iterator[Finding]:
@@ -259,27 +262,28 @@ class _Members(_Seen):
         for node, state in self.states.items():
             if state.databases < most:
                 yield Finding(
-                    "databases_differ", "warning", self._name(node), f"{databases.SETTING} is {state.databases}, others have {most}",
-                    "all servers have the same databases", f"Set {databases.SETTING} in valkey_settings, then run site.yml",
+                    "databases_differ", "warning", self._name(node), f"{databases.SETTING} is {state.databases}, but {most} on other nodes",
+                    "the same number of databases on all servers", f"Set {databases.SETTING} in valkey_settings, then run site.yml.",
                 )  # fmt: skip
 
     def versions(self) -> Iterator[Finding]:
-        """An older replica refuses what only newer releases know, and its link stays up (findings/valkey_older_replica_differs.sh)."""
+        """Report outdated replicas, which reject newer commands while their link stays up (findings/valkey_older_replica_differs.sh)."""
         for node, state in self.followers.items():
             primary = self.states.get(state.view.myself.primary_id or "", state).server
             if state.server.version[:2] < primary.version[:2]:
                 yield Finding(
                     "replica_older", "warning", self._name(node),
-                    f"Valkey {state.server.version_text}, its primary has {primary.version_text}",
-                    "no replica is older than its primary for long", "Finish the update: update.yml --tags valkey, or upgrade_release.yml",
+                    f"Valkey {state.server.version_text}, but its primary runs {primary.version_text}",
+                    "no replica runs an older version than its primary",
+                    "Complete the update with update.yml --tags valkey or upgrade_release.yml.",
                 )  # fmt: skip
 
 
 class _Shards(_Seen):
-    """Slots, their replicas, and where these are."""
+    """Rules for slot coverage, replication and placement."""
 
     def findings(self) -> Iterator[Finding]:
-        """Return what does not hold; nothing where no server answered."""
+        """Yield the rule violations, or nothing if no server is reachable."""
         if not self.states:
             return
         yield from self._slots()
@@ -300,18 +304,18 @@ class _Shards(_Seen):
                 "critical",
                 ranges.text(missing),
                 f"{ranges.count(missing)} slots without a reachable owner",
-                "16384 slots covered once",
-                f"Bring their primary or its replica back; if they never had an owner: {CONVERGE.lower()}",
+                "all 16384 slots have exactly one owner",
+                f"Recover the shard's primary or a replica. If the slots were never assigned, {CONVERGE.lower()}",
             )
         if double:
             yield Finding(
                 "slots_two_owners", "critical", ranges.text(double), f"{ranges.count(double)} slots with two owners",
-                "16384 slots covered once", "Wait a node timeout; if it stays, check the bus ports between the hosts",
+                "all 16384 slots have exactly one owner", CHECK_BUS,
             )  # fmt: skip
         if len(self.primaries) < 3:
             yield Finding(
-                "primaries_too_few", "critical", "cluster", f"{len(self.primaries)} primaries with slots answer",
-                "at least 3, so that a majority can elect", "Bring the missing primaries back or add nodes",
+                "primaries_too_few", "critical", "cluster", f"{len(self.primaries)} reachable primaries with slots",
+                "at least 3, the minimum for automatic failover", "Recover the missing primaries or add nodes.",
             )  # fmt: skip
 
     def _open_slots(self) -> Iterator[Finding]:
@@ -321,7 +325,7 @@ class _Shards(_Seen):
                 kinds = sorted({mark.direction for mark in state.view.myself.marks})
                 yield Finding(
                     "slots_open", "warning", self._name(node), f"{' and '.join(kinds)} {ranges.text(marked)}",
-                    "no slot is left open", f"If nothing is moving slots now: {CONVERGE.lower()}",
+                    "no open slots", f"If no slot migration is in progress, {CONVERGE.lower()}",
                 )  # fmt: skip
 
     def replicas(self) -> Iterator[Finding]:
@@ -335,7 +339,7 @@ class _Shards(_Seen):
                     self._name(node),
                     f"{number} replicas",
                     f"at least {self.limits.replicas}",
-                    f"Bring the missing nodes back; if all are there: {CONVERGE.lower()}",
+                    f"Recover the missing nodes. If all nodes are running, {CONVERGE.lower()}",
                 )
 
     def links(self) -> Iterator[Finding]:
@@ -343,16 +347,16 @@ class _Shards(_Seen):
         for node, state in self.followers.items():
             server, primary = state.server, self.states.get(state.view.myself.primary_id or "")
             if not server.link_up:
-                what = "is loading a full copy" if server.syncing else f"link is down for {server.link_silence} s"
+                what = "full sync in progress" if server.syncing else "replication link down"
                 yield Finding(
                     "replica_link_down", "warning" if server.syncing else "critical", self._name(node), what,
-                    "every replica's link is up", "See the replica's log: network, replication password, certificate",
+                    "every replication link is up", "Check the replica's log for network, authentication or certificate errors.",
                 )  # fmt: skip
                 continue
             if server.link_silence > self.limits.silence:
                 yield Finding(
                     "replica_silent", "warning", self._name(node), f"{server.link_silence} s without data",
-                    f"at most {self.limits.silence} s", "Check the network between replica and primary",
+                    f"at most {self.limits.silence} s", "Check the network between the replica and its primary.",
                 )  # fmt: skip
             yield from self._lag(node, 0 if primary is None else primary.server.offset - server.offset)
 
@@ -366,7 +370,7 @@ class _Shards(_Seen):
             self._name(node),
             f"{lag} bytes behind its primary",
             f"at most {self.limits.lag_critical if critical else self.limits.lag_warning} bytes",
-            "Look at the replica's load and network; a write burst passes by itself",
+            "Check the replica's load and network. If a write burst caused the lag, wait for the replica to catch up.",
         )
 
     def _places(self) -> Iterator[Finding]:
@@ -377,12 +381,12 @@ class _Shards(_Seen):
                 continue
             if mine.host == theirs.host:
                 yield Finding(
-                    "replica_on_primary_host", "critical", mine.name, f"replicates {theirs.name} on the same host",
+                    "replica_on_primary_host", "critical", mine.name, f"on the same host as its primary {theirs.name}",
                     "replica and primary on different hosts", CONVERGE,
                 )  # fmt: skip
             elif mine.zone and mine.zone == theirs.zone and len(zones) > 1:
                 yield Finding(
-                    "replica_in_primary_zone", "warning", mine.name, f"replicates {theirs.name} in zone {mine.zone}",
+                    "replica_in_primary_zone", "warning", mine.name, f"shares zone {mine.zone} with its primary {theirs.name}",
                     "replica and primary in different zones", CONVERGE,
                 )  # fmt: skip
 
@@ -402,26 +406,26 @@ class _Shards(_Seen):
                     f"{kind}_holds_majority",
                     severity if avoidable else "warning",
                     f"{kind} {where}",
-                    f"{count} of {number} primaries; without it no majority is left",
+                    f"{count} of {number} primaries, so its failure would leave no majority",
                     f"at most {survivable(number)}",
-                    CONVERGE if avoidable else "Add a host, or use an odd number of primaries",
+                    CONVERGE if avoidable else "Add a host, or use an odd number of primaries.",
                 )
 
     def _libraries(self) -> Iterator[Finding]:
-        """A function that a primary lacks fails for the keys of its slots, and for those alone."""
+        """Report inconsistent libraries. If a function is missing on a primary, calls fail only for keys in that primary's slots."""
         libraries = {node: state.libraries for node, state in self.primaries.items()}
         for name in sorted({name for found in libraries.values() for name in found}):
             lacking = [self._name(node) for node, found in libraries.items() if name not in found]
             digests = {node: functions.digest(found[name]) for node, found in libraries.items() if name in found}
             if lacking:
                 yield Finding(
-                    "functions_missing", "critical", ", ".join(lacking), f"no library {name}",
-                    "all primaries have the same libraries of functions", LOAD,
+                    "functions_missing", "critical", ", ".join(lacking), f"library {name} is missing",
+                    "all primaries have the same function libraries", LOAD,
                 )  # fmt: skip
             if len(set(digests.values())) > 1:
                 common = Counter(digests.values()).most_common(1)[0][0]
                 others = [self._name(node) for node, found in digests.items() if found != common]
                 yield Finding(
-                    "functions_differ", "warning", ", ".join(others), f"another code of library {name} than other primaries",
-                    "all primaries have the same libraries of functions", LOAD,
+                    "functions_differ", "warning", ", ".join(others), f"library {name} differs from the version on other primaries",
+                    "all primaries have the same function libraries", LOAD,
                 )  # fmt: skip

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Query the servers and Sentinels of a group, and the balancers in front of them."""
+"""Query a group's servers, Sentinels and load balancers."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from .replication import Group, Sentinel
 from .topology import Server, parse_info, parse_server
 
 Answer = TypeVar("Answer")
-# A balancer holds a connection while it knows no primary.
+# A load balancer stalls new connections while no primary is available.
 ROUTE_SECONDS = 2.0
 
 
@@ -44,7 +44,7 @@ def sentinel_of(node: Endpoint, options: Options) -> Endpoint:
 
 
 def routes(balancers: Sequence[Endpoint], options: Options) -> dict[Endpoint, Server | str]:
-    """Return the server that a new connection to each balancer reaches, or the error."""
+    """Map each load balancer to the server that a new connection reaches, or to an error."""
 
     def route(balancer: Endpoint) -> Server | str:
         try:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""From the declared shape of a cluster and what its servers say to a plan. No I/O."""
+"""Build a plan from the declared cluster topology and the actual server states. No I/O."""
 
 from __future__ import annotations
 
@@ -19,15 +19,15 @@ from .topology import Server, View
 
 
 class TwoOwnersError(Refusal):
-    """Two primaries claim a slot; servers that reach each other end that by themselves."""
+    """Two primaries claim the same slot. The conflict resolves automatically if they can reach each other."""
 
 
 @dataclass(frozen=True)
 class Declared:
-    """A node as the inventory has it.
+    """A node as declared in the inventory.
 
-    endpoint: where we and the other servers reach it. host: the machine. weight: its share of slots if it is a primary.
-    role: `primary`, `replica` or empty. pinned: slots that it has to own. present: False for a node that is to leave.
+    endpoint: used by both the modules and the other servers. host: the machine it runs on. weight: its share of slots as a primary.
+    role: `primary`, `replica` or empty. pinned: slots that it must own. present: False if the node is being removed.
     """
 
     endpoint: Endpoint
@@ -40,16 +40,16 @@ class Declared:
 
     @property
     def name(self) -> str:
-        """What people call it: host:port."""
+        """The display name, host:port."""
         return f"{self.host}:{self.endpoint.port}"
 
 
 @dataclass(frozen=True)
 class State:
-    """What one server says. pace: its markers of an unfinished formation, see `pace`; None without any.
+    """The observed state of a server. pace is set only during an incomplete cluster formation; see the `pace` module.
 
-    held: its number of keys by slot, of all its databases, where that is in doubt (healing.doubtful).
-    databases: how many it has. libraries: code of its libraries of functions by name, where it was asked for them.
+    held: key counts across all databases for slots with unclear ownership (slot_repair.doubtful).
+    databases: the number of databases. libraries: function library code by name, if it was queried.
     """
 
     view: View
@@ -61,7 +61,7 @@ class State:
 
     @property
     def id(self) -> str:
-        """Its node id."""
+        """The node ID."""
         return self.view.myself.id
 
 
@@ -70,13 +70,13 @@ States = Mapping[Endpoint, State]
 
 @dataclass(frozen=True)
 class Plan:
-    """What has to happen, in this order. Nodes are named by id.
+    """The steps to apply, in order. Nodes are identified by ID.
 
-    calm: servers that an interrupted formation left at its pace. meet: nodes that don't know all others yet.
-    settle: slots whose marks are cleared, by id of the primary. heal: open slots that are moved on to where they were
-    going. reset: replicas that begin anew as empty primaries. promote: replica that takes over, by primary.
-    assign: slots that get their first owner, or one again. replicate: primary by replica. load: libraries of functions that
-    nodes lack which are to get slots. move: slots that change their owner. forget: nodes that leave the cluster.
+    calm: servers with gossip settings left over from an interrupted formation. meet: nodes to join to the cluster.
+    settle: slots whose migration state is cleared, by primary. `heal`: interrupted migrations to complete.
+    reset: replicas to reset to empty primaries. promote: the replica to promote, by primary.
+    assign: unowned slots to assign. replicate: the new primary, by replica. load: function libraries missing on migration targets.
+    move: slots to migrate. forget: nodes to remove from the cluster.
     """
 
     calm: tuple[str, ...] = ()
@@ -94,7 +94,7 @@ class Plan:
 
     @property
     def empty(self) -> bool:
-        """True when nothing has to happen."""
+        """True if there is nothing to do."""
         return not any(
             (
                 self.calm,
@@ -111,7 +111,7 @@ class Plan:
         )
 
     def lines(self, names: Mapping[str, str]) -> list[str]:
-        """Return the plan as people read it, a line for each step."""
+        """Format the plan for display, one line per step."""
 
         def name(node: str) -> str:
             return names.get(node, node)
@@ -119,9 +119,12 @@ class Plan:
         return [
             *(f"restore the ping interval of {name(node)}" for node in self.calm),
             *(f"meet {name(node)}" for node in self.meet),
-            *(f"clear marks of {ranges.text(marked)} on {name(node)}" for node, marked in self.settle.items()),
+            *(
+                f"clear the migration state of {ranges.text(marked)} on {name(node)}"
+                for node, marked in self.settle.items()
+            ),
             *(f"finish {line}" for line in slots.describe(self.heal, names)),
-            *(f"reset replica {name(node)} to lead a shard of its own" for node in self.reset),
+            *(f"reset replica {name(node)} to become the primary of a new shard" for node in self.reset),
             *(f"fail over {name(old)} -> {name(new)}" for old, new in self.promote.items()),
             *(f"{move.slots} -> {name(move.target)}" for move in self.assign),
             *(f"load library {item.name} on {name(item.node)}" for item in self.load),
@@ -135,27 +138,27 @@ def check_declaration(declared: Sequence[Declared]) -> None:
     """Raise Refusal when a node is listed twice, has a negative weight, or shares a pinned slot with another."""
     for endpoint, number in Counter(node.endpoint for node in declared).items():
         if number > 1:
-            raise Refusal(f"node {endpoint} is listed {number} times", "List every node once")
+            raise Refusal(f"Node {endpoint} is listed {number} times", "List each node only once.")
     pinned: dict[int, str] = {}
     for node in declared:
         if node.weight < 0:
-            raise Refusal(f"weight {float(node.weight):g} of {node.name} is negative", "Use 0 to drain a node")
+            raise Refusal(f"{node.name} has a negative weight ({float(node.weight):g})", "Use 0 to drain a node.")
         double = [slot for slot in ranges.expand(node.pinned) if pinned.setdefault(slot, node.name) != node.name]
         if double:
             raise Refusal(
-                f"slots {ranges.text(ranges.to_ranges(double))} are pinned to {pinned[double[0]]} and to {node.name}",
-                "Pin each slot to one node",
+                f"Slots {ranges.text(ranges.to_ranges(double))} are pinned to both {pinned[double[0]]} and {node.name}",
+                "Pin each slot to only one node.",
             )
 
 
 def names_of(declared: Sequence[Declared], states: States) -> dict[str, str]:
-    """Return what people call each node, by id; nodes that aren't declared by address."""
+    """Return display names by node ID. Undeclared nodes are shown as address:port."""
     found = {node.id: node.endpoint for state in states.values() for node in state.view.members if node.has_address}
     return {**found, **{states[node.endpoint].id: node.name for node in declared if node.endpoint in states}}
 
 
 class _Nodes:
-    """Declared nodes as the servers know them: who is where, and what prevents a plan."""
+    """The declared nodes matched to their observed states, with the checks required before planning."""
 
     def __init__(self, declared: Sequence[Declared], states: States) -> None:
         self.declared = declared
@@ -169,7 +172,7 @@ class _Nodes:
         return self.names.get(node, node)
 
     def check_ids(self) -> None:
-        """Refuse a node that is declared twice."""
+        """Reject a node that is declared twice."""
         seen: dict[str, Declared] = {}
         for node in self.declared:
             state = self.states.get(node.endpoint)
@@ -178,11 +181,11 @@ class _Nodes:
             other = seen.setdefault(state.id, node)
             if other is not node:
                 raise Refusal(
-                    f"{node.endpoint} and {other.endpoint} are the same node, {state.id}", "List every node once"
+                    f"{node.endpoint} and {other.endpoint} are the same node, {state.id}", "List each node only once."
                 )
 
     def check_foreign(self, *, forget_failed: bool) -> tuple[str, ...]:
-        """Refuse members that aren't declared. Returns the dead ones that may be forgotten."""
+        """Reject undeclared members, and return the failed ones that can be forgotten."""
         dead: dict[str, None] = {}
         for state in self.in_cluster():
             for node in state.view.members:
@@ -194,16 +197,16 @@ class _Nodes:
                 raise Refusal(
                     f"{self._name(state.id)} belongs to a cluster with the undeclared node {node.endpoint} ({node.id}"
                     f"{', down' if node.failed else ''}{', owns slots' if node.slots else ''})",
-                    "Declare it, or declare it absent; for a dead node without slots, set forget_failed",
+                    "Declare the node as present or absent. If it has failed and owns no slots, set forget_failed to remove it.",
                 )
         return tuple(dead)
 
     def in_cluster(self) -> list[State]:
-        """States of the nodes that stay, and of leaving ones that have not left yet."""
+        """Return the states of the remaining nodes, and of departing nodes that are still members."""
         return [s for s in self.states.values() if s.id in self.present or not s.view.alone]
 
     def check_clusters(self) -> None:
-        """Refuse nodes of several clusters; groups without any key are parts of one interrupted formation."""
+        """Reject nodes from different clusters. Groups without keys are treated as fragments of an interrupted formation."""
         groups = self.groups()
         formed = [group for group in groups if any(self.by_id[node].view.myself.slots for node in group)]
         with_keys = [group for group in formed if any(self.by_id[node].server.keys for node in group)]
@@ -216,18 +219,18 @@ class _Nodes:
             raise Refusal(
                 f"{', '.join(sorted(self._name(node) for node in smallest))} and"
                 f" {', '.join(sorted(self._name(node) for node in others[-1]))} belong to different clusters",
-                "Declare the nodes of one cluster only; reset a node (CLUSTER RESET HARD) to let it join another",
+                "Declare nodes from only one cluster. To move a node to another cluster, run CLUSTER RESET HARD on it first.",
             )
         for node in self.present:
             state = self.by_id[node]
             if state.view.alone and state.server.keys and not state.view.myself.slots:
                 raise Refusal(
-                    f"{self._name(node)} is not empty: {state.server.keys} keys",
-                    "Empty it (FLUSHALL) or take it out of the declaration",
+                    f"{self._name(node)} is not empty: it contains {state.server.keys} keys",
+                    "Empty it with FLUSHALL, or remove it from the declared nodes.",
                 )
 
     def groups(self) -> list[set[str]]:
-        """Sets of declared nodes that know each other, directly or not."""
+        """Group the declared nodes into connected components."""
         groups: list[set[str]] = []
         for state in self.in_cluster():
             group = {node.id for node in state.view.members if node.id in self.node_of} | {state.id}
@@ -237,10 +240,10 @@ class _Nodes:
 
 
 class Planner:
-    """Plans for one declaration and one set of states.
+    """Planner for a declared topology and a snapshot of server states.
 
-    replicas: least number for each primary. balance: whether slots move for balance alone.
-    forget_failed: whether dead nodes that aren't declared and own no slot are forgotten.
+    replicas: minimum number of replicas per primary. balance: whether to rebalance slots.
+    forget_failed: whether to remove failed, undeclared nodes that own no slots.
     """
 
     def __init__(
@@ -259,7 +262,7 @@ class Planner:
         self._forget_failed = forget_failed
 
     def plan(self) -> Plan:
-        """Return the plan. Raises Refusal when there can't be one."""
+        """Return the plan. Raises Refusal if the declared topology cannot be reached."""
         self._nodes.check_ids()
         dead = self._nodes.check_foreign(forget_failed=self._forget_failed)
         self._nodes.check_clusters()
@@ -288,7 +291,7 @@ class Planner:
         )
 
     def staying(self, plan: Plan) -> list[Endpoint]:
-        """Return the servers that are members after a plan: not those that leave with it or have left already."""
+        """Return the servers that will be members once the plan is applied."""
         found = []
         for node in self._nodes.declared:
             state = self._nodes.states[node.endpoint]
@@ -306,7 +309,7 @@ class Planner:
             declared, leader = self._nodes.node_of[node], shard_of[node]
             hint = declared.role
             if leader in bound:
-                # A primary that is older than its replica keeps leading: it could not follow it.
+                # Do not demote a primary that runs an older version than its replica, because it could not replicate from it.
                 hint = placement.PRIMARY if node == leader else ""
             seats.append(Seat(node, declared.host, declared.zone, hint, leader if leader in owned else ""))
         return seats
@@ -315,7 +318,7 @@ class Planner:
         return self._nodes.by_id[node].server.version[:1] > self._nodes.by_id[other].server.version[:1]
 
     def _distribution(self, owned: Mapping[str, Ranges], requested: Placement) -> slots.SlotPlan:
-        """Plan slots as they lie after the promotions."""
+        """Plan the slot distribution based on ownership after the promotions."""
         after: dict[str, Ranges] = {requested.promotions.get(node, node): claimed for node, claimed in owned.items()}
         weights = {node: self._nodes.node_of[node].weight for node in requested.primaries}
         pins = {
@@ -324,33 +327,33 @@ class Planner:
         for node, declared in self._nodes.node_of.items():
             if declared.pinned and node not in requested.primaries and declared.present:
                 raise Refusal(
-                    f"slots {ranges.text(declared.pinned)} are pinned to {declared.name}, which is a replica",
-                    "Declare its role as primary, or pin them to a primary",
+                    f"Slots {ranges.text(declared.pinned)} are pinned to {declared.name}, which is a replica",
+                    "Set its role to primary, or pin the slots to a primary.",
                 )
         make = slots.plan if self._balance or not owned else slots.keep
         return make(after, DesiredState(weights, pins))
 
     def _reset(self, requested: Placement) -> tuple[str, ...]:
-        """Replicas that are to lead a shard of their own: a primary that was drained followed another by itself."""
+        """Return the replicas that must start a new shard, such as drained primaries that automatically became replicas."""
         leads = {*requested.primaries} - {*requested.promotions.values()}
         return tuple(
             node for node in self._nodes.present if node in leads and self._nodes.by_id[node].view.myself.is_replica
         )
 
     def _replicate(self, requested: Placement, busy: Iterable[str]) -> dict[str, str]:
-        """Replicas that don't follow their primary yet; primaries that have slots to give must give them first."""
+        """Return the replicas to attach to a new primary, excluding nodes that must be drained first."""
         waiting = {*busy, *requested.promotions}
         return {
             replica: primary
             for replica, primary in requested.follows.items()
             if self._nodes.by_id[replica].view.myself.primary_id != primary
             and replica not in waiting
-            # After a promotion the old primary and the other replicas of its shard follow by themselves.
+            # After a promotion, the old primary and the shard's other replicas are reconfigured automatically.
             and requested.promotions.get(self._nodes.by_id[replica].view.myself.primary_id or "") != primary
         }
 
     def _meet(self) -> tuple[str, ...]:
-        """Nodes to introduce: all that some node does not know, except one group that the others join."""
+        """Return the nodes to introduce with CLUSTER MEET, excluding the core group that they will join."""
         everyone = set(self._nodes.present)
         if all(everyone <= {m.id for m in self._nodes.by_id[node].view.members} for node in self._nodes.present):
             return ()
@@ -372,45 +375,45 @@ class Planner:
 
 
 def check_versions(plan: Plan, states: States, names: Mapping[str, str]) -> None:
-    """Refuse what brings data of a server to one of an older major version, which can't read it. Raises Refusal."""
+    """Raise Refusal if the plan sends data to a server with an older major version, which could not read it."""
     version = {state.id: state.server for state in states.values()}
     ways = [
-        *((move.source, move.target, "slots would move") for move in (*plan.heal, *plan.move)),
-        *((primary, replica, "it would be replicated") for replica, primary in plan.replicate.items()),
+        *((move.source, move.target, "Cannot migrate slots") for move in (*plan.heal, *plan.move)),
+        *((primary, replica, "Cannot replicate") for replica, primary in plan.replicate.items()),
     ]
     for source, target, what in ways:
         if version[source].version[:1] > version[target].version[:1]:
             older, newer = names.get(target, target), names.get(source, source)
             raise Refusal(
-                f"{what} from {newer} ({version[source].version_text}) to {older} ({version[target].version_text}), which can't"
-                " read data of a newer major version",
-                f"Upgrade {older} first (update.yml)",
+                f"{what} from {newer} ({version[source].version_text}) to {older} ({version[target].version_text}): Valkey cannot"
+                " read data from a newer major version",
+                f"Upgrade {older} first with update.yml.",
             )
 
 
 def owners(states: Iterable[State]) -> dict[str, Ranges]:
-    """Return slots by owner, each as its owner claims it. Raises TwoOwnersError."""
+    """Return the slots that each node claims to own. Raises TwoOwnersError."""
     owned = {state.id: state.view.myself.slots for state in states if state.view.myself.slots}
     claims = Counter(slot for claimed in owned.values() for slot in ranges.expand(claimed))
     double = ranges.to_ranges(slot for slot, number in claims.items() if number > 1)
     if double:
         raise TwoOwnersError(
-            f"slots {ranges.text(double)} have two owners",
-            "The servers settle that by their epochs within seconds; if they don't, see that all reach each other's"
-            " bus ports, then run again",
+            f"Slots {ranges.text(double)} have two owners",
+            "Configuration epochs normally resolve this within seconds. If the conflict persists, check that all nodes can reach each"
+            " other's cluster bus ports, then rerun the playbook.",
         )
     return owned
 
 
 def heal(by_id: Mapping[str, State], owned: Mapping[str, Ranges], names: Mapping[str, str]) -> slot_repair.SlotRepair:
-    """Read migrating and importing marks, and who has keys of slots without an owner. Raises Refusal."""
+    """Plan the repair of open and unowned slots. Raises Refusal."""
     owner_of = {slot: node for node, claimed in owned.items() for slot in ranges.expand(claimed)}
     members = {node: slot_repair.Member(state.view.myself, state.held) for node, state in by_id.items()}
     return slot_repair.Healer(members, owner_of, names).heal()
 
 
 def joined(moves: Sequence[Move]) -> tuple[Move, ...]:
-    """Return moves with neighbours between the same nodes made one."""
+    """Merge adjacent moves that have the same source and target."""
     found: list[Move] = []
     for move in moves:
         last = found[-1] if found else None
@@ -422,7 +425,7 @@ def joined(moves: Sequence[Move]) -> tuple[Move, ...]:
 
 
 def rows(states: States, names: Mapping[str, str]) -> list[str]:
-    """Return the topology as people read it, a line for each node, for diffs."""
+    """Format the topology for diff output, one line per node."""
     found = []
     for state in states.values():
         me = state.view.myself
@@ -437,7 +440,7 @@ def rows(states: States, names: Mapping[str, str]) -> list[str]:
 
 
 def rows_after(states: States, plan: Plan, names: Mapping[str, str], leaving: Iterable[str] = ()) -> list[str]:
-    """Return the topology that a plan leads to, as rows shows it. leaving: ids of nodes that are to be alone then."""
+    """Format the topology that results from a plan, like `rows`. leaving: IDs of the nodes being removed."""
     primary_of = {state.id: state.view.myself.primary_id for state in states.values()}
     owned = {state.id: set(ranges.expand(state.view.myself.slots)) for state in states.values()}
     for old, new in plan.promote.items():

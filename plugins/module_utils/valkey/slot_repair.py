@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""What to do about slots that an interrupted run, or another tool, left open or without an owner. No I/O.
+"""Plan the repair of slots left open or unowned by an interrupted run or another tool. No I/O.
 
-The rule behind all of it: a slot goes to the node that holds its keys, and where keys of one slot are in two places nothing is
-touched. https://valkey.io/commands/cluster-setslot/ says what the marks mean.
+A slot is assigned to the node that has its keys. If multiple candidates have keys in the same slot, nothing is changed.
+See https://valkey.io/commands/cluster-setslot/ for the migrating and importing states.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from .topology import IMPORTING, Node
 
 @dataclass(frozen=True)
 class Member:
-    """One declared server. myself: as it sees itself. held: its number of keys by slot, of the slots in doubt."""
+    """A declared server. myself: its own CLUSTER NODES entry. held: key counts for slots with unclear ownership."""
 
     myself: Node
     held: Mapping[int, int] = field(default_factory=dict)
@@ -27,7 +27,7 @@ class Member:
 
 @dataclass(frozen=True)
 class SlotRepair:
-    """settle: slots whose marks are cleared, by primary. moves: open slots to finish. assign: slots for the node that holds their keys."""
+    """A repair plan. settle: slots to mark stable, by primary. moves: migrations to complete. assign: unowned slots to assign."""
 
     settle: Mapping[str, Ranges]
     moves: tuple[Move, ...]
@@ -35,15 +35,15 @@ class SlotRepair:
 
     @property
     def empty(self) -> bool:
-        """True when nothing was left open."""
+        """True if no repair is needed."""
         return not (self.settle or self.moves or self.assign)
 
 
 def doubtful(nodes: Iterable[Node], owned: Iterable[int]) -> set[int]:
-    """Return the slots of which one has to know who has keys: those without owner, and those with several importers."""
+    """Return the slots whose keys must be located: those with no owner or with multiple importers."""
     owners = set(owned)
     if not owners:
-        # Nothing is formed yet.
+        # The cluster has not been formed yet.
         return set()
     found = set(range(ranges.SLOT_COUNT)) - owners
     seen: set[int] = set()
@@ -55,7 +55,7 @@ def doubtful(nodes: Iterable[Node], owned: Iterable[int]) -> set[int]:
 
 
 class Healer:
-    """Reads the marks and keys of servers. members: by id. owner_of: owner of each slot that has one. names: for errors."""
+    """Planner for slot repairs. members: keyed by node ID. owner_of: node ID by assigned slot. names: display names for errors."""
 
     def __init__(self, members: Mapping[str, Member], owner_of: Mapping[int, str], names: Mapping[str, str]) -> None:
         self._members = members
@@ -66,7 +66,7 @@ class Healer:
         self._assign: dict[str, set[int]] = {}
 
     def heal(self) -> SlotRepair:
-        """Return what is to be done. Raises Refusal."""
+        """Return the repair plan. Raises Refusal."""
         importers, exporters = self._marks()
         orphans = {slot for member in self._members.values() for slot in member.held} - set(self._owner_of)
         for slot in sorted({*importers, *exporters, *orphans}):
@@ -84,7 +84,7 @@ class Healer:
         return SlotRepair(settle, tuple(self._moves), tuple(sorted(assign)))
 
     def _marks(self) -> tuple[dict[int, list[str]], dict[int, dict[str, str]]]:
-        """Importing primaries by slot, and by slot the migrating primaries with whom they migrate to."""
+        """Return the importing primaries and the migrating primaries with their targets, both keyed by slot."""
         importers: dict[int, list[str]] = {}
         exporters: dict[int, dict[str, str]] = {}
         for node, member in self._members.items():
@@ -96,7 +96,7 @@ class Healer:
         return importers, exporters
 
     def _open(self, slot: int, importers: Sequence[str], exporters: Mapping[str, str]) -> None:
-        """An owned slot: continue to the one node that imports it; without one clear what is marked."""
+        """Resume the migration of an owned slot, or clear its migration state if no node is importing it."""
         owner = self._owner_of[slot]
         targets = [node for node in importers if node != owner]
         target = self._target(slot, targets, exporters.get(owner, ""))
@@ -109,33 +109,33 @@ class Healer:
             self._moves.append(Move(slot, slot, owner, target))
 
     def _target(self, slot: int, targets: Sequence[str], wanted: str) -> str:
-        """Choose among importers: the only one with keys, else the one that the owner migrates to, else the first."""
+        """Select an importer, preferring the one with keys, then the owner's migration target, then the first."""
         with_keys = [node for node in targets if self._members[node].held.get(slot)]
         if len(with_keys) > 1:
             raise Refusal(
-                f"slot {slot} of {self._name(self._owner_of[slot])} is being imported by {self._keys(slot, with_keys)}",
-                "Move them to one server, one source after the other (docs/slots.md, Keys of one slot in several places)",
+                f"Slot {slot}, owned by {self._name(self._owner_of[slot])}, is being imported by {self._keys(slot, with_keys)}",
+                "Move the keys to a single server, one source at a time. See docs/slots.md.",
             )
         preferred = [*with_keys, *(node for node in targets if node == wanted), *targets]
         return preferred[0] if preferred else ""
 
     def _orphan(self, slot: int, importers: Sequence[str]) -> None:
-        """A slot without an owner goes to the node that holds its keys; without keys to its importer; else balance decides."""
+        """Assign an unowned slot to the node with its keys, or failing that to its importer. Otherwise leave it to rebalancing."""
         holders = [node for node, member in self._members.items() if member.held.get(slot)]
         copies = [node for node in holders if self._members[node].myself.primary_id in holders]
         originals = [node for node in holders if node not in copies]
         if len(originals) > 1 or any(self._members[node].myself.is_replica for node in originals):
             raise Refusal(
-                f"slot {slot} has no owner and keys of it are on {self._keys(slot, originals)}",
-                "An owner without those keys would hide them. Promote a replica that has them (CLUSTER FAILOVER TAKEOVER), give"
-                " the slot to the server whose keys are right (CLUSTER ADDSLOTS) and bring the others' there (docs/slots.md,"
-                " Keys of one slot in several places)",
+                f"Slot {slot} has no owner, but has keys on {self._keys(slot, originals)}",
+                "Assigning it automatically would make keys inaccessible. If a replica has the keys, promote it with CLUSTER FAILOVER"
+                " TAKEOVER. Assign the slot to the server with the correct keys using CLUSTER ADDSLOTS, then move the other keys there."
+                " See docs/slots.md.",
             )
         for node in [*originals, *importers][:1]:
             self._assign.setdefault(node, set()).add(slot)
 
     def _copies(self, known: set[int]) -> None:
-        """Marks that only replicas have: their primary clears them, as it hands SETSLOT on (valkey#1664)."""
+        """Clear migration state that exists only on replicas. This goes through the primary, which replicates SETSLOT (valkey#1664)."""
         for member in self._members.values():
             primary = member.myself.primary_id
             if primary is None or primary not in self._members:

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Planner of slot moves: from who owns what and a wish to the fewest moves that fulfil it. No I/O.
+"""Plan the minimal set of slot moves that achieves a desired distribution. No I/O.
 
-Nodes are named by id. A slot moves only when it must: the number of slots moved is what pins demand plus the sum of
-what nodes own beyond their share. Within that, ranges are kept together. Equal input gives an equal plan.
+Nodes are identified by ID. The number of slots moved is the number required by pins plus each node's surplus over its share.
+Ranges are kept contiguous where possible, and the result is deterministic.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ NOBODY = ""
 
 @dataclass(frozen=True, order=True)
 class Move:
-    """Slots first to last go from node source to node target (ids)."""
+    """A move of the slots first through last. source and target are node IDs."""
 
     first: int
     last: int
@@ -39,12 +39,12 @@ class Move:
 
 
 def describe(moves: Iterable[Move], names: Mapping[str, str]) -> list[str]:
-    """Return moves as people read them: `0-1365 node1:7001 -> node3:7002`.
+    """Format moves for display, for example `0-1365 node1:7001 -> node3:7002`.
 
-    names: what people call the nodes, by id; an id without a name stands for itself.
+    names: display names by node ID. A node without a name is shown by its ID.
     """
     return [
-        f"{move.slots} {names.get(move.source, move.source) if move.source else '(nobody)'}"
+        f"{move.slots} {names.get(move.source, move.source) if move.source else '(unassigned)'}"
         f" -> {names.get(move.target, move.target)}"
         for move in moves
     ]
@@ -52,10 +52,10 @@ def describe(moves: Iterable[Move], names: Mapping[str, str]) -> list[str]:
 
 @dataclass(frozen=True)
 class DesiredState:
-    """The wished distribution.
+    """The desired slot distribution.
 
-    weights: share of each node by id, in the order that ties are broken in; 0 drains the node. Nodes that own slots and
-    are not named are drained. pins: slots that a node has to own, by id; they count towards its share.
+    weights: each node's share by ID, in tie-breaking order. Nodes that are omitted or have a weight of 0 are drained.
+    pins: slots that a node must own, by ID. They count toward its share.
     """
 
     weights: Mapping[str, int | Fraction]
@@ -64,9 +64,10 @@ class DesiredState:
 
 @dataclass(frozen=True)
 class SlotPlan:
-    """assignments: slots without owner that get one (source is NOBODY). moves: slots that change their owner.
+    """The planned changes to slot ownership.
 
-    targets: number of slots of each node afterwards, by id. Both lists are ordered by slot.
+    assignments: previously unowned slots (source is NOBODY). moves: slots to migrate. Both are ordered by slot.
+    targets: the resulting slot count by node ID.
     """
 
     assignments: tuple[Move, ...]
@@ -75,14 +76,14 @@ class SlotPlan:
 
     @property
     def slots_moved(self) -> int:
-        """Number of slots that change their owner."""
+        """Number of slots to migrate."""
         return sum(move.count for move in self.moves)
 
 
 def plan(owned: Mapping[str, Ranges], desired: DesiredState) -> SlotPlan:
-    """Return the plan with the fewest moved slots that fulfils the wish.
+    """Return the plan that reaches the desired distribution by moving the fewest slots.
 
-    owned: ranges of each owner by id. Raises Refusal when the wish contradicts itself or has nobody to own slots.
+    owned: slot ranges by node ID. Raises Refusal if the desired state is inconsistent or no node can own the slots.
     """
     before = _owner_list(owned)
     pinned = _pinned(desired)
@@ -101,10 +102,10 @@ def plan(owned: Mapping[str, Ranges], desired: DesiredState) -> SlotPlan:
 
 
 def keep(owned: Mapping[str, Ranges], desired: DesiredState) -> SlotPlan:
-    """Return the plan that only gives away what must go: slots without owner and slots of drained nodes.
+    """Return a plan that only distributes unowned slots and the slots of drained nodes.
 
-    What nodes with a weight own stays, balanced or not; the rest is shared out so that the result comes as near to the
-    wished balance as that allows. Raises Refusal as plan does.
+    Nodes with a positive weight keep their slots, even if they are unbalanced. The rest are distributed to approximate the desired
+    weights. Raises Refusal in the same cases as `plan`.
     """
     stays = {node: slots for node, slots in owned.items() if desired.weights.get(node, 0) > 0}
     pins = dict(stays)
@@ -117,7 +118,7 @@ def keep(owned: Mapping[str, Ranges], desired: DesiredState) -> SlotPlan:
 
 
 def minimum(owned: Mapping[str, Ranges], targets: Mapping[str, int]) -> int:
-    """Return how many slots at least change their owner on the way to these numbers of slots, without pins."""
+    """Return the minimum number of slots that must move to reach the target counts, ignoring pins."""
     return sum(max(0, ranges.count(slots) - targets.get(node, 0)) for node, slots in owned.items())
 
 
@@ -127,7 +128,8 @@ def _owner_list(owned: Mapping[str, Ranges]) -> list[str]:
         for slot in ranges.expand(slots):
             if owners[slot] != NOBODY:
                 raise Refusal(
-                    f"slot {slot} has two owners, {owners[slot]} and {node}", "Heal the cluster before slots are moved"
+                    f"Slot {slot} has two owners, {owners[slot]} and {node}",
+                    "Repair the cluster before migrating slots.",
                 )
             owners[slot] = node
     return owners
@@ -138,12 +140,14 @@ def _pinned(desired: DesiredState) -> dict[int, str]:
     for node, slots in desired.pins.items():
         if node not in desired.weights:
             raise Refusal(
-                f"slots {ranges.text(slots)} are pinned to {node}, which is not among the primaries",
-                "Pin them to a declared primary",
+                f"Slots {ranges.text(slots)} are pinned to {node}, which is not a primary",
+                "Pin them to a declared primary.",
             )
         for slot in ranges.expand(slots):
             if slot in pinned and pinned[slot] != node:
-                raise Refusal(f"slot {slot} is pinned to {pinned[slot]} and to {node}", "Pin each slot to one node")
+                raise Refusal(
+                    f"Slot {slot} is pinned to both {pinned[slot]} and {node}", "Pin each slot to only one node."
+                )
             pinned[slot] = node
     return pinned
 
@@ -160,17 +164,19 @@ def _counts_of(owners: Iterable[str]) -> dict[str, int]:
 
 
 def _targets(desired: DesiredState, pinned: Mapping[str, int], owned: Mapping[str, int]) -> dict[str, int]:
-    """Share out all slots by weight; a node with more pinned slots than its share gets exactly those."""
+    """Distribute all slots by weight. A node whose pinned slots exceed its share receives only those."""
     for node, weight in desired.weights.items():
         if weight < 0:
-            raise Refusal(f"weight {weight} of {node} is negative", "Use 0 to drain a node")
+            raise Refusal(f"{node} has a negative weight ({weight})", "Use 0 to drain a node.")
     fixed = {node: pinned.get(node, 0) for node, weight in desired.weights.items() if weight == 0}
     while True:
         sharing = {node: Fraction(weight) for node, weight in desired.weights.items() if node not in fixed}
         rest = SLOT_COUNT - sum(fixed.values())
         total = sum(sharing.values())
         if rest and not total:
-            raise Refusal(f"{rest} slots have no node to go to", "Give at least one primary a weight above 0")
+            raise Refusal(
+                f"{rest} slots cannot be assigned to any node", "Set a weight above 0 on at least one primary."
+            )
         shares = {node: rest * weight / total for node, weight in sharing.items()}
         over = {node: pinned[node] for node, share in shares.items() if pinned.get(node, 0) > share}
         if not over:
@@ -181,7 +187,7 @@ def _targets(desired: DesiredState, pinned: Mapping[str, int], owned: Mapping[st
 
 
 def _rounded(shares: Mapping[str, Fraction], rest: int, owned: Mapping[str, int]) -> dict[str, int]:
-    """Round shares to whole slots; the one more goes to nodes that own it already, then to the largest remainders."""
+    """Round shares to whole slots. Round up first for nodes that already own the extra slot, then by largest remainder."""
     floors = {node: int(share) for node, share in shares.items()}
     left = rest - sum(floors.values())
     takers = [node for node, share in shares.items() if share > floors[node]]
@@ -192,7 +198,7 @@ def _rounded(shares: Mapping[str, Fraction], rest: int, owned: Mapping[str, int]
 
 
 class _Distribution:
-    """Hands slots from nodes with a surplus to nodes with a deficit, in as few pieces as it can."""
+    """Transfer slots from nodes with a surplus to nodes with a deficit, minimizing fragmentation."""
 
     def __init__(
         self, owners: list[str], surplus: Mapping[str, int], deficit: Mapping[str, int], pinned: frozenset[int]
@@ -207,7 +213,7 @@ class _Distribution:
                 self.slots_of.setdefault(owner, []).append(slot)
 
     def run(self) -> None:
-        """Change the owners until no deficit is left."""
+        """Reassign slots until no deficit remains."""
         for slot in range(SLOT_COUNT - 1):
             self._take(slot + 1, self.owners[slot])
         for slot in range(SLOT_COUNT - 1, 0, -1):
@@ -217,7 +223,7 @@ class _Distribution:
             self._give(self._donor(self.deficit[target]), target)
 
     def _take(self, slot: int, target: str) -> bool:
-        """Give one slot to target if its owner has to give and target has to get. Returns whether it was given."""
+        """Reassign a slot if its owner has a surplus and target has a deficit. Return whether it was reassigned."""
         source = self.owners[slot]
         if source not in self.surplus or target not in self.deficit or slot in self.pinned:
             return False
@@ -242,7 +248,7 @@ class _Distribution:
                 break
 
     def _give_piece(self, run: SlotRange, amount: int, source: str, target: str) -> int:
-        """Give up to amount slots of a run, then what lies beside it and goes anyway. Returns how many of the run."""
+        """Reassign up to amount slots from a range, plus adjacent surplus slots. Return the number taken from the range."""
         slots = list(range(run.first, run.last + 1))
         if len(slots) > amount and self._gives(run.last + 1, source):
             slots.reverse()
@@ -261,7 +267,7 @@ class _Distribution:
             slot += step
 
     def _runs(self, source: str) -> Ranges:
-        """Ranges of slots that source owns still and may give."""
+        """Return the unpinned slot ranges that source still owns."""
         self.slots_of[source] = [slot for slot in self.slots_of[source] if self.owners[slot] == source]
         return ranges.to_ranges(slot for slot in self.slots_of[source] if slot not in self.pinned)
 

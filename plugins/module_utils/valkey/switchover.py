@@ -19,12 +19,12 @@ from .sentinel import observe, routes, sentinel_of
 Result = TypeVar("Result")
 POLL_SECONDS = 0.05
 CATCH_UP_SECONDS, PROMOTION_SECONDS, ROUTING_SECONDS = 2, 25, 5
-# Longer than all steps together. The server ends the pause by itself if this process dies.
+# Longer than all steps combined. The pause expires automatically if this process dies.
 PAUSE_SECONDS = 45
 
 
 def retry(attempt: Callable[[], Result], seconds: float) -> Result:
-    """Call a function until it raises no Refusal, and return its result. Raises the last one when the time is up."""
+    """Retry a function on Refusal and return its result. Raises the last Refusal on timeout."""
     deadline = time.monotonic() + seconds
     while True:
         try:
@@ -32,12 +32,12 @@ def retry(attempt: Callable[[], Result], seconds: float) -> Result:
         except Refusal:
             if time.monotonic() > deadline:
                 raise
-        # Neither replication offsets nor the balancers' routes can be subscribed to.
+        # There are no notifications for replication offsets or load balancer routes, so poll.
         time.sleep(POLL_SECONDS)
 
 
 class Switchover:
-    """One switchover of a group that `coordinator` has accepted. warnings lists what clients may have noticed."""
+    """A switchover of a group validated by `coordinator`. warnings describes any possible impact on clients."""
 
     def __init__(self, fleet: Fleet, group: Group, balancers: Sequence[Endpoint]) -> None:
         self._fleet, self._nodes, self._old = fleet, group.nodes, group.require_primary()
@@ -53,19 +53,19 @@ class Switchover:
         try:
             retry(self._request_failover, CATCH_UP_SECONDS)
         except Refusal as error:
-            # The Sentinels may have begun a failover by themselves, which is completed like one that was requested.
+            # The Sentinels may have started an automatic failover. Complete it in the same way as a requested one.
             reason = str(error)
         if (new := retry(self._outcome, PROMOTION_SECONDS)) == self._old:
             self._fleet.client(self._old).call("CLIENT", "UNPAUSE")
             raise Refusal(
-                f"The switchover was canceled, and writes have resumed: {reason or 'Sentinel aborted the failover'}"
+                f"The switchover was canceled, and writes have resumed. {reason or 'Sentinel aborted the failover.'}"
             )
         if reason:
-            self.warnings.append(f"An automatic failover preempted the switchover, and may have lost writes: {reason}")
+            self.warnings.append(f"An automatic failover preempted the switchover and may have lost writes. {reason}")
         try:
             retry(lambda: self._require_routes(new), ROUTING_SECONDS)
         except Refusal as error:
-            self.warnings.append(f"Clients may have received READONLY errors: {error}")
+            self.warnings.append(f"Clients may have received READONLY errors. {error}")
         # Closing the connections in the same transaction spares the waiting clients a READONLY error, on which workers exit.
         kill = [("CLIENT", "KILL", "TYPE", kind) for kind in ("normal", "pubsub")]
         client = self._fleet.client(self._old)
@@ -81,7 +81,7 @@ class Switchover:
     def _request_failover(self) -> None:
         group = self._observe()
         if group.primary != self._old:
-            raise Refusal(f"{self._old} is no longer the primary")
+            raise Refusal(f"{self._old} is no longer the primary.")
         node = coordinator(group, max_lag=0)
         try:
             self._fleet.client(sentinel_of(node, self._fleet.options)).call(
@@ -103,11 +103,11 @@ class Switchover:
     def _require_routes(self, new: Endpoint) -> None:
         group = self._observe()
         if new not in group.servers or any(one.primary != new for one in group.sentinels.values()):
-            raise Refusal(f"not every Sentinel names {new}")
+            raise Refusal(f"Not all Sentinels report {new} as the primary.")
         self._balancers = [
             balancer
             for balancer, server in routes(self._balancers, self._fleet.options).items()
             if isinstance(server, str) or server.run_id != group.servers[new].run_id
         ]
         if self._balancers:
-            raise Refusal(f"{', '.join(map(str, self._balancers))} does not route to {new}")
+            raise Refusal(f"{', '.join(map(str, self._balancers))} does not route to {new}.")

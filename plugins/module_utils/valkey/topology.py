@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""What a Valkey server says about its cluster, as data. No I/O.
+"""Parse Valkey's cluster and server status replies. No I/O.
 
-Formats: the replies of CLUSTER NODES, CLUSTER SHARDS, CLUSTER INFO and INFO of Valkey 8.0 to 9.1
+Supports CLUSTER NODES, CLUSTER SHARDS, CLUSTER INFO and INFO in Valkey 8.0 to 9.1
 (https://valkey.io/commands/cluster-nodes/, https://valkey.io/commands/cluster-shards/, https://valkey.io/commands/info/).
 """
 
@@ -24,12 +24,12 @@ FULL = 0.98
 
 
 def _unknown(command: str, text: str) -> Refusal:
-    return Refusal(f"{command}: not understood: {text!r}")
+    return Refusal(f"Unexpected {command} output: {text!r}")
 
 
 @dataclass(frozen=True)
 class Mark:
-    """A slot that is on its way: `migrating` to or `importing` from the node peer, as its server has it."""
+    """An open slot, which is `migrating` to or `importing` from the peer node."""
 
     slot: int
     direction: str
@@ -40,9 +40,9 @@ class Mark:
 class Node:
     """One line of CLUSTER NODES.
 
-    address is empty while a server doesn't know its own; port is the TLS port on a TLS connection.
-    epoch is the configuration epoch. ping_sent and pong_received are milliseconds of the server's clock.
-    Marks stand on `myself` only.
+    address is empty until a server has discovered its own address. port is the TLS port on a TLS connection.
+    epoch is the configuration epoch. ping_sent and pong_received are server timestamps in milliseconds.
+    marks is only populated for `myself`.
     """
 
     id: str
@@ -62,12 +62,12 @@ class Node:
 
     @property
     def myself(self) -> bool:
-        """True for the server that gave the reply."""
+        """True for the queried server."""
         return "myself" in self.flags
 
     @property
     def is_primary(self) -> bool:
-        """True for a primary, with slots or without."""
+        """True for a primary, whether or not it owns slots."""
         return "master" in self.flags
 
     @property
@@ -82,22 +82,22 @@ class Node:
 
     @property
     def suspected(self) -> bool:
-        """True when only the server that gave the reply finds it down."""
+        """True if the queried server considers the node down, but a majority has not confirmed it."""
         return "fail?" in self.flags
 
     @property
     def handshake(self) -> bool:
-        """True while the meeting is not finished; its id is provisional."""
+        """True during the handshake, while the node ID is still provisional."""
         return "handshake" in self.flags
 
     @property
     def has_address(self) -> bool:
-        """False for a node whose address is not known (any more)."""
+        """False if the node's address is unknown."""
         return "noaddr" not in self.flags
 
     @property
     def endpoint(self) -> str:
-        """address:port, an IPv6 address in brackets."""
+        """The address:port, with an IPv6 address in brackets."""
         return endpoint_text(self.address or self.hostname, self.port)
 
 
@@ -108,45 +108,45 @@ def endpoint_text(address: str, port: int) -> str:
 
 @dataclass(frozen=True)
 class View:
-    """The cluster as one server sees it: the reply of CLUSTER NODES."""
+    """One server's view of the cluster, as reported by CLUSTER NODES."""
 
     nodes: tuple[Node, ...]
 
     @cached_property
     def by_id(self) -> Mapping[str, Node]:
-        """All nodes by id."""
+        """All nodes by ID."""
         return {node.id: node for node in self.nodes}
 
     @cached_property
     def myself(self) -> Node:
-        """The server that gave the reply. Raises Refusal if the reply has no such line."""
+        """The queried server. Raises Refusal if it is missing from the reply."""
         for node in self.nodes:
             if node.myself:
                 return node
-        raise _unknown("CLUSTER NODES", "no line has the flag myself")
+        raise _unknown("CLUSTER NODES", "no line has the myself flag")
 
     @property
     def members(self) -> tuple[Node, ...]:
-        """Nodes whose meeting is finished."""
+        """Nodes that have completed the handshake."""
         return tuple(node for node in self.nodes if not node.handshake)
 
     @property
     def primaries(self) -> tuple[Node, ...]:
-        """Primaries that own slots, failed ones included, ordered by first slot."""
+        """Primaries that own slots, including failed ones, ordered by first slot."""
         return tuple(sorted((n for n in self.members if n.is_primary and n.slots), key=lambda n: n.slots))
 
     def replicas_of(self, primary_id: str) -> tuple[Node, ...]:
-        """Replicas of a primary, ordered by id."""
+        """Return a primary's replicas, ordered by ID."""
         return tuple(sorted((n for n in self.members if n.primary_id == primary_id), key=lambda n: n.id))
 
     @property
     def alone(self) -> bool:
-        """True for a server that knows no other."""
+        """True if the server has no peers."""
         return len(self.nodes) == 1
 
     @cached_property
     def owners(self) -> Mapping[int, str]:
-        """Node id of the owner by slot; slots without owner are left out."""
+        """The owner's node ID for each assigned slot."""
         return {slot: node.id for node in self.members for slot in ranges.expand(node.slots)}
 
     @property
@@ -156,7 +156,7 @@ class View:
 
     @property
     def signature(self) -> str:
-        """Digest of what servers must agree on: ids, primary of each, owner and configuration epoch of each slot.
+        """A digest of the node IDs, replica assignments, slot owners and configuration epochs.
 
         Two servers with equal signatures have the same topology. Addresses and link states are not part of it.
         """
@@ -168,10 +168,10 @@ class View:
 
 @dataclass(frozen=True)
 class Sight:
-    """What agreement hangs on in one server's CLUSTER NODES, read without the rest of it.
+    """The subset of CLUSTER NODES needed to check convergence.
 
-    me: id of the server. signature: what servers must agree on, as of View. handshake: whether it is still meeting nodes.
-    unlinked: addresses of nodes that it has no link to, failed ones aside.
+    me: the server's node ID. signature: covers the same fields as View.signature. handshake: whether a handshake is in progress.
+    unlinked: addresses of disconnected nodes that are not marked as failed.
     """
 
     me: str
@@ -181,7 +181,7 @@ class Sight:
 
 
 def parse_sight(text: str) -> Sight:
-    """Read the reply of CLUSTER NODES. Raises Refusal with the line that is not in its format."""
+    """Parse the convergence fields of a CLUSTER NODES reply. Raises Refusal if a line is malformed."""
     me, handshake, unlinked, lines = "", False, [], []
     for line in text.splitlines():
         words = line.split()
@@ -202,7 +202,7 @@ def parse_sight(text: str) -> Sight:
 
 
 def parse_nodes(text: str) -> View:
-    """Read the reply of CLUSTER NODES. Raises Refusal with the line that is not in its format."""
+    """Parse a CLUSTER NODES reply. Raises Refusal if a line is malformed."""
     return View(tuple(_parse_node(line) for line in text.splitlines() if line.strip()))
 
 
@@ -216,7 +216,7 @@ def _parse_node(line: str) -> Node:
         return Node(
             id=identity,
             address=address,
-            # nodes.conf has the plain port here, which is 0 for a server with only TLS.
+            # nodes.conf stores the plaintext port here, which is 0 for a TLS-only server.
             port=port or int(fields.get("tls-port", 0)),
             bus_port=bus_port,
             hostname=hostname,
@@ -234,7 +234,7 @@ def _parse_node(line: str) -> Node:
         raise _unknown("CLUSTER NODES", line) from error
 
 
-# In a cluster of 200 servers each of 40,000 lines comes 200 times, but for its times.
+# A 200-node cluster returns 40,000 lines, in which each entry repeats 200 times and differs only in its timestamps.
 _parse_slots = lru_cache(maxsize=4096)(ranges.parse_ranges)
 
 
@@ -255,7 +255,7 @@ def _parse_where(where: str) -> tuple[str, int, int, str, dict[str, str]]:
 
 
 def _parse_mark(word: str) -> Mark:
-    """Read `[5->-id]` (migrating) or `[5-<-id]` (importing)."""
+    """Parse `[5->-id]` (migrating) or `[5-<-id]` (importing)."""
     body = word.strip("[]")
     for arrow, direction in (("->-", MIGRATING), ("-<-", IMPORTING)):
         slot, found, peer = body.partition(arrow)
@@ -281,7 +281,7 @@ class ShardNode:
 
 @dataclass(frozen=True)
 class Shard:
-    """One entry of CLUSTER SHARDS; id is empty where the version doesn't tell it."""
+    """An entry of CLUSTER SHARDS. id is empty if the server version does not report it."""
 
     id: str
     slots: Ranges
@@ -289,9 +289,9 @@ class Shard:
 
 
 def parse_shards(reply: Sequence[Any]) -> tuple[Shard, ...]:
-    """Read the reply of CLUSTER SHARDS: maps as dicts (RESP3) or as flat lists (RESP2).
+    """Parse a CLUSTER SHARDS reply, whose maps are dicts (RESP3) or flat lists (RESP2).
 
-    Raises Refusal when the reply is not in its format.
+    Raises Refusal if the reply is malformed.
     """
     try:
         return tuple(_parse_shard(_as_map(item)) for item in reply)
@@ -326,14 +326,14 @@ def _as_map(item: Any) -> Mapping[str, Any]:
 
 
 def parse_info(text: str) -> dict[str, str]:
-    """Read the reply of INFO or CLUSTER INFO into a dict of its lines."""
+    """Parse an INFO or CLUSTER INFO reply into a dict."""
     lines = (line.strip() for line in text.splitlines())
     return dict(line.split(":", 1) for line in lines if ":" in line and not line.startswith("#"))
 
 
 @dataclass(frozen=True)
 class AttachedReplica:
-    """A replica as its primary lists it in INFO. offset in bytes; lag in seconds since its last acknowledgement."""
+    """A replica listed in its primary's INFO. offset is in bytes, and lag is in seconds since the last acknowledgment."""
 
     address: str
     port: int
@@ -344,12 +344,12 @@ class AttachedReplica:
 
 @dataclass(frozen=True)
 class Server:
-    """What INFO says of one server.
+    """The state of a server, as reported by INFO.
 
-    offset: replication offset in bytes (of a primary what it wrote, of a replica what it received).
+    offset: replication offset in bytes (written on a primary, received on a replica).
     link_up: state of a replica's link; True for a primary. link_silence: seconds since the link last carried data.
-    data_memory: bytes that count towards max_memory. key_memory: bytes that its keys take.
-    filled: numbers of the databases that hold keys. upstream: address:port of the primary that a replica is configured for.
+    data_memory: bytes that count toward max_memory. key_memory: bytes used by keys.
+    filled: indexes of the non-empty databases. upstream: address:port of a replica's configured primary.
     """
 
     version: tuple[int, ...]
@@ -371,12 +371,12 @@ class Server:
 
     @property
     def version_text(self) -> str:
-        """The version as people write it."""
+        """The version as a dotted string."""
         return ".".join(str(part) for part in self.version)
 
 
 def parse_server(text: str) -> Server:
-    """Read INFO (all default sections). Raises Refusal when a line that every server has is missing."""
+    """Parse the default INFO sections. Raises Refusal if a required field is missing."""
     info = parse_info(text)
     try:
         replica = info["role"] == "slave"
@@ -404,14 +404,14 @@ def parse_server(text: str) -> Server:
 
 
 class Space(NamedTuple):
-    """A database that holds keys: how many, and how many of them have an end."""
+    """The number of keys in a database, and the number of those with a TTL."""
 
     keys: int
     ends: int
 
 
 def parse_spaces(info: Mapping[str, str]) -> dict[int, Space]:
-    """Return the databases that hold keys by number, out of the section keyspace of INFO as parse_info reads it."""
+    """Return the non-empty databases by index, from the parsed keyspace section of INFO."""
     found = {}
     for name, value in info.items():
         if name.startswith("db") and name[2:].isdigit():
@@ -421,7 +421,7 @@ def parse_spaces(info: Mapping[str, str]) -> dict[int, Space]:
 
 
 def _key_memory(info: Mapping[str, str]) -> int:
-    """What is used beyond an empty server's own, the buffers of replicas and those of clients."""
+    """Return the memory in use, excluding startup overhead and replication and client buffers."""
     others = (
         "used_memory_startup",
         "mem_total_replication_buffers",
@@ -433,7 +433,7 @@ def _key_memory(info: Mapping[str, str]) -> int:
 
 
 def version_of(info: Mapping[str, str]) -> tuple[int, ...]:
-    """Return the version out of the section server of INFO, as parse_info reads it. Raises KeyError, ValueError."""
+    """Return the version from the parsed server section of INFO. Raises KeyError, ValueError."""
     version = info.get("valkey_version") or info["redis_version"]
     return tuple(int(part) for part in version.split("-")[0].split("."))
 

@@ -1,2 +1,2 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Applications: what they add to users, databases, pools and certificates, and the settings by which they connect."""
+"""Derive users, databases, pools, certificates and connection settings from application declarations."""

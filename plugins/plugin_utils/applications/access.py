@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""How an application reaches the tier: hosts, ports, names of pools, users, files. No I/O."""
+"""Application connection details: hosts, ports, pool names, users and files. No I/O."""
 
 from __future__ import annotations
 
@@ -9,13 +9,13 @@ from dataclasses import dataclass, field
 from .model import Entry
 from .pool_names import READ_ONLY_SUFFIX, SESSION_SUFFIX
 
-# Which pool the drivers of a language need in their defaults; docs/drivers.md has what was seen.
+# Drivers for these languages need a session pool with their default settings. See docs/drivers.md for test results.
 SESSION_LANGUAGES = frozenset(("go", "perl", "php", "ruby"))
 
 
 @dataclass(frozen=True)
 class Postgresql:
-    """hosts: the virtual address, or the balancers; port: of the pools; daemon: the pool for daemons that lead by a lock, by database."""
+    """PostgreSQL access through the virtual IP or balancers. `daemon` maps databases to pools for lock-based leader election."""
 
     hosts: tuple[str, ...]
     port: int
@@ -28,7 +28,7 @@ class Postgresql:
 
 @dataclass(frozen=True)
 class Valkey:
-    """nodes: address and port of each node, any of which can be the first.
+    """Valkey access. `nodes` lists (address, port) pairs, any of which can serve as a seed node.
 
     In replication mode, they are the virtual IP or the balancers, and `sentinels` monitor the primary under `name`.
     """
@@ -43,7 +43,7 @@ class Valkey:
 
 @dataclass(frozen=True)
 class Actors:
-    """An actor system: its journal, as patroni_akka has it, and where its nodes run (host and port)."""
+    """An actor system, with its patroni_akka entry and the host and port of each node."""
 
     journal: Entry
     nodes: tuple[str, ...]
@@ -51,7 +51,7 @@ class Actors:
 
 @dataclass(frozen=True)
 class Stream:
-    """What a consumer of changes reads."""
+    """The source for a change data capture (CDC) consumer."""
 
     slot: str
     publication: str
@@ -60,7 +60,7 @@ class Stream:
 
 @dataclass(frozen=True)
 class Application:
-    """folder: where the files lie on the application's hosts."""
+    """An application. `folder` is the directory for its files on the application hosts."""
 
     name: str
     language: str
@@ -71,18 +71,18 @@ class Application:
     stream: Stream | None = None
 
     def file(self, name: str) -> str:
-        """Return where a file of the folder lies on the application's hosts."""
+        """Return a file's path on the application hosts."""
         return f"{self.folder}/{name}"
 
     def names(self, database: str) -> tuple[str, ...]:
-        """Return the names under which the application reaches a database. A consumer of changes bypasses the pools."""
+        """Return the connection names for a database. CDC consumers bypass the pools."""
         return (database,) if self.stream else pools(database)
 
     def pool(self, database: str) -> str:
-        """Return the name under which the drivers of the application's language ask for a database."""
+        """Return the pool name that suits the drivers for the application's language."""
         return f"{database}{SESSION_SUFFIX}" if self.language in SESSION_LANGUAGES else database
 
 
 def pools(database: str) -> tuple[str, str, str]:
-    """Return the names of a database on the pools: shared, read-only, and with a connection for each client."""
+    """Return a database's default, read-only and session pool names."""
     return database, f"{database}{READ_ONLY_SUFFIX}", f"{database}{SESSION_SUFFIX}"

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""What applications, event stores and journals add to the lists of users, databases, pools and certificates. No I/O.
+"""Expand applications, event stores and journals into users, databases, pools and certificates. No I/O.
 
-Each of them asks for entries. Entries of one name are joined; an entry of the operator's own wins, key by key. Two that ask for different
-things under one name clash, and so does an entry of the operator's own with which the application could not work.
+Entries with the same name are merged, and explicit inventory entries take precedence key by key. A conflict is reported if two
+derived entries disagree, or if an explicit entry would break the application.
 """
 
 from __future__ import annotations
@@ -17,20 +17,20 @@ from ...module_utils.postgresql import admission
 from . import stores
 from .model import APPLICATIONS, LISTS, RETIRED, SOURCES, Clash, DesiredState, Entry, entries
 
-# A name becomes a role of PostgreSQL, a user of Valkey, a common name and a folder.
+# The name is used for a PostgreSQL role, a Valkey user, a certificate common name and a directory.
 _NAME = re.compile(r"[A-Za-z0-9_][A-Za-z0-9_.-]{0,40}\Z")
-# Where an entry of the operator's own cannot say something else: the application would reach another database, or lose its session.
+# These keys cannot be overridden, or the application would connect to the wrong database or lose its session.
 _FIXED = {"pgbouncer_databases": ("database", "pool_mode", "target"), "patroni_logical_slots": ("database", "plugin")}
-# Drivers of these languages read the private key in another form (docs/drivers.md).
+# Drivers for these languages need the private key in a different format (docs/drivers.md).
 _FORMS = {"java": ["der", "pkcs12"]}
 
 
 @dataclass(frozen=True)
 class Declared:
-    """What an inventory comes to.
+    """The expanded declarations of an inventory.
 
-    lists: the variables of LISTS with all their entries; added: of RETIRED, as `VARIABLE NAME`, what nobody listed himself; names: all that
-    these variables have, in the same words; clashes: why it can't be done; absent: the users to remove, which lists leaves out.
+    `lists` contains the merged LISTS variables. `names` lists every entry in the RETIRED variables as `VARIABLE NAME`, and `added`
+    only the derived ones. `clashes` lists conflicts. `absent` names the users to remove, which are omitted from `lists`.
     """
 
     lists: Mapping[str, list[Any]]
@@ -41,10 +41,10 @@ class Declared:
 
 
 def declare(given: Mapping[str, Any]) -> Declared:
-    """Return the lists that roles work with.
+    """Return the merged lists used by the roles.
 
-    Parameter: given, the variables of SOURCES and LISTS as an inventory has them. What is malformed is left as it is: the argument
-    specifications say what is wrong with it.
+    `given` contains the inventory values for SOURCES and LISTS. Malformed values are passed through unchanged
+    so that argument validation can report them.
     """
     clashes = [*_names(given), *_strangers(given)]
     lists: dict[str, list[Any]] = {}
@@ -80,7 +80,7 @@ def _still_needed(absent: Iterable[str], lists: Mapping[str, list[Any]]) -> Iter
         if name in needed:
             yield Clash(
                 f"patroni_users: {name} is absent, but {needed[name]} refers to it",
-                "remove that reference, or keep the user",
+                "Remove the reference or keep the user.",
             )
 
 
@@ -91,7 +91,7 @@ def _desired_items(given: Mapping[str, Any]) -> Iterator[DesiredState]:
 
 
 def _of_application(application: Entry) -> Iterator[DesiredState]:
-    """Yield what an application asks for: a user where it has databases, each database as its owner, a user of Valkey, a certificate."""
+    """Yield the PostgreSQL user, databases, pools, Valkey user and certificate that an application needs."""
     name = str(application.get("name"))
     who = f"the application {name}"
     databases = [str(database) for database in application.get("databases") or ()]
@@ -110,34 +110,34 @@ def _of_application(application: Entry) -> Iterator[DesiredState]:
 
 
 def _names(given: Mapping[str, Any]) -> Iterator[Clash]:
-    """Yield names that are not possible, and names that stand there twice."""
+    """Yield conflicts for reserved, invalid and duplicate names."""
     for variable in SOURCES:
         seen = set()
         for entry in entries(given.get(variable)):
             name = str(entry.get("name"))
             if name in own_users.ALL:
-                yield Clash(f"{name} in {variable}, which is a user of the tier itself", "choose another name")
+                yield Clash(f"{name} in {variable} is reserved for an internal user", "Choose another name.")
             elif not _NAME.match(name):
-                allowed = "letters, digits, underscores, dots and dashes, at most 41, not beginning with a dot or dash"
-                yield Clash(f"the name {name!r} in {variable}", f"take {allowed}")
+                allowed = "up to 41 letters, digits, underscores, dots and dashes, not starting with a dot or dash"
+                yield Clash(f"{variable} contains the invalid name {name!r}", f"Use {allowed}.")
             elif name in seen:
-                yield Clash(f"{name} twice in {variable}", "give each a name of its own")
+                yield Clash(f"{name} appears twice in {variable}", "Give each entry a unique name.")
             seen.add(name)
 
 
 def _strangers(given: Mapping[str, Any]) -> Iterator[Clash]:
-    """Yield applications that would get no user: they have nothing to connect to."""
+    """Yield conflicts for applications that use neither PostgreSQL nor Valkey."""
     for entry in entries(given.get(APPLICATIONS)):
         if not entry.get("databases") and not entry.get("valkey"):
             name = entry.get("name")
             yield Clash(
-                f"the application {name} without users: it names no databases, and not valkey",
-                "name what it uses, or remove it",
+                f"application {name} declares neither databases nor valkey",
+                "Set databases or valkey, or remove the application.",
             )
 
 
 def _joined(desired_items: Iterable[DesiredState], clashes: list[Clash]) -> list[DesiredState]:
-    """Return one wish for each name, and note wishes that exclude each other."""
+    """Merge entries by name, appending any conflicts to `clashes`."""
     found: dict[str, DesiredState] = {}
     for desired in desired_items:
         other = found.get(desired.name)
@@ -148,14 +148,16 @@ def _joined(desired_items: Iterable[DesiredState], clashes: list[Clash]) -> list
 def _join(first: DesiredState, second: DesiredState, clashes: list[Clash]) -> DesiredState:
     for key in first.entry.keys() & second.entry.keys() - {"access", "database_settings"}:
         if first.entry[key] != second.entry[key]:
-            found = f"{first.variable}: {first.name} with {key} {first.entry[key]} for {first.who}, {second.entry[key]} for {second.who}"
-            clashes.append(Clash(found, f"list {first.name} in {first.variable} yourself, or rename one of them"))
+            found = f"{first.variable}: {first.name} has {key} {first.entry[key]} for {first.who} but {second.entry[key]} for {second.who}"
+            clashes.append(
+                Clash(found, f"Declare {first.name} explicitly in {first.variable}, or use different names.")
+            )
     both = [
         str(access["schema"]) for access in second.entry.get("access", ()) if access["schema"] in _schemas(first.entry)
     ]
     if both:
-        found = f"the schema {', '.join(both)} of {first.name} for {first.who} and for {second.who}"
-        clashes.append(Clash(found, "give each a schema of its own"))
+        found = f"schema {', '.join(both)} in {first.name} is used by both {first.who} and {second.who}"
+        clashes.append(Clash(found, "Use a separate schema for each."))
     return DesiredState(first.variable, _over(first.entry, second.entry), first.who)
 
 
@@ -164,7 +166,7 @@ def _schemas(entry: Entry) -> set[Any]:
 
 
 def _over(derived: Entry, own: Entry) -> dict[str, Any]:
-    """Return an entry in which the second one wins, key by key, and schema by schema."""
+    """Merge two entries by key and by schema, with `own` taking precedence."""
     joined = {**derived, **own}
     if derived.get("access") and own.get("access"):
         taken = _schemas(own)
@@ -175,7 +177,7 @@ def _over(derived: Entry, own: Entry) -> dict[str, Any]:
 
 
 def _with_own(own: list[Any], desired_items: list[DesiredState], clashes: list[Clash]) -> list[Any]:
-    """Return the operator's own entries, completed, and then the others."""
+    """Return the explicit entries merged with derived values, followed by the remaining derived entries."""
     by_name = {desired.name: desired for desired in desired_items}
     found = []
     for entry in own:
@@ -189,14 +191,17 @@ def _with_own(own: list[Any], desired_items: list[DesiredState], clashes: list[C
 def _against_own(desired: DesiredState, own: Entry) -> Iterator[Clash]:
     for key in _FIXED.get(desired.variable, ()):
         if key in desired.entry and own.get(key, desired.entry[key]) != desired.entry[key]:
-            found = f"{desired.variable}: {desired.name} with {key} {own[key]}, and {desired.who} needs {desired.entry[key]}"
-            yield Clash(found, "correct the entry, or rename it")
+            found = (
+                f"{desired.variable}: {desired.name} has {key} {own[key]}, but {desired.who} needs {desired.entry[key]}"
+            )
+            yield Clash(found, "Correct or rename the entry.")
     if own.get("state") == "absent":
         yield Clash(
-            f"{desired.variable}: {desired.name} is absent, but {desired.who} needs it", "remove that declaration first"
+            f"{desired.variable}: {desired.name} is absent, but {desired.who} needs it",
+            "Remove the dependent declaration first.",
         )
     if "NOLOGIN" in [str(flag).upper() for flag in own.get("flags") or ()]:
         yield Clash(
-            f"{desired.variable}: {desired.name} may not log in, and {desired.who} does",
-            "take NOLOGIN out of its flags",
+            f"{desired.variable}: {desired.name} has NOLOGIN, but {desired.who} logs in as this user",
+            "Remove NOLOGIN from the user's flags.",
         )

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""What an inventory says of applications, and what follows from it for other variables. No I/O."""
+"""Data model for application declarations and the entries derived from them. No I/O."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ APPLICATIONS = "cluster_applications"
 EVENT_STORES = "patroni_event_stores"
 JOURNALS = "patroni_akka"
 SOURCES = (APPLICATIONS, EVENT_STORES, JOURNALS)
-# What they add to.
+# Variables that receive derived entries.
 LISTS = (
     "patroni_users",
     "patroni_databases",
@@ -21,10 +21,10 @@ LISTS = (
     "tls_clients",
 )
 
-# Of these, an application that is taken out again loses what it got. Databases stay.
+# Removing an application removes its entries from these variables. Databases are preserved.
 RETIRED = ("patroni_users", "valkey_users", "tls_clients")
 
-# Hosts of applications: known, and left alone.
+# Application hosts are recognized but not managed.
 GROUP = "application"
 
 Entry = Mapping[str, Any]
@@ -32,7 +32,7 @@ Entry = Mapping[str, Any]
 
 @dataclass(frozen=True)
 class DesiredState:
-    """An entry that a variable gets. who: what asks for it, in an operator's words."""
+    """A derived entry for a variable. `who` describes its source in error messages."""
 
     variable: str
     entry: dict[str, Any]
@@ -46,12 +46,12 @@ class DesiredState:
 
 @dataclass(frozen=True)
 class Clash:
-    """What was found and cannot be, and what to do."""
+    """A conflict between declarations, and its remedy."""
 
     found: str
     remedy: str
 
 
 def entries(value: Any) -> Iterator[Entry]:
-    """Yield the entries of a list, without what is none."""
+    """Yield the mappings in a list, skipping other values."""
     yield from (entry for entry in (value if isinstance(value, (list, tuple)) else ()) if isinstance(entry, Mapping))

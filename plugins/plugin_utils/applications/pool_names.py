@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""The names under which PgBouncer offers databases, with their pools: the one place that makes them. No I/O.
+"""Generate PgBouncer database names and pool options. No I/O.
 
-Source of the options of a line and of how its names are read: PgBouncer's manual, "Section [databases]"; lib/usual/cfparser.c.
+Sources for options and name parsing: PgBouncer's manual, "Section [databases]"; lib/usual/cfparser.c.
 """
 
 from __future__ import annotations
@@ -12,9 +12,9 @@ from typing import Any
 
 READ_ONLY_SUFFIX = "_ro"
 SESSION_SUFFIX = "_session"
-# The name that stands for every other database.
+# The fallback entry for unlisted databases.
 ANY = "*"
-# PgBouncer's words for options of pgbouncer_databases.
+# Maps pgbouncer_databases options to their PgBouncer names.
 _OPTIONS = {
     "pool_mode": "pool_mode",
     "pool_size": "pool_size",
@@ -26,7 +26,7 @@ _OPTIONS = {
 
 @dataclass(frozen=True)
 class Entry:
-    """A name that clients ask for: which database it leads to, on which member (target), and the options of its pools."""
+    """A client-facing database name, with its backing database, routing target and pool options."""
 
     name: str
     database: str
@@ -34,7 +34,7 @@ class Entry:
     options: Mapping[str, Any] = field(default_factory=dict)
 
     def session(self, default: str) -> bool:
-        """Return whether a client keeps its connection to PostgreSQL, where default is the mode of pools without one of their own."""
+        """Return whether the entry uses session pooling, given the default pool mode."""
         return bool(self.options.get("pool_mode", default) == "session")
 
 
@@ -45,11 +45,11 @@ def entries(
     sessions: Iterable[str] = (),
     session_options: Mapping[str, Any] | None = None,
 ) -> list[Entry]:
-    """Return all names: those of the operator, then the databases themselves, then their second names.
+    """Return the explicit entries, followed by the actual databases and their aliases.
 
-    Parameters: declared, as pgbouncer_databases; real, names of databases in PostgreSQL; read_only and sessions, the databases that get
-    a second name; session_options, the options of the session pools, in PgBouncer's words.
-    A name that is taken, by the operator's own line or by a real database, is left to its owner.
+    `declared` is pgbouncer_databases, and `real` lists the PostgreSQL databases. `read_only` and `sessions` list the databases that
+    need an alias. `session_options` contains the PgBouncer options for session pools.
+    An alias is skipped if an explicit entry or an actual database already uses its name.
     """
     found = [
         Entry(
@@ -61,7 +61,7 @@ def entries(
         for line in declared
     ]
     names = list(real)
-    # A line of their own, so that they are always among SHOW DATABASES: one that only "*" covers comes and goes there.
+    # List each database explicitly, since those matched only by "*" appear in SHOW DATABASES intermittently.
     found += [Entry(name, name) for name in names if name not in {entry.name for entry in found}]
     taken = {entry.name for entry in found}
     derived = [Entry(f"{name}{READ_ONLY_SUFFIX}", name, "read_only") for name in read_only]
@@ -75,10 +75,10 @@ def entries(
 def lines(
     found: Iterable[Entry], ports: Mapping[str, int], transaction_options: Mapping[str, Any], mode: str
 ) -> list[str]:
-    """Return the lines of the section [databases], the one for every other database last.
+    """Return the lines of the [databases] section, with the fallback entry last.
 
-    Parameters: ports, of HAProxy by target; transaction_options, what every pool gets whose clients share connections, in PgBouncer's
-    words; mode, the pools' mode where a line has none.
+    `ports` maps targets to HAProxy ports. `transaction_options` contains the PgBouncer options for all non-session pools.
+    `mode` is the default pool mode.
     """
     rest = Entry(ANY, "")
     return [

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Event stores of Marten and journals of Akka.NET: who may do what in which schema. No I/O.
+"""Derive users, schemas and privileges for Marten event stores and Akka.NET journals. No I/O.
 
-Names of tables: Marten 7 to 9 (src/Marten/Events/Schema), Akka.Persistence.Sql 1.5 in both mappings. Rights that they need: Marten's daemon
-reads last_value of the sequence, which takes SELECT on it beside USAGE.
+Table names come from Marten 7 to 9 (src/Marten/Events/Schema) and both Akka.Persistence.Sql 1.5 mappings. Marten's daemon
+reads the sequence's last_value, which requires SELECT as well as USAGE.
 """
 
 from __future__ import annotations
@@ -14,13 +14,13 @@ from typing import Any
 from .model import EVENT_STORES, JOURNALS, DesiredState, Entry, entries
 from .pool_names import SESSION_SUFFIX
 
-# Connections that a node with an async daemon of Marten takes: its lock, the high water mark, and projections.
+# Connections per Marten async daemon node, for its lock, the high water mark and projections.
 DAEMON_CONNECTIONS = 5
 DAEMON_SUFFIX = "_daemon"
 
-# Rows are only added: without these, a table's statistics and its visibility map are old by a fifth of all its rows.
+# With default settings, the statistics and visibility map of an append-only table lag by a fifth of its rows.
 _APPENDED = {"autovacuum_vacuum_insert_scale_factor": 0.02, "autovacuum_analyze_scale_factor": 0.02}
-# One row of a stream changes with each of its events: room for the new version in the same page spares the indexes.
+# Every event updates its stream's row. Free space in the page allows HOT updates, which avoid index writes.
 _UPDATED = {"fillfactor": 80, "autovacuum_vacuum_scale_factor": 0.02}
 _MARTEN = {"mt_events": _APPENDED, "mt_streams": _UPDATED, "mt_event_progression": {"fillfactor": 50}}
 _JOURNAL = {"journal": _APPENDED, "event_journal": _APPENDED, "tags": _APPENDED}
@@ -44,9 +44,9 @@ def snapshot_schema(journal: Entry) -> str:
 
 
 def desired_items(given: Entry) -> Iterator[DesiredState]:
-    """Yield what event stores and journals ask for."""
+    """Yield the entries required by event stores and journals."""
     wanted = [*_stores(given)]
-    # An application may have both in one database, and finds all its tables there.
+    # An application may have both in one database, so its search_path must include all of their schemas.
     paths: dict[tuple[str, str], list[str]] = {}
     for store, _who, schemas in wanted:
         paths.setdefault(_place(store), []).extend(schemas)
@@ -58,7 +58,7 @@ def desired_items(given: Entry) -> Iterator[DesiredState]:
 
 
 def _stores(given: Entry) -> Iterator[tuple[Entry, str, Schemas]]:
-    """Yield each store, what it is called, and its schemas with the parameters of their tables, that of the events first."""
+    """Yield (store, display name, table parameters by schema), with the event schema first."""
     for store in entries(given.get(EVENT_STORES)):
         yield store, f"the event store {store.get('name')}", {event_schema(store): _MARTEN}
     for journal in entries(given.get(JOURNALS)):
@@ -71,7 +71,7 @@ def _place(store: Entry) -> tuple[str, str]:
 
 
 def _store(store: Entry, who: str, schemas: Schemas, path: list[str]) -> Iterator[DesiredState]:
-    """Yield users with the rights that each needs, and the schemas in which they have them."""
+    """Yield a store's users, schemas and privileges."""
     name, database = _place(store)
     owner, writers = _writers(name, store)
     readers = [f"{name}_export"]
@@ -94,14 +94,14 @@ def _store(store: Entry, who: str, schemas: Schemas, path: list[str]) -> Iterato
 
 
 def _writers(name: str, store: Entry) -> tuple[str, list[str]]:
-    """Return (who owns the tables, who writes into them). An application that makes its tables itself owns them."""
+    """Return (table owner, writers). An application that creates its own tables is their owner."""
     if store.get("auto_create", True):
         return name, []
     return f"{name}_owner", [name, f"{name}_projections"]
 
 
 def _leaders(store: Entry) -> Iterator[DesiredState]:
-    """Yield the users that run daemons. A daemon may lead by a transaction that stays open, which a timeout would end again and again."""
+    """Exempt daemon users from session timeouts, since a daemon may hold its leader lock in an open transaction."""
     name = str(store.get("name"))
     owner, writers = _writers(name, store)
     for user in writers or [owner]:
@@ -109,7 +109,7 @@ def _leaders(store: Entry) -> Iterator[DesiredState]:
 
 
 def _daemons(store: Entry, who: str) -> Iterator[DesiredState]:
-    """Yield a session pool of the store's own for nodes that project, where their number is given; else they share the database's."""
+    """Yield a dedicated session pool if the daemon count is set. Otherwise daemons share the database's session pool."""
     connections = DAEMON_CONNECTIONS * int(store.get("daemons") or 0)
     if connections:
         pool = {
@@ -123,7 +123,7 @@ def _daemons(store: Entry, who: str) -> Iterator[DesiredState]:
 
 
 def daemon_pool(store: Entry) -> str:
-    """Return the name of the session pool in which an event store's daemons lead."""
+    """Return the name of the session pool used by an event store's daemons."""
     return f"{store.get('name')}{DAEMON_SUFFIX}" if store.get("daemons") else f"{store.get('database')}{SESSION_SUFFIX}"
 
 
@@ -133,5 +133,5 @@ def captured(given: Entry) -> list[Entry]:
 
 
 def slot_name(store: Entry) -> str:
-    """Return the name of a store's logical slot, which allows fewer characters than that of a user."""
+    """Return a store's logical slot name, replacing characters that are invalid in slot names."""
     return re.sub(r"\W", "_", f"{store.get('name')}_cdc".lower())

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Whether a playbook can run while hosts are down, or with --limit. No I/O."""
+"""Check whether a playbook can run with --limit or while hosts are down. No I/O."""
 
 from __future__ import annotations
 
@@ -14,12 +14,12 @@ QUORUM = "etcd quorum"
 
 @dataclass(frozen=True)
 class Policy:
-    """The key `hosts` of a playbook's specification. A playbook without it changes no host, and works with any of them.
+    """The `hosts` key of a playbook specification. A playbook without this key is read-only and runs on any subset of hosts.
 
-    uses: the hosts that it works on, which must be reachable unless they are in cluster_hosts_down.
-    requires: the hosts that must not be down. Both list groups, `all` or `first backup host`; requires can also list `etcd quorum`.
-    `all` stands for the collection's groups; `every host` includes hosts that are in none of them.
-    limit: which of the hosts that it uses --limit may exclude: `none`, those that are `running`, or `any`.
+    uses: the target hosts, which must be reachable unless they are in cluster_hosts_down.
+    requires: the hosts that must not be down. Both accept groups, `all` or `first backup host`; requires also accepts `etcd quorum`.
+    `all` means the collection's groups; `every host` also includes hosts outside those groups.
+    limit: the target hosts that --limit may exclude: `none`, `running` or `any`.
     """
 
     uses: Sequence[str] = ()
@@ -28,7 +28,7 @@ class Policy:
 
 
 def select(selectors: Collection[str], groups: Groups) -> list[str]:
-    """Return the hosts that the entries of `uses` or `requires` stand for, in inventory order."""
+    """Expand the entries of `uses` or `requires` to host names, in inventory order."""
     found = {name for group in GROUPS if group in selectors or "all" in selectors for name in groups.get(group, ())}
     if "every host" in selectors:
         found.update(set(groups["all"]).difference(*(groups.get(group, ()) for group in UNMANAGED_GROUPS)))
@@ -39,11 +39,11 @@ def select(selectors: Collection[str], groups: Groups) -> list[str]:
 def problems(
     playbook: str, policy: Policy, groups: Groups, selected: Collection[str], down: Collection[str]
 ) -> Iterator[str]:
-    """Yield the reasons why a playbook cannot run. selected are the hosts within --limit."""
+    """Yield the reasons why a playbook cannot run. selected lists the hosts matched by --limit."""
     if unknown := [name for name in down if name not in groups["all"]]:
         yield f"Unknown host {', '.join(unknown)} in cluster_hosts_down. Choose from {', '.join(groups['all'])}"
     if set(selected) <= set(down):
-        yield "Every host of this run is in cluster_hosts_down. Remove the hosts that are running from that list"
+        yield "All selected hosts are in cluster_hosts_down. Remove the running hosts from that list"
     if required := [name for name in select(policy.requires, groups) if name in down]:
         yield (
             f"{playbook}.yml cannot run without {', '.join(required)} (cluster_hosts_down). Start or replace the host,"
@@ -58,16 +58,16 @@ def problems(
 
 
 def lock_hosts(groups: Groups, down: Collection[str]) -> list[str]:
-    """Return the hosts that hold the run lock: the first three that are running, etcd's members before the others."""
+    """Return the hosts that hold the run lock: the first three running hosts, preferring etcd members."""
     return [name for name in dict.fromkeys([*groups.get("etcd", ()), *select(["all"], groups)]) if name not in down][:3]
 
 
 def postponed(groups: Groups, down: Collection[str]) -> list[str]:
-    """Return what the roles do not do on the other hosts while these are down."""
+    """Return the steps that are postponed on the remaining hosts while the given hosts are down."""
     steps = {
-        "etcd": "restarts of etcd",
-        "valkey": "restarts and topology changes of Valkey",
-        "postgresql": "pgBackRest's check of all members",
-        "backup": "the check of WAL archiving",
+        "etcd": "etcd restarts",
+        "valkey": "Valkey restarts and topology changes",
+        "postgresql": "the pgBackRest check of all members",
+        "backup": "the WAL archiving check",
     }
     return [step for group, step in steps.items() if set(groups.get(group, ())) & set(down)]

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""What a playbook may be asked for: its options, those of the playbooks that it runs, and names of earlier releases. No I/O."""
+"""Playbook specifications: options, included playbooks and renamed variables. No I/O."""
 
 from __future__ import annotations
 
@@ -10,17 +10,17 @@ from typing import Any
 from ...module_utils.refusal import Refusal
 from .hosts import Policy
 
-# Every playbook has it.
+# Accepted by every playbook.
 HELP = "help"
 
 
 @dataclass(frozen=True)
 class Contract:
-    """The specification of one playbook, as its file under playbooks/specs/ has it.
+    """A playbook specification, loaded from playbooks/specs/.
 
-    An option without a default may be absent. Of each entry of needs one group must have a host. If the playbook acts on one
-    host, target has the `option` that names it, and the `tags` that apply to the hosts of each group.
-    variants has the `needs` and `hosts` that apply instead when an `option` has a certain `value`.
+    An option without a default may be omitted. Each entry of needs lists groups, at least one of which must be non-empty. For a
+    single-host playbook, target contains the `option` that selects the host and the `tags` that apply to each group.
+    variants overrides `needs` and `hosts` when an `option` has a particular `value`.
     """
 
     playbook: str
@@ -37,14 +37,14 @@ class Contract:
 
     @property
     def names(self) -> frozenset[str]:
-        """The names of its own options."""
+        """The names of the playbook's own options."""
         return frozenset(self.options)
 
 
 def read(playbook: str, content: Mapping[str, Any]) -> Contract:
     """Return the contract of a playbook.
 
-    Parameters: playbook, its name without folder and suffix; content, of its file of specification.
+    playbook is the name without directory or extension. content is the parsed specification file.
     """
     main = content["argument_specs"]["main"]
     return Contract(
@@ -63,7 +63,7 @@ def read(playbook: str, content: Mapping[str, Any]) -> Contract:
 
 
 def whole(playbook: str, contracts: Mapping[str, Contract]) -> dict[str, Mapping[str, Any]]:
-    """Return the options of a playbook and of all that it runs, by name; its own come first."""
+    """Return a playbook's options by name, followed by those of the playbooks it includes."""
     own = contracts[playbook]
     options = dict(own.options)
     for name in own.includes:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Which names of variables a playbook may be called with. No I/O."""
+"""Validate the variable names and tags passed to a playbook. No I/O."""
 
 from __future__ import annotations
 
@@ -8,11 +8,11 @@ from collections.abc import Collection, Iterator, Mapping
 from ..preflight.variables import FORMER, nearest
 from .model import HELP, Contract, whole
 
-# How like a known name another one is that is taken for a misspelling of it; one letter too few, too many or wrong
-# in the shortest of our names is 0.9.
+# Minimum similarity for treating a name as a misspelling of a known one. A single missing, extra or wrong letter
+# in the shortest known name scores 0.9.
 _MISSPELT = 0.88
 _TAGS_OF_ANSIBLE = frozenset({"all", "always", "never", "tagged", "untagged"})
-# In whose groups the plays of a tag are; the tags of the other plays are about every host.
+# The groups targeted by each tag. All other tags apply to every host.
 _GROUPS_OF_TAGS = {
     "backup": ("backup", "postgresql"),
     "balancer": ("balancer",),
@@ -24,7 +24,7 @@ _GROUPS_OF_TAGS = {
     "postgresql": ("postgresql",),
     "valkey": ("valkey",),
 }
-_WAY_OUT = "list it in preflight_extra_variables if it is yours"
+_WAY_OUT = "list it in preflight_extra_variables if it is a custom variable"
 
 
 def refusals(
@@ -34,11 +34,10 @@ def refusals(
     role_options: Mapping[str, Collection[str]],
     mine: Collection[str],
 ) -> Iterator[str]:
-    """Yield a sentence for every name that a playbook does not know.
+    """Yield an error message for each variable that the playbook does not accept.
 
-    Parameters: given, the names of `--extra-vars`; called, the playbooks that were called, by name, or none where
-    somebody else's playbook runs ours; contracts, of all playbooks; role_options, for each role the names that it
-    declares; mine, names that the operator says are theirs.
+    given: the names in `--extra-vars`. called: the invoked playbooks, empty if an external playbook imports ours.
+    contracts: all playbook contracts. role_options: the variables declared by each role. mine: the operator's custom variables.
     """
     options = {name for playbook in called or contracts for name in whole(playbook, contracts)} | {HELP}
     renamed = {old: new for contract in contracts.values() for old, new in contract.renamed.items()}
@@ -52,44 +51,44 @@ def refusals(
         if name.startswith("ansible_"):
             continue
         if name in renamed:
-            yield f"{name} is called {renamed[name]} now: use that name"
+            yield f"{name} has been renamed to {renamed[name]}. Use the new name"
         elif name in FORMER:
-            yield f"{name} is {FORMER[name]} now: set those that shall differ from their defaults"
+            yield f"{name} has been replaced by {FORMER[name]}. Set those variables instead"
         elif name in elsewhere:
-            yield f"{name} belongs to {elsewhere[name]}.yml and has no meaning here: leave it out"
+            yield f"{name} belongs to {elsewhere[name]}.yml and has no effect here. Remove it"
         else:
             yield from _unknown(name, options | declared | elsewhere.keys(), prefixes)
 
 
 def unknown_tags(given: Collection[str], called: Collection[str], contracts: Mapping[str, Contract]) -> Iterator[str]:
-    """Yield a sentence for every tag that no play of the playbooks has: they would do nothing.
+    """Yield an error message for each tag that matches no play.
 
-    Parameters: given, the names of `--tags` and `--skip-tags`; called and contracts, as of refusals.
+    given lists the values of `--tags` and `--skip-tags`. See refusals() for called and contracts.
     """
     if not called:
         return
     known = sorted({tag for playbook in called for tag in contracts[playbook].tags})
     for tag in sorted(set(given) - set(known) - _TAGS_OF_ANSIBLE):
-        yield f"--tags {tag} is not known: allowed is {', '.join(known) or 'none'}"
+        yield f"Unknown tag {tag}. Available tags: {', '.join(known) or 'none'}"
 
 
 def missing_hosts(contract: Contract, hosts: Collection[str], groups: Mapping[str, Collection[str]]) -> Iterator[str]:
-    """Yield a sentence for each kind of hosts that the playbook needs and the run does not have.
+    """Yield an error message for each required group that has no hosts in this run.
 
-    Parameters: hosts, of the run, within --limit; groups, of the inventory, each with its hosts.
+    hosts lists the hosts matched by --limit. groups maps each inventory group to its hosts.
     """
     for kind in contract.needs:
         if not any(set(groups.get(group, ())) & set(hosts) for group in kind):
             outside = (
                 " within --limit and outside cluster_hosts_down" if any(groups.get(group) for group in kind) else ""
             )
-            yield f"there is no host in the group {' or '.join(kind)}{outside}, so {contract.playbook}.yml would do nothing"
+            yield f"The {' or '.join(kind)} group has no hosts{outside}, so {contract.playbook}.yml would do nothing"
 
 
 def idle_tags(given: Collection[str], hosts: Collection[str], groups: Mapping[str, Collection[str]]) -> Iterator[str]:
-    """Yield a sentence for each tag that was asked for and whose plays have no host.
+    """Yield an error message for each requested tag whose plays match no hosts.
 
-    Parameters: given, the names of `--tags`; hosts and groups, as of missing_hosts.
+    given lists the values of `--tags`. See missing_hosts() for hosts and groups.
     """
     for tag in sorted(set(given) & _GROUPS_OF_TAGS.keys()):
         kind = _GROUPS_OF_TAGS[tag]
@@ -97,13 +96,13 @@ def idle_tags(given: Collection[str], hosts: Collection[str], groups: Mapping[st
             outside = (
                 " within --limit and outside cluster_hosts_down" if any(groups.get(group) for group in kind) else ""
             )
-            yield f"there is no host in the group {' or '.join(kind)}{outside}, so --tags {tag} would do nothing"
+            yield f"The {' or '.join(kind)} group has no hosts{outside}, so --tags {tag} would do nothing"
 
 
 def wrong_target(
     contract: Contract, host: str, tags: Collection[str], groups: Mapping[str, Collection[str]]
 ) -> Iterator[str]:
-    """Yield a sentence if the host that a playbook acts on is unknown, or if none of `--tags` applies to it."""
+    """Yield an error message if the target host is unknown or none of the requested tags apply to it."""
     if host not in groups["all"]:
         yield f"{contract.target['option']} is '{host}'. Choose from {', '.join(sorted(groups['all']))}"
         return
@@ -118,6 +117,6 @@ def _unknown(name: str, known: Collection[str], prefixes: tuple[str, ...]) -> It
     with_prefix = name.startswith(prefixes)
     meant = nearest(name, known, 0.6 if with_prefix else _MISSPELT)
     if meant:
-        yield f"{name} is not known, the nearest name is {meant}: use that one, or {_WAY_OUT}"
+        yield f"Unknown variable {name}. Did you mean {meant}? Correct the name, or {_WAY_OUT}"
     elif with_prefix:
-        yield f"{name} is not known, no name is like it: leave it out, or {_WAY_OUT}"
+        yield f"Unknown variable {name}. Remove it, or {_WAY_OUT}"

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Values of a playbook's options in the types that its specification declares. No I/O."""
+"""Convert playbook option values to their declared types. No I/O."""
 
 from __future__ import annotations
 
@@ -12,23 +12,22 @@ from yaml import YAMLError, safe_load
 from ...module_utils.refusal import Refusal
 from ..model import secrets
 
-# What the validator of argument specifications understands; the rest of a specification is for readers.
+# The keys that ArgumentSpecValidator supports. All other keys are documentation.
 _VALIDATOR_KEYS = ("type", "elements", "choices", "required")
 Option = Mapping[str, Any]
 
 
 def cast(name: str, value: Any, option: Option) -> Any:
-    """Return a value in the type of its option.
+    """Convert a value to the type declared by its option.
 
-    Parameters: name and specification (option) of the variable; value, as `--extra-vars`, an inventory or a survey gives it:
-    text of the form `key=value` stands for a number, a truth value, words between commas, or YAML in brackets.
-    Raises Refusal, which names the option, what was found and what is allowed.
+    value comes from `--extra-vars`, the inventory or a survey. A string passed as `key=value` may represent a number, a boolean,
+    a comma-separated list or flow-style YAML. Raises Refusal with the option name, the actual value and the expected type.
     """
     if hidden := _secret_keys(option):
         return _concealed(name, value, option, hidden)
     result = ArgumentSpecValidator({name: _for_validator(option)}).validate({name: _out_of_text(value, option)})
     if result.error_messages:
-        raise Refusal(f"{name} is {value!r}: allowed is {allowed(option)}")
+        raise Refusal(f"{name} is {value!r}. Expected {allowed(option)}")
     return result.validated_parameters[name]
 
 
@@ -37,7 +36,7 @@ def _secret_keys(option: Option) -> list[str]:
 
 
 def _concealed(name: str, value: Any, option: Option, hidden: list[str]) -> dict[str, Any]:
-    """Return the given keys of a mapping, with references in place of its secrets. No error shows a secret."""
+    """Return the keys that are set in a mapping, with secrets replaced by references. Errors never include a secret."""
     if not isinstance(value, Mapping):
         raise Refusal(f"{name} is not a mapping. Set it in the inventory, or with -e @FILE")
     if unknown := [key for key in value if key not in option["options"]]:
@@ -50,7 +49,7 @@ def _concealed(name: str, value: Any, option: Option, hidden: list[str]) -> dict
 
 
 def _out_of_text(value: Any, option: Option) -> Any:
-    """Return what a list or mapping in brackets says; everything else as it is."""
+    """Parse a flow-style YAML list or mapping. Return any other value unchanged."""
     if option["type"] not in {"list", "dict"} or not isinstance(value, str) or not value.strip().startswith(("[", "{")):
         return value
     try:
@@ -67,8 +66,8 @@ def _for_validator(option: Option) -> dict[str, Any]:
 
 
 def allowed(option: Option) -> str:
-    """Say which values an option takes."""
-    kind = {"int": "a whole number", "bool": "true or false", "str": "text", "dict": "a mapping", "list": "a list"}
+    """Describe the values that an option accepts."""
+    kind = {"int": "an integer", "bool": "true or false", "str": "a string", "dict": "a mapping", "list": "a list"}
     inner = ", ".join(option.get("options", ()))
     text = kind[option["type"]]
     if "elements" in option:
@@ -76,15 +75,15 @@ def allowed(option: Option) -> str:
     if inner:
         text += f" with {inner}"
     if "choices" in option:
-        choices = ", ".join(choice or "nothing" for choice in option["choices"])
-        text += f", of {choices}" if "elements" in option else f", one of {choices}"
+        choices = ", ".join(choice or "(empty)" for choice in option["choices"])
+        text += f", any of {choices}" if "elements" in option else f", one of {choices}"
     return text
 
 
 def one(name: str, by_host: Mapping[str, Any]) -> Any:
-    """Return the one value that the hosts of a run have for an option.
+    """Return the option value shared by all hosts in the run.
 
-    Raises Refusal where hosts differ: a run has one value.
+    Raises Refusal if the value differs between hosts.
     """
     found: list[tuple[str, Any]] = []
     for host, value in by_host.items():
@@ -92,8 +91,7 @@ def one(name: str, by_host: Mapping[str, Any]) -> Any:
             found.append((host, value))
     if len(found) > 1:
         reported = ", ".join(
-            f"{'a mapping of its own' if isinstance(value, Mapping) else repr(value)} on {host}"
-            for host, value in found
+            f"{'a distinct mapping' if isinstance(value, Mapping) else repr(value)} on {host}" for host, value in found
         )
-        raise Refusal(f"{name} is {reported}: allowed is one value for all hosts")
+        raise Refusal(f"{name} is {reported}. Set the same value for all hosts")
     return found[0][1]

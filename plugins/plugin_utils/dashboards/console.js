@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-// Draws the panels of a console page from Prometheus' own API. Whatever a label holds is text, never markup.
+// Draws console panels using the Prometheus API. Label values are always inserted as text, never as markup.
 "use strict";
 
 const WIDTH = 560, HEIGHT = 170, LEFT = 58, BOTTOM = 20, LANE = 20, POINTS = 280, REFRESH = 30000, COLOURS = 4;
@@ -151,7 +151,7 @@ async function refresh() {
     await Promise.all([...document.querySelectorAll("section")].map(draw));
     trouble.textContent = "";
   } catch (error) {
-    trouble.textContent = "Prometheus does not answer as expected: " + error.message;
+    trouble.textContent = "Prometheus query failed: " + error.message;
   }
 }
 
@@ -162,7 +162,7 @@ async function begin() {
     for (const name of clusters) form.cluster.append(new Option(name));
     if (clusters.includes(asked.get("cluster"))) form.cluster.value = asked.get("cluster");
   } catch (error) {
-    document.getElementById("trouble").textContent = "Prometheus does not answer: " + error.message;
+    document.getElementById("trouble").textContent = "Cannot query Prometheus: " + error.message;
     return;
   }
   if (asked.get("hours")) form.hours.value = asked.get("hours");

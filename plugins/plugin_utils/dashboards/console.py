@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Dashboards as console pages that Prometheus serves itself, on every release of Debian, behind its own TLS."""
+"""Render dashboards as console pages, which Prometheus serves over TLS on every Debian release."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ FOLDER = os.path.dirname(__file__)
 
 
 def files() -> dict[str, str]:
-    """Return the content of each file by its path below the folder of which Prometheus has `consoles` and `user`."""
+    """Return file contents by path, relative to the parent of Prometheus's `consoles` and `user` directories."""
     return {
         **{f"consoles/{dashboard.name}.html": render(dashboard) for dashboard in DASHBOARDS},
         "user/console.js": _read("console.js"),
@@ -23,7 +23,7 @@ def files() -> dict[str, str]:
 
 
 def render(dashboard: Dashboard) -> str:
-    """Return the page of a dashboard. Prometheus takes it for a template of Go: it holds no double braces."""
+    """Render a dashboard page. Prometheus parses it as a Go template, so it must not contain double braces."""
     environment = templates(FOLDER)
     environment.filters["queries"] = lambda panel: json.dumps(
         [{"expression": query.expression, "legend": query.legend} for query in panel.queries]

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""The dashboards. No I/O.
+"""Dashboard definitions. No I/O.
 
-Most panels stand on names that the servers themselves, node exporter and this collection own (docs/monitoring.md). The few of the exporters
-for PostgreSQL and Valkey are those that all supported releases have: 0.11 to 0.19, and 1.45 to 1.86.
+Most panels use metrics from the servers, node exporter and this collection (docs/monitoring.md). The rest use metrics available in all
+supported releases of the PostgreSQL exporter (0.11 to 0.19) and the Valkey exporter (1.45 to 1.86).
 """
 
 from __future__ import annotations
@@ -14,43 +14,43 @@ OVERVIEW = Dashboard(
     "Overview",
     (
         panel(
-            "What is wrong",
-            "Findings by the rules of check.yml, each with its place. Empty is good.",
-            ('holdfast_finding_info{cluster="$cluster"}', "{severity}: {rule}, {where} (says {host})"),
+            "Active findings",
+            "Failed check.yml rules and the affected resources. Empty when the cluster is healthy.",
+            ('holdfast_finding_info{cluster="$cluster"}', "{severity}: {rule}, {where} (reported by {host})"),
             kind=LIST,
         ),
         panel(
-            "Who leads PostgreSQL",
-            "The host whose server takes writes. There is one at a time; a gap is a time without writes.",
+            "PostgreSQL primary",
+            "The host that accepts writes. Gaps indicate write downtime.",
             ('holdfast_postgresql_writable{cluster="$cluster"}', "{host}"),
             kind=BARS,
         ),
         panel(
             "Findings over time",
-            "Broken rules by severity.",
+            "Number of findings by severity.",
             ('sum by (severity) (holdfast_finding{cluster="$cluster"})', "{severity}"),
         ),
         panel(
             "Hosts",
-            "Times at which a host told of itself.",
+            "Host availability, based on node exporter scrapes.",
             ('up{cluster="$cluster",job="node"}', "{host}"),
             kind=BARS,
         ),
         panel(
-            "Planned work",
+            "Planned maintenance",
             "Playbooks that changed the cluster.",
             ('max by (playbook) (holdfast_operation_running{cluster="$cluster"})', "{playbook}"),
             kind=BARS,
         ),
         panel(
-            "Long work",
-            "The time that a backup, a restore or a move of slots still takes. A line that rises is work that slows down.",
+            "Long-running operations",
+            "Estimated time remaining for backups, restores and slot migrations. A rising line indicates a slowdown.",
             ('holdfast_work_left_seconds{cluster="$cluster"}', "{operation} on {host}"),
             unit="seconds",
         ),
         panel(
-            "Age of the last good backup",
-            "By engine. A line that grows without falling back has no new backup; an engine without one has no line.",
+            "Backup age",
+            "Time since each engine's last successful backup. Engines without a backup are not shown.",
             (
                 'time() - (max by (engine) (holdfast_backup_last_good_timestamp_seconds{cluster="$cluster"}) > 0)',
                 "{engine}",
@@ -65,56 +65,56 @@ POSTGRESQL = Dashboard(
     "PostgreSQL",
     (
         panel(
-            "Who leads",
-            "The host whose server takes writes.",
+            "Primary",
+            "The host that accepts writes.",
             ('holdfast_postgresql_writable{cluster="$cluster"}', "{host}"),
             kind=BARS,
         ),
         panel(
-            "Replicas behind",
-            "WAL that a member has yet to replay. It grows under load and must fall again.",
+            "Replication lag (bytes)",
+            "WAL not yet replayed by each member. Lag can grow under load but should recover afterward.",
             ('max by (member) (holdfast_postgresql_lag_bytes{cluster="$cluster"})', "{member}"),
             unit="bytes",
         ),
         panel(
-            "Replicas behind in time",
-            "How old the newest replayed change is.",
+            "Replication lag (time)",
+            "Age of the most recently replayed change.",
             ('max by (member) (holdfast_postgresql_lag_seconds{cluster="$cluster"})', "{member}"),
             unit="seconds",
         ),
         panel(
-            "Standbys for a commit",
-            "Commits hang while fewer stream than are needed.",
+            "Synchronous standbys",
+            "Commits block while fewer standbys are streaming than required.",
             ('min(holdfast_postgresql_standbys_streaming{cluster="$cluster"})', "streaming"),
             ('max(holdfast_postgresql_standbys_needed{cluster="$cluster"})', "needed"),
         ),
         panel(
             "WAL written",
-            "Of the primary; replicas show what they replay.",
+            "WAL write rate on the primary and replay rate on replicas.",
             ('rate(holdfast_postgresql_wal_position_bytes{cluster="$cluster"}[$window])', "{host}"),
             unit="bytes/s",
         ),
         panel(
             "Transactions",
-            "Commits and rollbacks of all databases.",
+            "Commits and rollbacks across all databases.",
             ('sum by (host) (rate(pg_stat_database_xact_commit{cluster="$cluster"}[$window]))', "{host} commits"),
             ('sum by (host) (rate(pg_stat_database_xact_rollback{cluster="$cluster"}[$window]))', "{host} rollbacks"),
             unit="1/s",
         ),
         panel(
-            "WAL kept for slots",
-            "A slot that nobody reads keeps WAL until the disk is full.",
+            "WAL retained by slots",
+            "An inactive slot can retain WAL until the disk is full.",
             ('max by (slot) (holdfast_postgresql_slot_retained_bytes{cluster="$cluster"})', "{slot}"),
             unit="bytes",
         ),
         panel(
-            "WAL waiting for the archive",
-            "Files. More than a few for minutes: the repository does not keep up, or does not answer.",
+            "WAL archive backlog",
+            "Files waiting to be archived. A backlog lasting several minutes indicates a slow or unreachable repository.",
             ('holdfast_postgresql_archive_waiting{cluster="$cluster"}', "{host}"),
         ),
         panel(
-            "Age of transactions",
-            "Transactions since the last freeze, by database. Writes stop at 2,100 million.",
+            "Transaction ID age",
+            "Age of the oldest unfrozen transaction ID in each database. Writes stop at 2.1 billion.",
             ('max by (database) (holdfast_postgresql_xid_age{cluster="$cluster"})', "{database}"),
         ),
     ),
@@ -134,7 +134,7 @@ QUERIES = Dashboard(
         ),
         panel(
             "Blocked sessions",
-            "Sessions that are waiting for a lock.",
+            "Sessions waiting for a lock.",
             ('holdfast_postgresql_blocked_sessions{cluster="$cluster"}', "{host}"),
         ),
         panel(
@@ -145,7 +145,7 @@ QUERIES = Dashboard(
         ),
         panel(
             "Table bloat",
-            "Space that live rows do not need, estimated from the planner's statistics.",
+            "Space not used by live rows, estimated from planner statistics.",
             ('max by (database, table) (holdfast_postgresql_bloat_bytes{cluster="$cluster"})', "{database} {table}"),
             unit="bytes",
         ),
@@ -164,35 +164,35 @@ ROUTING = Dashboard(
     (
         panel(
             "Routes",
-            "Times at which a server answered behind a port of a balancer.",
+            "Server availability through each balancer port.",
             ('holdfast_route_up{cluster="$cluster"}', "{host} {port}"),
             kind=BARS,
         ),
         panel(
-            "Time through a route",
-            "A connection and a query, as a client has them. A peak is what clients felt in a switchover.",
+            "Route latency",
+            "Time to connect and run a query. Spikes show the delay that clients experience during a switchover.",
             ('holdfast_route_seconds{cluster="$cluster"}', "{host} {port}"),
             unit="seconds",
         ),
         panel(
-            "Longest wait for a connection",
-            "Of the first client in the queue of a pool.",
+            "Pool wait time",
+            "Wait time of the oldest queued client in each pool.",
             ('holdfast_pool_wait_seconds{cluster="$cluster"}', "{host} {database} {user}"),
             unit="seconds",
         ),
         panel(
-            "Clients of pools",
-            "Waiting clients want more connections, or shorter transactions.",
+            "Pool clients",
+            "If clients are waiting, increase the pool size or shorten transactions.",
             ('sum by (host, state) (holdfast_pool_clients{cluster="$cluster"})', "{host} {state}"),
         ),
         panel(
             "Connections to PostgreSQL",
-            "Of the pools.",
+            "PgBouncer server connections by state.",
             ('sum by (host, state) (holdfast_pool_servers{cluster="$cluster"})', "{host} {state}"),
         ),
         panel(
-            "Sessions in HAProxy",
-            "Connections that each balancer carries at the moment.",
+            "HAProxy sessions",
+            "Current connections on each balancer.",
             ('sum by (host, proxy) (haproxy_frontend_current_sessions{cluster="$cluster"})', "{host} {proxy}"),
         ),
     ),
@@ -204,24 +204,24 @@ VALKEY = Dashboard(
     (
         panel(
             "Slots",
-            "How many of the 16,384 slots each server owns.",
+            "Slots assigned to each server, out of 16,384.",
             ('holdfast_valkey_slots{cluster="$cluster"} > 0', "{host}:{port}"),
             kind=LIST,
         ),
         panel(
             "Slots over time",
-            "Steps are moves of slots, or failovers.",
+            "Changes indicate slot migrations or failovers.",
             ('holdfast_valkey_slots{cluster="$cluster"}', "{host}:{port}"),
         ),
         panel(
             "Servers",
-            "Times at which a server answered.",
+            "Availability of each Valkey server.",
             ('holdfast_valkey_up{cluster="$cluster"}', "{host}:{port}"),
             kind=BARS,
         ),
         panel(
             "Memory",
-            "Of the limit, where there is one. Full servers refuse writes or drop keys.",
+            "Usage as a percentage of maxmemory, if set. At the limit, servers reject writes or evict keys.",
             (
                 'holdfast_valkey_memory_used_bytes{cluster="$cluster"} / (holdfast_valkey_memory_limit_bytes{cluster="$cluster"} > 0)',
                 "{host}:{port}",
@@ -230,18 +230,18 @@ VALKEY = Dashboard(
         ),
         panel(
             "Commands",
-            "Of clients and of replication.",
+            "Commands processed per second, including replication.",
             ('rate(redis_commands_processed_total{cluster="$cluster"}[$window])', "{host}:{port}"),
             unit="1/s",
         ),
         panel(
             "Clients",
-            "Connections.",
+            "Current client connections.",
             ('redis_connected_clients{cluster="$cluster"}', "{host}:{port}"),
         ),
         panel(
-            "Refused clients",
-            "A server that has too many clients refuses more.",
+            "Rejected connections",
+            "Connections rejected because the server reached its client limit.",
             ('rate(holdfast_valkey_rejected_connections_total{cluster="$cluster"}[$window])', "{host}:{port}"),
             unit="1/s",
         ),
@@ -254,18 +254,18 @@ ETCD = Dashboard(
     (
         panel(
             "Members with a leader",
-            "Without a leader nothing is decided, and PostgreSQL's primary steps down.",
+            "Without a leader, etcd cannot commit writes and the PostgreSQL primary steps down.",
             ('etcd_server_has_leader{cluster="$cluster"}', "{host}"),
             kind=BARS,
         ),
         panel(
             "Elections",
-            "Changes of the leader in an hour. Some come with restarts; many tell of slow disks or networks.",
+            "Leader changes per hour. A few are normal during restarts; frequent changes indicate a slow disk or network.",
             ('increase(etcd_server_leader_changes_seen_total{cluster="$cluster"}[1h])', "{host}"),
         ),
         panel(
-            "Time to write to disk",
-            "99 of 100 writes are faster. More than 10 ms makes elections likely.",
+            "WAL fsync latency",
+            "99th percentile. Latency above 10 ms is likely to trigger elections.",
             (
                 "histogram_quantile(0.99, sum by (host, le) "
                 '(rate(etcd_disk_wal_fsync_duration_seconds_bucket{cluster="$cluster"}[$window])))',
@@ -274,8 +274,8 @@ ETCD = Dashboard(
             unit="seconds",
         ),
         panel(
-            "Size of the database",
-            "etcd takes no writes when its quota is reached.",
+            "Database size",
+            "etcd rejects writes when it reaches its quota.",
             ('etcd_mvcc_db_total_size_in_bytes{cluster="$cluster"}', "{host}"),
             ('min(etcd_server_quota_backend_bytes{cluster="$cluster"})', "quota"),
             unit="bytes",
@@ -285,11 +285,11 @@ ETCD = Dashboard(
 
 BACKUPS = Dashboard(
     "backups",
-    "Backups and proofs",
+    "Backups",
     (
         panel(
-            "Age of the last good backup",
-            "By engine. An engine without a good backup has no line.",
+            "Backup age",
+            "Time since each engine's last successful backup. Engines without a backup are not shown.",
             (
                 'time() - (max by (engine) (holdfast_backup_last_good_timestamp_seconds{cluster="$cluster"}) > 0)',
                 "{engine}",
@@ -297,8 +297,8 @@ BACKUPS = Dashboard(
             unit="seconds",
         ),
         panel(
-            "Age of the last proof",
-            "Since a drill last restored a backup. An engine that was never proved has no line.",
+            "Time since last verification",
+            "Time since the last successful restore drill. Engines without a verified backup are not shown.",
             (
                 'time() - (max by (engine) (holdfast_backup_last_proved_timestamp_seconds{cluster="$cluster"}) > 0)',
                 "{engine}",
@@ -306,20 +306,20 @@ BACKUPS = Dashboard(
             unit="seconds",
         ),
         panel(
-            "Size of the last backup",
-            "A sudden fall is worth a look.",
+            "Latest backup size",
+            "Investigate any sudden drop.",
             ('max by (engine) (holdfast_backup_last_good_bytes{cluster="$cluster"})', "{engine}"),
             unit="bytes",
         ),
         panel(
             "Jobs",
-            "Times at which the last run of a job had succeeded.",
+            "Whether each job's most recent run succeeded.",
             ('max by (host, task) (holdfast_backup_task_ok{cluster="$cluster"})', "{task} on {host}"),
             kind=BARS,
         ),
         panel(
             "Repositories",
-            "Times at which a repository answered.",
+            "Availability of each backup repository.",
             ('min by (repository) (holdfast_backup_repository_up{cluster="$cluster"})', "{repository}"),
             kind=BARS,
         ),
@@ -331,14 +331,14 @@ HOSTS = Dashboard(
     "Hosts",
     (
         panel(
-            "Processors",
-            "Share of time at work.",
+            "CPU",
+            "Average utilization across all cores.",
             ('1 - avg by (host) (rate(node_cpu_seconds_total{cluster="$cluster",mode="idle"}[$window]))', "{host}"),
             unit="share",
         ),
         panel(
             "Memory",
-            "Share that programs can't have any more.",
+            "Percentage of memory in use, excluding reclaimable memory.",
             (
                 '1 - node_memory_MemAvailable_bytes{cluster="$cluster"} / node_memory_MemTotal_bytes{cluster="$cluster"}',
                 "{host}",
@@ -347,7 +347,7 @@ HOSTS = Dashboard(
         ),
         panel(
             "Disks",
-            "Share in use. PostgreSQL stops when its disk is full.",
+            "Percentage of disk space in use. PostgreSQL stops when its disk is full.",
             (
                 '1 - node_filesystem_avail_bytes{cluster="$cluster",fstype=~"ext4|xfs|btrfs|zfs|overlay"}'
                 ' / node_filesystem_size_bytes{cluster="$cluster",fstype=~"ext4|xfs|btrfs|zfs|overlay"}'
@@ -359,7 +359,7 @@ HOSTS = Dashboard(
         ),
         panel(
             "Network",
-            "Received by all devices but loopback.",
+            "Inbound traffic on all interfaces except loopback.",
             (
                 'sum by (host) (rate(node_network_receive_bytes_total{cluster="$cluster",device!="lo"}[$window]))',
                 "{host}",
@@ -367,14 +367,14 @@ HOSTS = Dashboard(
             unit="bytes/s",
         ),
         panel(
-            "Units that do not run",
-            "Declared units of systemd. Empty is good.",
+            "Inactive units",
+            "Managed systemd units that are not running. Empty when the cluster is healthy.",
             ('holdfast_unit_active{cluster="$cluster"} == 0', "{unit} on {host}"),
             kind=LIST,
         ),
         panel(
             "Certificates",
-            "Time until the first one of a host ends. site.yml renews them.",
+            "Time until the earliest certificate expiration on each host. Run site.yml to renew certificates.",
             (
                 'min by (host) (holdfast_certificate_end_timestamp_seconds{cluster="$cluster"}) - time()',
                 "{host}",

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Dashboards as Grafana imports and provisions them (schema 39, Grafana 10.4 and later). No I/O."""
+"""Render Grafana dashboards for import or provisioning (schema 39, Grafana 10.4 and later). No I/O."""
 
 from __future__ import annotations
 

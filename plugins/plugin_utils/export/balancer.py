@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""PgBouncer, HAProxy and keepalived of a running cluster as variables of the inventory. No I/O.
+"""Convert PgBouncer, HAProxy and keepalived configuration to inventory variables. No I/O.
 
-Source of what holds where nothing is said: PgBouncer's manual, defaults of 1.18 to 1.24.
+Source for default values: the PgBouncer manual, versions 1.18 to 1.24.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from ...module_utils.inventory.model import Host, Note, Part, common, is_templat
 from ..applications.pool_names import ANY, READ_ONLY_SUFFIX, SESSION_SUFFIX
 
 AREA = "balancer"
-# Setting of PgBouncer: the variable, and the value where it is not set.
+# Maps PgBouncer settings to (inventory variable, PgBouncer default).
 _NUMBERS = {
     "listen_port": ("cluster_port_pgbouncer", 6432),
     "max_client_conn": ("pgbouncer_max_client_connections", 100),
@@ -28,7 +28,7 @@ _NUMBERS = {
     "server_idle_timeout": ("pgbouncer_server_idle_timeout", 600),
     "idle_transaction_timeout": ("pgbouncer_idle_transaction_timeout", 0),
 }
-# Those that the collection's way through a failover needs: kept where they were set, never taken from PgBouncer's own defaults.
+# Failover handling depends on these settings, so export only explicit values, never PgBouncer's defaults.
 _DELIBERATE = {
     "max_prepared_statements": "pgbouncer_max_prepared_statements",
     "server_lifetime": "pgbouncer_server_lifetime",
@@ -53,7 +53,7 @@ _CHECKS = {
 
 
 def plan(hosts: Mapping[str, Host], databases: Iterable[str], defaults: Mapping[str, Any]) -> Part:
-    """Return the variables of hosts with pools or routing, by their names in the inventory; databases: names that PostgreSQL has."""
+    """Return the balancer variables, given the hosts by inventory name and the PostgreSQL database names."""
     variables: dict[str, Any] = {}
     per_host: dict[str, dict[str, Any]] = {}
     notes: list[Note] = []
@@ -65,7 +65,7 @@ def plan(hosts: Mapping[str, Host], databases: Iterable[str], defaults: Mapping[
     shared, rest = common(per_host)
     variables.update(shared)
     for name, values in rest.items():
-        text = f"{name} differs from the other balancers in {', '.join(sorted(values))}; ports and pools should be alike on all"
+        text = f"{name} differs from the other balancers in {', '.join(sorted(values))}. Use the same ports and pools on all balancers."
         notes.append(Note(AREA, "decide", "balancer", text))
     return Part(variables, rest, tuple(dict.fromkeys(notes)))
 
@@ -81,7 +81,7 @@ def _pgbouncer(
                     AREA,
                     "decide",
                     "balancer",
-                    "HAProxy runs without PgBouncer; the role pgbouncer adds pools beside it",
+                    "HAProxy runs without PgBouncer. The pgbouncer role will add connection pools.",
                 )
             )
         return {}
@@ -98,13 +98,13 @@ def _pgbouncer(
         found["pgbouncer_listen_address"] = settings["listen_addr"]
     if own:
         found.update(_of_the_role(settings, facts["databases"]))
-    # The tier's own users do not come in over the network, and preflight refuses their names.
+    # Internal users cannot connect over the network, and preflight rejects their names.
     for kind in ("admin", "stats"):
         names = _names(settings.get(f"{kind}_users", ""))
         found[f"pgbouncer_{kind}_users"] = [name for name in names if name not in own_users.POSTGRESQL]
         lost = sorted(set(names) & own_users.POSTGRESQL - {"pgbouncer", own_users.CONSOLE})
         if lost:
-            text = f"{', '.join(lost)}: a name of the tier's own, which can't come to PgBouncer's console"
+            text = f"Reserved users cannot access the PgBouncer admin console: {', '.join(lost)}."
             notes.append(Note(AREA, "lost", f"pgbouncer_{kind}_users", text))
     found.update(_databases(facts["databases"], databases, ports, own))
     notes += _notes(settings, facts, own)
@@ -113,14 +113,14 @@ def _pgbouncer(
 
 
 def _of_the_role(settings: Mapping[str, str], lines: Mapping[str, Mapping[str, str]]) -> dict[str, Any]:
-    """Return what only a PgBouncer of the role tells: how clients of one connection are kept apart, and its session pools."""
+    """Return the client isolation and session pool variables for a PgBouncer deployed by this collection."""
     found: dict[str, Any] = {"pgbouncer_isolation": "fast"}
     if "/**/" in (settings.get("server_reset_query"), settings.get("server_check_query")):
         found["pgbouncer_isolation"] = "checked"
     elif settings.get("server_reset_query_always") == "1":
         found["pgbouncer_isolation"] = "clean"
     if settings.get("server_lifetime") == "0":
-        # The role has it in each line then, but not where all pools are of sessions.
+        # In this case the role sets the lifetime per database, unless all pools use session mode.
         lifetime = lines.get(ANY, {}).get("server_lifetime")
         found["pgbouncer_server_lifetime"] = _number(lifetime) if lifetime else None
     if found["pgbouncer_isolation"] != "checked" or settings.get("server_check_query") == "select 1":
@@ -166,7 +166,9 @@ def _notes(settings: Mapping[str, str], facts: Mapping[str, Any], own: bool) -> 
     notes = []
     if settings.get("client_tls_sslmode", "disable") in ("disable", "allow", "prefer"):
         notes.append(
-            Note(AREA, "decide", "pgbouncer", "clients come to PgBouncer without TLS; from then on they need it")
+            Note(
+                AREA, "decide", "pgbouncer", "Clients can connect to PgBouncer without TLS. The role will require TLS."
+            )
         )
     if not own and settings.get("auth_type", "md5") not in ("scram-sha-256", "md5", "plain", "trust"):
         notes.append(
@@ -174,13 +176,11 @@ def _notes(settings: Mapping[str, str], facts: Mapping[str, Any], own: bool) -> 
                 AREA,
                 "lost",
                 "pgbouncer",
-                f"auth_type is {settings['auth_type']}; the role looks SCRAM passwords up in PostgreSQL",
+                f"auth_type is {settings['auth_type']}. The role looks up SCRAM passwords in PostgreSQL instead.",
             )
         )
     if not own and "auth_file" in settings:
-        text = (
-            "users and passwords of auth_file play no part: the role asks PostgreSQL, so each user has to exist there"
-        )
+        text = "auth_file entries will be ignored. The role looks up credentials in PostgreSQL, so each user must exist there."
         notes.append(Note(AREA, "decide", "pgbouncer", text))
     forced = sorted(name for name, words in facts["databases"].items() if "user" in words)
     if forced:
@@ -189,14 +189,14 @@ def _notes(settings: Mapping[str, str], facts: Mapping[str, Any], own: bool) -> 
                 AREA,
                 "lost",
                 "pgbouncer_databases",
-                f"{', '.join(forced)}: a fixed user for all clients; each client logs in as itself",
+                f"A fixed user is configured for {', '.join(forced)}. Each client will log in as its own user instead.",
             )
         )
     return notes
 
 
 def _haproxy(host: Host, notes: list[Note]) -> tuple[dict[str, Any], dict[int, str]]:
-    """Return (variables, which way each port leads)."""
+    """Return (variables, routing target by port)."""
     facts = host.facts.get("haproxy")
     if not facts:
         return {}, {}
@@ -211,7 +211,7 @@ def _haproxy(host: Host, notes: list[Note]) -> tuple[dict[str, Any], dict[int, s
             ports[bind["port"]] = way
             found[f"cluster_port_{way}"] = bind["port"]
             found["haproxy_listen_address"] = bind["address"]
-            # A limit of the port outranks the process's, which also has room for checks and statistics.
+            # Prefer the per-port limit, since the global limit includes headroom for health checks and statistics.
             found["haproxy_max_connections"] = section["maxconn"] or found["haproxy_max_connections"]
         if way == "haproxy_read_only":
             lag = re.search(r"[?&]lag=([^&]+)", check)
@@ -226,7 +226,7 @@ def _haproxy(host: Host, notes: list[Note]) -> tuple[dict[str, Any], dict[int, s
                     AREA,
                     "lost",
                     "haproxy",
-                    f"the section {section['kind']} {section['name']} does not ask Patroni; nothing declares it",
+                    f"Section {section['kind']} {section['name']} has no Patroni health check and was not exported.",
                 )
             )
         if section["name"] in ("statistics", "stats") and section["binds"]:
@@ -235,7 +235,7 @@ def _haproxy(host: Host, notes: list[Note]) -> tuple[dict[str, Any], dict[int, s
             found["cluster_port_haproxy_health"] = section["binds"][0]["port"]
     if not ports:
         notes.append(
-            Note(AREA, "decide", "haproxy", "no section asks Patroni's REST API who leads; the role's own ports apply")
+            Note(AREA, "decide", "haproxy", "No section checks Patroni's REST API, so the role's default ports apply.")
         )
     return found, ports
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""An exported inventory as files. No I/O."""
+"""Render the files of an exported inventory. No I/O."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from typing import Any
 from ...module_utils.inventory.model import AREAS, KINDS, Note, Plan
 
 _HEADS = {
-    "cluster": "What all of the cluster shares.",
+    "cluster": "Cluster-wide settings.",
     "postgresql": "PostgreSQL and Patroni.",
     "balancer": "PgBouncer and HAProxy.",
     "valkey": "Valkey.",
@@ -20,7 +20,7 @@ NAMES = ("hosts.yml", "README.md", *(f"group_vars/all/{area}.yml" for area in AR
 
 
 def files(plan: Plan, dump: Callable[[Any], str]) -> dict[str, str]:
-    """Return the content of each file, by its path in the inventory's folder. dump makes YAML of a value."""
+    """Return file contents by path, relative to the inventory directory. `dump` serializes a value to YAML."""
     found = {"hosts.yml": _hosts(plan, dump)}
     for area in AREAS:
         notes = [note for note in plan.notes if note.area == area]
@@ -34,14 +34,12 @@ def _hosts(plan: Plan, dump: Callable[[Any], str]) -> str:
     children: dict[str, Any] = {}
     reported: set[str] = set()
     for group, names in plan.groups.items():
-        # Variables stand with a host where it comes first.
+        # Write a host's variables at its first occurrence.
         children[group] = {
             "hosts": {name: (dict(plan.hosts.get(name) or {}) if name not in reported else {}) for name in names}
         }
         reported.update(names)
-    head = "---\n" + _comment(
-        "Hosts and groups of the running cluster. README.md says what has to be decided before the first run."
-    )
+    head = "---\n" + _comment("Hosts and groups of the running cluster. Review README.md before the first run.")
     return head + dump({"all": {"children": children}}).replace(": {}\n", ":\n")
 
 
@@ -73,9 +71,9 @@ def _readme(plan: Plan) -> str:
     parts = [
         f"# {plan.name}",
         "",
-        "The inventory that would keep this cluster, written by export_inventory.yml. No secret stands in it.",
+        "This inventory was generated from the running cluster by export_inventory.yml. It contains no secrets.",
     ]
-    parts += ["Hosts were not changed. Run preflight.yml with it first, then site.yml with --check --diff."]
+    parts += ["No hosts were modified. Run preflight.yml with this inventory first, then site.yml with --check --diff."]
     for kind, title in KINDS.items():
         notes = list(dict.fromkeys((note.about, note.text) for note in plan.notes if note.kind == kind))
         if notes:

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Lines of a running cluster's pg_hba.conf as variables of the inventory. No I/O.
+"""Convert pg_hba.conf rules to inventory variables. No I/O.
 
-Source: PostgreSQL's manual, "The pg_hba.conf File". The lines of the cluster's own users are written by the role patroni.
+Source: PostgreSQL's manual, "The pg_hba.conf File". The patroni role generates the rules for internal users.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ LOOPBACK = frozenset(("127.0.0.1/32", "::1/128", "localhost", "samehost"))
 
 @dataclass
 class _Found:
-    """What is gathered line by line."""
+    """Results accumulated while parsing the rules."""
 
     applications: list[str] = field(default_factory=list)
     replication: list[str] = field(default_factory=list)
@@ -37,10 +37,9 @@ class _Found:
 
 
 def plan(lines: Iterable[str], addresses: Iterable[str], balancers: Iterable[str], users: Iterable[str]) -> Part:
-    """Return the variables.
+    """Return the inventory variables for the given pg_hba.conf lines.
 
-    Parameters: lines, of pg_hba.conf; addresses, of all hosts of the cluster; balancers, those of hosts with pools; users, names that
-    Patroni uses for itself.
+    `addresses` and `balancers` are the cluster and balancer host addresses. `users` lists Patroni's internal users.
     """
     found = _Found()
     hosts, pools = ({_network(address) for address in each} for each in (addresses, balancers))
@@ -69,11 +68,11 @@ def _line(found: _Found, words: list[str], hosts: set[str], pools: set[str], use
         found.note(
             "secret",
             "patroni_hba",
-            f"a line of type {words[0]} for {' '.join(words[1:3])} carries a password and was left out",
+            f"A {words[0]} rule for {' '.join(words[1:3])} contains a password and was omitted.",
         )
         return
     if len(words) < 4:
-        found.note("lost", "patroni_hba", f"'{line}': not understood")
+        found.note("lost", "patroni_hba", f"'{line}' could not be parsed.")
         return
     databases, names = set(words[1].split(",")), set(words[2].split(","))
     if words[0] == "local":
@@ -82,7 +81,7 @@ def _line(found: _Found, words: list[str], hosts: set[str], pools: set[str], use
         _replication(found, line, words, names <= users, hosts)
     elif names & users or ("reject" in words and names == databases == {"all"}):
         if not names <= users and "reject" not in words:
-            found.note("lost", "patroni_hba", f"'{line}': users of the cluster itself have lines of their own")
+            found.note("lost", "patroni_hba", f"'{line}' includes internal users, whose rules are managed by the role.")
     elif databases == {"all"} and names == {"all"} and words[4:5] and words[4] in PASSWORDS:
         _application(found, words, hosts, pools)
     else:
@@ -92,7 +91,7 @@ def _line(found: _Found, words: list[str], hosts: set[str], pools: set[str], use
 def _local(found: _Found, line: str, words: list[str], names: set[str], users: set[str]) -> None:
     if words[3] in ("trust", "password") and not names <= users:
         found.note(
-            "decide", "patroni_hba", f"'{line}': sessions on the host itself need a password (SCRAM) from then on"
+            "decide", "patroni_hba", f"'{line}' will be replaced. Local connections will require a SCRAM password."
         )
     elif "all" not in names and not names & users:
         _other(found, line)
@@ -108,12 +107,12 @@ def _replication(found: _Found, line: str, words: list[str], own: bool, hosts: s
         found.note(
             "lost",
             "patroni_replication_networks",
-            f"'{line}': only hosts of the cluster and networks of other sites replicate, over TLS",
+            f"'{line}' was omitted. Replication is allowed only from cluster hosts and other sites, over TLS.",
         )
 
 
 def _holds(network: str, host: str) -> bool:
-    """Return whether a network has a host, or is its name."""
+    """Return whether a network contains the host or matches its name."""
     try:
         return ipaddress.ip_address(host.partition("/")[0]) in ipaddress.ip_network(network, strict=False)
     except ValueError:
@@ -130,13 +129,13 @@ def _application(found: _Found, words: list[str], hosts: set[str], pools: set[st
         found.note(
             "decide",
             "patroni_application_networks",
-            f"clients from {network} may do without TLS now; from then on they need it",
+            f"Clients from {network} can connect without TLS. The role will require TLS.",
         )
     if network in hosts:
         found.note(
             "decide",
             "patroni_application_networks",
-            f"{network} is a host of the cluster; take it out if only pools come from there",
+            f"{network} is a cluster host. Remove it if only PgBouncer connects from that address.",
         )
 
 
@@ -149,7 +148,7 @@ def _other(found: _Found, line: str) -> None:
 
 
 def lines_of(config: Mapping[str, Any], dynamic: Mapping[str, Any], file: Iterable[str]) -> list[str]:
-    """Return the lines that count: those of the member's own configuration, else of the cluster's, else of the file."""
+    """Return the effective rules from the local configuration, dynamic configuration or file, in that order of precedence."""
     for source in (config, dynamic):
         lines = (source.get("postgresql") or {}).get("pg_hba")
         if lines:

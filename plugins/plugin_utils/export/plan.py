@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""From what hosts say to the inventory that keeps them. No I/O."""
+"""Build an inventory from host facts. No I/O."""
 
 from __future__ import annotations
 
@@ -13,19 +13,19 @@ from ..preflight.model import KNOWN_GROUPS
 from ..preflight.network import parse_address
 from . import balancer, hba, settings
 
-# Patroni's sections for stores that are not etcd.
+# Patroni configuration sections for DCS types other than etcd.
 _STORES = ("consul", "exhibitor", "kubernetes", "raft", "zookeeper")
 _OWN_SECRETS = (
     ("superuser", "cluster_postgresql_superuser_password", "postgresql_superuser"),
     ("replication", "cluster_postgresql_replication_password", "postgresql_replication"),
     ("rewind", "cluster_postgresql_rewind_password", "postgresql_rewind"),
 )
-# The names of Patroni's users under this collection.
+# The user names that this collection configures for Patroni.
 _OWN_NAMES = {"superuser": "postgres", "replication": "replicator", "rewind": "rewinder"}
 
 
 def plan(hosts: Sequence[Host], defaults: Mapping[str, Any], fixed: Mapping[str, Any]) -> Plan:
-    """Return the inventory. defaults: of the roles; fixed: variables of the roles themselves. Raises Refusal."""
+    """Build the inventory, given the role defaults and role vars (`fixed`). Raises Refusal."""
     _refuse_nothing(hosts)
     names = _names(hosts)
     named = {names[host.name]: host for host in hosts}
@@ -60,22 +60,23 @@ def _refuse_nothing(hosts: Sequence[Host]) -> None:
     alone = [host.name for host in hosts if host.postgresql]
     if alone:
         raise Refusal(
-            f"{listing(alone)}: PostgreSQL runs without Patroni", "adopt.yml takes such a server into a cluster"
+            f"{listing(alone)}: PostgreSQL runs without Patroni",
+            "Use adopt.yml to convert a standalone server to a cluster.",
         )
     raise Refusal(
-        f"neither Patroni nor a Valkey cluster runs on {listing(host.name for host in hosts)}",
-        "Give the hosts of a running cluster, and let Ansible become root there",
+        f"Neither Patroni nor a Valkey cluster is running on {listing(host.name for host in hosts)}",
+        "Specify the hosts of a running cluster, and ensure that Ansible can become root on them.",
     )
 
 
 def _names(hosts: Sequence[Host]) -> dict[str, str]:
-    """Return the name of each host in the new inventory: Patroni's, since the role calls members by their hosts. Raises Refusal."""
+    """Map hosts to their new inventory names, which must match the Patroni member names. Raises Refusal."""
     found = {host.name: str((host.patroni.get("config") or {}).get("name") or host.name) for host in hosts}
     twice = sorted({name for name in found.values() if list(found.values()).count(name) > 1})
     if twice:
         both = listing(host for host, name in found.items() if name == twice[0])
         raise Refusal(
-            f"{both} have one name, {twice[0]}, and hosts of an inventory need their own", "Give each host once"
+            f"{both} share the name {twice[0]}, but inventory host names must be unique", "List each host only once."
         )
     return found
 
@@ -85,22 +86,22 @@ def _cluster_name(patroni: Mapping[str, Host]) -> str:
     if len(set(scopes.values())) > 1:
         reported = listing(f"{scope} ({name})" for name, scope in scopes.items())
         raise Refusal(
-            f"hosts belong to several clusters of Patroni: {reported}; one is allowed in an inventory",
-            "Give the hosts of one",
+            f"The hosts belong to different Patroni clusters: {reported}",
+            "Specify the hosts of a single cluster.",
         )
     for name, host in patroni.items():
         members = [member["name"] for member in (host.patroni.get("members") or [])]
         missing = [member for member in members if member not in patroni]
         if missing:
             raise Refusal(
-                f"the cluster {scopes[name]} has members that were not looked at: {listing(missing)}; found were {listing(patroni)}",
-                "Give their hosts, too",
+                f"Cluster {scopes[name]} has members that were not inspected: {listing(missing)} (inspected hosts: {listing(patroni)})",
+                "Add the missing hosts to the inventory.",
             )
     return next(iter(scopes.values()), "")
 
 
 def _cluster(named: Mapping[str, Host], patroni: Mapping[str, Host], fixed: Mapping[str, Any]) -> Part:
-    """Return how hosts are reached, where they are, and what their releases have."""
+    """Return the connection and placement variables, with notes on platform compatibility."""
     notes: list[Note] = []
     per_host = {name: {**host.connection, **_place(name, host, notes)} for name, host in named.items()}
     shared, rest = common(per_host) if len(named) > 1 else ({}, per_host)
@@ -111,11 +112,14 @@ def _cluster(named: Mapping[str, Host], patroni: Mapping[str, Host], fixed: Mapp
     for name, host in named.items():
         platform = fixed["cluster_platforms"].get(host.codename)
         if platform is None:
-            text = f"{name} runs {host.codename or 'an unknown release'}; the collection knows {listing(fixed['cluster_platforms'])}"
+            text = f"{name} runs {host.codename or 'an unknown release'}. The collection supports {listing(fixed['cluster_platforms'])}."
             notes.append(Note("cluster", "decide", "hosts", text))
         elif name in patroni and host.postgresql and int(host.postgresql["version"]) != int(platform["postgresql"]):
             usual = platform["postgresql"]
-            text = f"{name} has PostgreSQL {host.postgresql['version']}, {host.codename} has {usual}: set it and host_package_source"
+            text = (
+                f"{name} runs PostgreSQL {host.postgresql['version']}, but {host.codename} ships {usual}. "
+                "Set this variable and host_package_source."
+            )
             notes.append(Note("cluster", "decide", "cluster_postgresql_version", text))
         if name != host.name:
             notes.append(
@@ -123,14 +127,14 @@ def _cluster(named: Mapping[str, Host], patroni: Mapping[str, Host], fixed: Mapp
                     "cluster",
                     "decide",
                     "hosts",
-                    f"{host.name} is called {name} here, as Patroni calls it: a member's name can't be changed",
+                    f"{host.name} was exported as {name} to match its Patroni member name, which cannot be changed.",
                 )
             )
     return Part(variables=shared, hosts=rest, notes=tuple(notes))
 
 
 def _place(name: str, host: Host, notes: list[Note]) -> dict[str, Any]:
-    """Return ansible_host, cluster_address and zone, as far as they are needed."""
+    """Return ansible_host, cluster_address and zone, omitting any that are not needed."""
     reached = str(host.connection.get("ansible_host") or host.name)
     found: dict[str, Any] = {"ansible_host": reached} if reached != name else {}
     address = _address(host)
@@ -138,7 +142,7 @@ def _place(name: str, host: Host, notes: list[Note]) -> dict[str, Any]:
         found["cluster_address"] = address
     elif not address and parse_address(reached) is None and host.addresses:
         found["cluster_address"] = host.addresses[0]
-        text = f"{name} is known by names only; {host.addresses[0]} is the first address of its interfaces"
+        text = f"{name} is configured by host name only, so its first interface address, {host.addresses[0]}, was used."
         notes.append(Note("cluster", "decide", "cluster_address", text))
     zones = {
         str(server["live"].get("availability-zone") or server["declared"].get("availability-zone") or "")
@@ -150,7 +154,7 @@ def _place(name: str, host: Host, notes: list[Note]) -> dict[str, Any]:
 
 
 def _address(host: Host) -> str:
-    """Return the IP address by which other hosts know this one, as its services say, empty where they name none."""
+    """Return the IP address advertised by the host's services, or an empty string."""
     config = host.patroni.get("config") or {}
     said = [(config.get(section) or {}).get("connect_address") for section in ("postgresql", "restapi")]
     found = [str(address).rpartition(":")[0].strip("[]") for address in said if address]
@@ -169,7 +173,7 @@ def _reached(name: str, host: Host) -> str:
 def _postgresql(
     named: Mapping[str, Host], patroni: Mapping[str, Host], defaults: Mapping[str, Any], fixed: Mapping[str, Any]
 ) -> Part:
-    """Return everything about PostgreSQL and Patroni."""
+    """Return the PostgreSQL and Patroni variables and notes."""
     leader_name = next(
         (name for name, host in patroni.items() if host.postgresql and not host.postgresql["replica"]), ""
     )
@@ -212,7 +216,7 @@ def _merged(parts: Iterable[Mapping[str, Any]]) -> dict[str, Any]:
 
 
 def _members(patroni: Mapping[str, Host], defaults: Mapping[str, Any], fixed: Mapping[str, Any]) -> Part:
-    """Return what each member's own configuration says."""
+    """Return the variables from each member's local configuration."""
     notes: list[Note] = []
     per_host = {}
     for name, host in patroni.items():
@@ -246,7 +250,7 @@ def _members(patroni: Mapping[str, Host], defaults: Mapping[str, Any], fixed: Ma
 
 
 def _ports(config: Mapping[str, Any]) -> dict[str, Any]:
-    """Return the ports by which members know each other, None where the configuration has none, or several."""
+    """Return the advertised ports, with None for any that are missing or ambiguous."""
     etcd = config.get("etcd3") or {}
     hosts = etcd.get("hosts") or etcd.get("host") or []
     hosts = hosts.split(",") if isinstance(hosts, str) else hosts
@@ -282,28 +286,28 @@ def _member_notes(name: str, config: Mapping[str, Any]) -> list[Note]:
         note(
             "lost",
             "namespace",
-            f"Patroni's namespace is /{namespace}/, the role's is /service/: the cluster's keys have to be moved in etcd",
+            f"Patroni's namespace is /{namespace}/, but the role uses /service/. Move the cluster's keys in etcd.",
         )
     store = next((name for name in _STORES if name in config), "")
     if store:
         note(
             "decide",
             "etcd",
-            f"the cluster's state is in {store}; this collection runs Patroni on etcd: put three hosts into the group etcd",
+            f"The cluster state is in {store}, but this collection requires etcd. Add three hosts to the etcd group.",
         )
     if "etcd" in config:
         note(
             "decide",
             "etcd",
-            "Patroni speaks etcd's API of version 2; the role uses version 3, where the cluster's keys are not",
+            "Patroni uses version 2 of the etcd API. The role uses version 3, which cannot read the existing keys.",
         )
     server = config.get("postgresql") or {}
     if server.get("callbacks") and not any(
         "/usr/local/lib/holdfast/" in str(path) for path in server["callbacks"].values()
     ):
-        note("lost", "callbacks", f"callbacks for {listing(sorted(server['callbacks']))} are the cluster's own")
+        note("lost", "callbacks", f"Custom callbacks for {listing(sorted(server['callbacks']))} will no longer run.")
     if server.get("pre_promote"):
-        note("lost", "pre_promote", "the cluster's own program before a promotion is not called any more")
+        note("lost", "pre_promote", "The custom pre_promote script will no longer run.")
     methods = [
         method
         for method in server.get("create_replica_methods") or []
@@ -313,7 +317,7 @@ def _member_notes(name: str, config: Mapping[str, Any]) -> list[Note]:
         note(
             "lost",
             "create_replica_methods",
-            f"replicas are made by {listing(methods)}; the role takes pgBackRest and basebackup",
+            f"Replicas are created with {listing(methods)}. The role uses pgBackRest and basebackup instead.",
         )
     return notes
 
@@ -321,14 +325,14 @@ def _member_notes(name: str, config: Mapping[str, Any]) -> list[Note]:
 def _patroni_notes(patroni: Mapping[str, Host], leader: str) -> list[Note]:
     notes = []
     if not leader:
-        text = "no host has a server that takes writes, so users and databases are those of a replica"
+        text = "No server accepts writes, so users and databases were read from a replica."
         notes.append(Note("postgresql", "decide", "patroni_standby_cluster", text))
     for name, host in patroni.items():
         if host.patroni.get("error"):
-            text = f"Patroni of {name} was not asked ({host.patroni['error']}), so its own configuration is all that is known"
+            text = f"Patroni on {name} could not be queried ({host.patroni['error']}), so only its local configuration was read."
             notes.append(Note("postgresql", "decide", "patroni_dynamic_config", text))
         if host.facts.get("postgresql_error"):
-            text = f"PostgreSQL of {name} was not asked ({host.facts['postgresql_error']}): what is in it is not known from there"
+            text = f"PostgreSQL on {name} could not be queried ({host.facts['postgresql_error']}), so its contents were not inspected."
             notes.append(Note("postgresql", "decide", "patroni_users", text))
     return notes
 
@@ -336,29 +340,29 @@ def _patroni_notes(patroni: Mapping[str, Host], leader: str) -> list[Note]:
 def _secrets(authentication: Mapping[str, Any], own: bool) -> list[Note]:
     if own:
         text = (
-            "this collection made the cluster: use the folder cluster_secrets_dir of the inventory that made it, with its passwords "
-            "and its authority; without it preflight refuses"
+            "This collection deployed the cluster. Use the original inventory's cluster_secrets_dir, which contains the passwords "
+            "and the CA. Preflight fails without it."
         )
         return [Note("cluster", "secret", "cluster_secrets_dir", text)]
     notes = []
     for section, variable, secret in _OWN_SECRETS:
         name = (authentication.get(section) or {}).get("username")
         if name and name != _OWN_NAMES[section]:
-            text = f"Patroni's user for {section} is {name}; the role makes {_OWN_NAMES[section]} and leaves {name} alone: drop it later"
+            text = f"Patroni's {section} user is {name}. The role will create {_OWN_NAMES[section]}; drop {name} manually afterward."
             notes.append(Note("postgresql", "decide", variable, text))
         elif name:
-            text = f"the password of {name}: the file {secret} in cluster_secrets_dir; a new one is unknown to the running members"
+            text = f"Save the password for {name} as {secret} in cluster_secrets_dir. The running members would reject a new password."
             notes.append(Note("postgresql", "secret", variable, text))
     text = (
-        "members and clients get certificates of a new authority (tls_provider: internal), or of yours (tls_provider: own): "
-        "clients have to trust it first"
+        "Member and client certificates will be issued by a new CA (tls_provider: internal) or by your CA (tls_provider: own). "
+        "Configure clients to trust it first."
     )
     notes.append(Note("cluster", "decide", "tls_provider", text))
     return notes
 
 
 def _hidden(patroni: Mapping[str, Host], own: bool) -> list[Note]:
-    """Return a note for each secret that was met and left on its host, but for those that _secrets tells of."""
+    """Return a note for each omitted secret not already covered by _secrets."""
     expected = (
         "postgresql.authentication.",
         "etcd3.password",
@@ -369,7 +373,7 @@ def _hidden(patroni: Mapping[str, Host], own: bool) -> list[Note]:
     )
     found = {place for host in patroni.values() for place in host.patroni.get("hidden") or ()}
     return [
-        Note("postgresql", "secret", "patroni_dynamic_config", f"{place} carries a secret and was left out")
+        Note("postgresql", "secret", "patroni_dynamic_config", f"{place} contains a secret and was omitted.")
         for place in sorted(found)
         if not place.startswith(expected)
     ]
@@ -389,25 +393,23 @@ def _groups(
     }
     notes = []
     if patroni and not etcd:
-        text = (
-            "no etcd runs on the hosts that were looked at: give its hosts, too, or put three hosts into the group etcd"
-        )
+        text = "etcd is not running on any inspected host. Include the etcd hosts in the export, or add three hosts to the etcd group."
         notes.append(Note("cluster", "decide", "etcd", text))
     if patroni and not pools:
-        text = "neither PgBouncer nor HAProxy runs there: without the group balancer applications find the primary themselves"
+        text = "Neither PgBouncer nor HAProxy was found. Without a balancer group, applications must locate the primary themselves."
         notes.append(Note("cluster", "decide", "balancer", text))
     unused = [name for name in named if not any(name in found for found in members.values())]
     if unused:
         notes.append(
             Note(
-                "cluster", "decide", "hosts", f"nothing of the cluster runs on {listing(unused)}, which are in no group"
+                "cluster", "decide", "hosts", f"No cluster services run on {listing(unused)}, so no group was assigned."
             )
         )
     return {group: tuple(members[group]) for group in KNOWN_GROUPS if members.get(group)}, notes
 
 
 def _beside_the_name(variables: dict[str, dict[str, Any]]) -> None:
-    """Move what describes the whole cluster beside its name."""
+    """Move all cluster_* variables to the cluster area."""
     for area in list(variables):
         for name in [name for name in variables[area] if name.startswith("cluster_") and area != "cluster"]:
             variables["cluster"][name] = variables[area].pop(name)

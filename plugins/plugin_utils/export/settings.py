@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Settings of PostgreSQL and Patroni of a running cluster as variables of the inventory. No I/O.
+"""Convert PostgreSQL and Patroni settings to inventory variables. No I/O.
 
-Sources: Patroni's documentation, "Dynamic Configuration Settings" (defaults of what is not set); src/bin/initdb/initdb.c of
-PostgreSQL 15 to 18 (what initdb writes into postgresql.conf).
+Sources: Patroni's documentation, "Dynamic Configuration Settings" (default values); src/bin/initdb/initdb.c in
+PostgreSQL 15 to 18 (initial postgresql.conf settings).
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from ..model import tuning
 from ..preflight.timings import timing_faults
 
 AREA = "postgresql"
-# Patroni's own values where the configuration has none.
+# Patroni's built-in defaults.
 PATRONI_DEFAULTS = {
     "ttl": 30,
     "loop_wait": 10,
@@ -42,7 +42,7 @@ _HANDLED = frozenset(
     (*TIMINGS, *_VARIABLES, "master_start_timeout", "synchronous_mode", "postgresql", "standby_cluster", "pause")
 )
 _HANDLED_POSTGRESQL = frozenset(("parameters", "pg_hba", "pg_ident", "use_pg_rewind", "use_slots", "recovery_conf"))
-# Computed by the role for each host, where a value for the whole cluster would lose.
+# The role computes these per host, which would override a cluster-wide value.
 COMPUTED = (
     "shared_buffers",
     "effective_cache_size",
@@ -52,14 +52,14 @@ COMPUTED = (
     "max_parallel_workers_per_gather",
     "max_parallel_maintenance_workers",
 )
-# What one user's sessions can't take from all others has variables of its own.
+# Resource limits that have dedicated variables.
 _LIMITS = {
     "temp_file_limit": "patroni_temp_file_limit",
     "idle_in_transaction_session_timeout": "patroni_idle_in_transaction_timeout",
     "authentication_timeout": "patroni_authentication_timeout",
     "reserved_connections": "patroni_reserved_connections",
 }
-# Of the role: TLS and the socket are where its certificates and its programs expect them.
+# The role manages TLS and socket settings to match its certificates and agents.
 _FIXED = frozenset(
     ("unix_socket_directories", "password_encryption", "ssl", "ssl_cert_file", "ssl_key_file", "ssl_ca_file")
 )
@@ -87,7 +87,7 @@ _INITDB = frozenset(
 
 
 def same(left: Any, right: Any) -> bool:
-    """Return whether two values of a setting mean the same, as far as their text tells."""
+    """Compare two setting values, ignoring case and Boolean spelling."""
     return _text(left) == _text(right)
 
 
@@ -99,9 +99,9 @@ def _text(value: Any) -> str:
 
 
 def patroni_variables(dynamic: Mapping[str, Any], defaults: Mapping[str, Any], profiles: Mapping[str, Any]) -> Part:
-    """Return the variables of Patroni's dynamic configuration, without PostgreSQL's parameters.
+    """Return the variables for Patroni's dynamic configuration, excluding PostgreSQL parameters.
 
-    Parameters: defaults, of the roles; profiles, values of patroni_timing.
+    `defaults` contains the role defaults, and `profiles` the patroni_timing profiles.
     """
     config = {**PATRONI_DEFAULTS, **dynamic}
     if "primary_start_timeout" not in dynamic and "master_start_timeout" in dynamic:
@@ -135,7 +135,7 @@ def _synchronous(mode: Any) -> str:
 
 
 def _timing(found: Mapping[str, Any], profiles: Mapping[str, Any]) -> tuple[str, dict[str, Any], list[Note]]:
-    """Return (profile, what differs from it, notes): the nearest profile, as HAProxy and etcd need one."""
+    """Return (closest profile, overrides, notes). HAProxy and etcd always require a profile."""
     nearest = min(
         profiles,
         key=lambda name: sum(abs(int(profiles[name]["patroni"][key]) - int(found[key])) for key in TIMINGS[:3]),
@@ -152,7 +152,7 @@ def _timing(found: Mapping[str, Any], profiles: Mapping[str, Any]) -> tuple[str,
                     AREA,
                     "lost",
                     "patroni_timing",
-                    f"{reported}: Patroni itself replaces such values; the profile counts",
+                    f"Patroni would override the current timings ({reported}), so the profile's values are used.",
                 )
             ],
         )
@@ -161,7 +161,7 @@ def _timing(found: Mapping[str, Any], profiles: Mapping[str, Any]) -> tuple[str,
             AREA,
             "decide",
             "patroni_dynamic_config",
-            f"{listing(extra)} of the profile {nearest}, the nearest, are the cluster's own",
+            f"The closest timing profile is {nearest}, with custom values for {listing(extra)}.",
         )
     ]
     return nearest, extra, notes if extra else []
@@ -182,7 +182,7 @@ def _postgresql_keys(found: Mapping[str, Any]) -> tuple[dict[str, Any], list[Not
                 AREA,
                 "lost",
                 "pg_ident.conf",
-                f"the role writes its own map; {len(found['pg_ident'])} lines of the cluster go",
+                f"The role manages this file and will remove the {len(found['pg_ident'])} existing lines.",
             )
         )
     return kept, notes
@@ -196,19 +196,19 @@ def _of_the_moment(dynamic: Mapping[str, Any]) -> list[Note]:
                 AREA,
                 "decide",
                 "pause",
-                "Patroni is paused (patronictl resume); the inventory does not keep that, and site.yml ends it",
+                "Patroni is paused. The inventory does not preserve this state, and site.yml will resume it (patronictl resume).",
             )
         )
     if dynamic.get("standby_cluster"):
-        text = "read when a cluster is made; promote_cluster.yml and demote_cluster.yml say later which site leads"
+        text = "This variable applies only at bootstrap. Use promote_cluster.yml and demote_cluster.yml to change the primary site."
         notes.append(Note(AREA, "decide", "patroni_standby_cluster", text))
     return notes
 
 
 def parameters(leader: Host, members: Mapping[str, Host], defaults: Mapping[str, Any]) -> Part:
-    """Return the variables with PostgreSQL's parameters: of the cluster, and of hosts.
+    """Return the cluster-wide and per-host PostgreSQL parameters as inventory variables.
 
-    Parameters: leader, the host whose settings count for all; members, hosts by their names in the inventory.
+    Cluster-wide values are read from `leader`. `members` maps inventory names to hosts.
     """
     role = {name: value for name, value in defaults["__patroni_parameters"].items() if not is_template(value)}
     statistics = CATALOG["pg_stat_statements"]
@@ -227,7 +227,7 @@ def parameters(leader: Host, members: Mapping[str, Host], defaults: Mapping[str,
         ):
             declared[name] = row["value"]
             if file == "postgresql.auto.conf":
-                text = f"{name} was set by ALTER SYSTEM, which wins over the inventory: ALTER SYSTEM RESET {name} once it stands here"
+                text = f"{name} was set by ALTER SYSTEM, which overrides the inventory. Run ALTER SYSTEM RESET {name} once it is declared."
                 notes.append(Note(AREA, "decide", "patroni_parameters", text))
     connections = declared.pop("max_connections", (live.get("max_connections") or {}).get("value"))
     found = {name: value for name, value in declared.items() if value is not None and name.lower() not in PATRONIS_OWN}
@@ -260,7 +260,7 @@ def parameters(leader: Host, members: Mapping[str, Host], defaults: Mapping[str,
 
 
 def host_parameters(host: Host, shared: Mapping[str, Any], connections: int) -> dict[str, Any]:
-    """Return patroni_memory and patroni_host_parameters of one host; shared: values of the cluster for what the role computes."""
+    """Return a host's patroni_memory and patroni_host_parameters. `shared` contains cluster-wide values for COMPUTED settings."""
     found = {**shared, **_local_parameters(host)}
     found = {name: value for name, value in found.items() if name not in _FIXED and name.lower() not in PATRONIS_OWN}
     found = {name: value for name, value in found.items() if name not in _ARCHIVING and name != "max_connections"}
@@ -288,9 +288,9 @@ def _computed(memory: int, cpus: int, connections: int, workload: str = tuning.L
 
 
 def _memory(found: Mapping[str, Any], total: int, connections: int) -> int:
-    """Return the patroni_memory that explains the memory settings, 0 where the host's own does or none does.
+    """Return the patroni_memory value that reproduces the memory settings, or 0 if the default does or no value matches.
 
-    What an operator most likely sets beside it, work_mem and maintenance_work_mem, need not fit.
+    work_mem and maintenance_work_mem are ignored because operators often override them.
     """
     cache = str(found.get("effective_cache_size", "")).removesuffix("MB")
     if not cache.isdigit():
@@ -307,21 +307,21 @@ def _not_kept(found: Mapping[str, Any]) -> list[Note]:
     command = str(found.get("archive_command") or "")
     if command and command != "/bin/true" and "/usr/local/lib/holdfast/" not in command:
         text = (
-            "archive_command is the cluster's own; the collection archives by pgBackRest: "
-            "declare pgbackrest_repositories or a host in the group backup"
+            "The cluster has a custom archive_command, but the collection archives WAL with pgBackRest. "
+            "Set pgbackrest_repositories or add a host to the backup group."
         )
         notes.append(Note(AREA, "decide", "pgbackrest_repositories", text))
     for name in sorted(_FIXED & found.keys()):
         if name in ("ssl", "password_encryption") and _text(found[name]) in ("on", "scram-sha-256"):
             continue
-        notes.append(Note(AREA, "lost", name, f"is '{found[name]}'; the role sets it to its own"))
+        notes.append(Note(AREA, "lost", name, f"The role will override the current value, '{found[name]}'."))
     return notes
 
 
 def _undeclared(
     role: Mapping[str, Any], declared: Mapping[str, Any], live: Mapping[str, Mapping[str, Any]]
 ) -> list[Note]:
-    """Return a note for what the role sets and the cluster does not, where the running value differs."""
+    """Return a note listing undeclared parameters whose running values the role would change."""
     differing = [
         f"{name} {live[name]['value']} -> {value}"
         for name, value in role.items()
@@ -329,7 +329,7 @@ def _undeclared(
     ]
     if not differing:
         return []
-    text = f"the role changes what the cluster leaves at its default: {'; '.join(differing)}; to keep a value, write it here"
+    text = f"The role will change these defaults: {'; '.join(differing)}. To keep a value, set it here."
     return [Note(AREA, "decide", "patroni_parameters", text)]
 
 
@@ -342,5 +342,5 @@ def _undeclared_memory(leader: Host, shared: Mapping[str, Any], live: Mapping[st
     ]
     if not missing:
         return []
-    text = f"the role computes from the host what the cluster leaves at its default: {'; '.join(missing)}; to keep a value, write it here"
+    text = f"The role will replace these defaults with values tuned for the host: {'; '.join(missing)}. To keep a value, set it here."
     return [Note(AREA, "decide", "patroni_host_parameters", text)]

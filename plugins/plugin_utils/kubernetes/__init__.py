@@ -1,2 +1,2 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""The tier as manifests for Kubernetes: what an inventory declares, as CloudNativePG and a StatefulSet of Valkey have it."""
+"""Convert an inventory to Kubernetes manifests for CloudNativePG and a Valkey StatefulSet."""

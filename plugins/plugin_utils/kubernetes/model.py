@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""What an inventory and the options of kubernetes.yml say, as far as manifests need it. No I/O."""
+"""Inventory data and kubernetes.yml options used to generate manifests. No I/O."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from ...module_utils.refusal import Refusal
 
 Manifest = dict[str, Any]
 
-# An RFC 1123 label, as names of services have to be.
+# Service names must be RFC 1123 labels.
 LABEL = re.compile(r"^[a-z]([a-z0-9-]{0,38}[a-z0-9])?$")
 QUANTITY = re.compile(r"^([0-9]+)(Mi|Gi|Ti)$")
 MEBIBYTES = {"Mi": 1, "Gi": 1024, "Ti": 1024 * 1024}
@@ -20,10 +20,10 @@ MEBIBYTES = {"Mi": 1, "Gi": 1024, "Ti": 1024 * 1024}
 
 @dataclass(frozen=True)
 class Postgresql:
-    """PostgreSQL of the inventory.
+    """The inventory's PostgreSQL configuration.
 
-    instances: number of members. parameters: those of the whole cluster. users, databases and repositories: as the roles patroni and
-    pgbackrest have them, a password in every user. hosts and port: of the members, for the way over. pools: settings of PgBouncer.
+    `instances` is the member count, and `parameters` are cluster-wide. `users` (each with a password), `databases` and `repositories`
+    use the patroni and pgbackrest role formats. `hosts` and `port` identify the migration source. `pools` contains PgBouncer settings.
     """
 
     instances: int
@@ -47,7 +47,7 @@ class Postgresql:
 
 @dataclass(frozen=True)
 class Valkey:
-    """Valkey of the inventory. instances: number of all; users: as the role valkey has them, a password in every user."""
+    """The inventory's Valkey configuration. `instances` is the total count; `users` use the valkey role format, with passwords."""
 
     instances: int
     replicas: int
@@ -67,7 +67,7 @@ class Valkey:
 
 @dataclass(frozen=True)
 class Tier:
-    """All of it. options: those of kubernetes.yml, each with its value. An engine that the inventory lacks is None."""
+    """A cluster and its resolved kubernetes.yml options. An engine is None if it is not in the inventory."""
 
     name: str
     options: Mapping[str, Any]
@@ -76,11 +76,11 @@ class Tier:
 
     @property
     def namespace(self) -> str:
-        """The namespace of everything."""
+        """The namespace for all resources."""
         return self.options["kubernetes_namespace"] or self.name
 
     def valkey_names(self) -> list[str]:
-        """Return the names that a certificate for Valkey needs: its services', and every pod's by one pattern."""
+        """Return the DNS names for the Valkey certificate: the service names and a wildcard for the pods."""
         service = f"{self.name}-valkey"
         inside = f"{self.namespace}.svc.{self.options['kubernetes_domain']}"
         names = [service, f"{service}.{self.namespace}", f"{service}.{self.namespace}.svc", f"{service}.{inside}"]
@@ -88,15 +88,15 @@ class Tier:
 
 
 def mebibytes(name: str, quantity: str) -> int:
-    """Return how many MiB a quantity is. Raises Refusal with the name of its option."""
+    """Convert a quantity to MiB. Raises Refusal naming the option if the quantity is invalid."""
     found = QUANTITY.match(quantity)
     if not found or not int(found[1]):
-        raise Refusal(f"{name} is {quantity!r}: allowed is a whole number of Mi, Gi or Ti, such as 4Gi")
+        raise Refusal(f"{name} is {quantity!r}. Expected a whole number of Mi, Gi or Ti, such as 4Gi.")
     return int(found[1]) * MEBIBYTES[found[2]]
 
 
 def manifest(api: str, kind: str, tier: Tier, name: str, **content: Any) -> Manifest:
-    """Return a manifest in the tier's namespace."""
+    """Return a manifest in the cluster's namespace."""
     labels = {"app.kubernetes.io/part-of": tier.name, "app.kubernetes.io/managed-by": "holdfast"}
     return {
         "apiVersion": api,
@@ -112,5 +112,5 @@ def secret(tier: Tier, name: str, content: Mapping[str, str], kind: str = "Opaqu
 
 
 def object_name(*words: str) -> str:
-    """Return a name that Kubernetes takes, made of words of PostgreSQL or of an inventory."""
+    """Build a valid Kubernetes object name from PostgreSQL or inventory names."""
     return re.sub(r"[^a-z0-9-]+", "-", "-".join(words).lower()).strip("-")

@@ -1,12 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Parameters of PostgreSQL as CloudNativePG takes them. No I/O."""
+"""Convert PostgreSQL parameters for CloudNativePG. No I/O."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping
 from typing import Any
 
-# What its webhook refuses as its own. Source: FixedConfigurationParameters in pkg/postgres/configuration.go of CloudNativePG 1.30
+# Rejected by the operator's webhook. Source: FixedConfigurationParameters in pkg/postgres/configuration.go, CloudNativePG 1.30
 # (commit a95a534d of 2026-08-21).
 MANAGED = frozenset(
     {
@@ -76,19 +76,19 @@ MANAGED = frozenset(
         "syslog_split_messages",
     }
 )
-# What it takes but has its own mind about: pg_rewind needs wal_log_hints, the log is CSV without a prefix, passwords are SCRAM.
+# Accepted, but best left to the operator: pg_rewind needs wal_log_hints, CSV logs have no prefix, and passwords use SCRAM.
 ITS_OWN = frozenset({"wal_log_hints", "log_line_prefix", "password_encryption"})
 
 
 def text(value: Any) -> str:
-    """Return a value as text, which is the only type that the field takes."""
+    """Convert a value to a string, the only type that the field accepts."""
     if isinstance(value, bool):
         return "on" if value else "off"
     return str(value)
 
 
 def split(declared: Mapping[str, Any]) -> tuple[dict[str, str], list[str], list[str]]:
-    """Return (parameters, libraries to preload, names that are left out as CloudNativePG manages them)."""
+    """Return (parameters, libraries to preload, names omitted because CloudNativePG manages them)."""
     lowered = {str(name).lower(): value for name, value in declared.items()}
     libraries = [word.strip() for word in text(lowered.get("shared_preload_libraries", "")).split(",") if word.strip()]
     left = sorted((MANAGED | ITS_OWN) & lowered.keys() - {"shared_preload_libraries"})
@@ -96,7 +96,7 @@ def split(declared: Mapping[str, Any]) -> tuple[dict[str, str], list[str], list[
 
 
 def of_memory(mebibytes: int, connections: int) -> dict[str, str]:
-    """Return the settings of memory, by the rules of the role patroni, for a container that has so much for itself."""
+    """Calculate memory settings for a container of the given size, using the patroni role's formulas."""
     return {
         "shared_buffers": f"{max(128, mebibytes // 4)}MB",
         "effective_cache_size": f"{max(128, mebibytes // 2)}MB",

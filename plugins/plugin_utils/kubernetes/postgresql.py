@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""PostgreSQL as a cluster of CloudNativePG, and the way over from machines. No I/O."""
+"""Generate manifests for a CloudNativePG cluster and for migration from the existing hosts. No I/O."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ TIMESTAMP = re.compile(r"^\d{4}-\d{2}-\d{2}T\d{2}:\d{2}:\d{2}(Z|[+-]\d{2}:\d{2})
 
 
 def manifests(tier: Tier) -> list[Manifest]:
-    """Return everything but the secrets of certificates. Raises Refusal."""
+    """Return all PostgreSQL manifests except the TLS Secrets. Raises Refusal."""
     postgresql = tier.postgresql
     if postgresql is None:
         return []
@@ -39,7 +39,7 @@ def manifests(tier: Tier) -> list[Manifest]:
 
 
 def promoted(tier: Tier) -> bool:
-    """Return whether the cluster takes writes: it does not follow the machines, or no longer."""
+    """Return whether the cluster accepts writes instead of replicating from the source cluster."""
     return tier.options["kubernetes_bootstrap"] != "replica" or tier.options["kubernetes_promoted"]
 
 
@@ -49,59 +49,62 @@ def user_secret(tier: Tier, user: str) -> str:
 
 
 def _refuse(tier: Tier, postgresql: Postgresql) -> None:
-    """Refuse what CloudNativePG would refuse, or silently do without. Raises Refusal."""
+    """Raise Refusal for configuration that CloudNativePG would reject or silently ignore."""
     names = Counter(object_name(item["name"]) for item in postgresql.databases)
     twice = [item["name"] for item in postgresql.databases if names[object_name(item["name"])] > 1]
     if twice:
         raise Refusal(
-            f"patroni_databases has {', '.join(twice)}, whose names are one for Kubernetes", "Rename one of them"
+            f"patroni_databases contains {', '.join(twice)}, which map to the same Kubernetes name",
+            "Rename one of them.",
         )
     ownerless = [database["name"] for database in postgresql.databases if not database.get("owner")]
     if ownerless:
         raise Refusal(
-            f"patroni_databases has {', '.join(ownerless)} without an owner, which a Database of CloudNativePG must have",
-            "Name the owner",
+            f"patroni_databases declares {', '.join(ownerless)} without an owner, but CloudNativePG requires one",
+            "Set an owner for each database.",
         )
     users = {user["name"]: user for user in postgresql.users}
     strangers = sorted({d["owner"] for d in postgresql.databases} - users.keys())
     if strangers:
-        raise Refusal(f"patroni_users lacks {', '.join(strangers)}, owner of a database", "Declare the user")
+        raise Refusal(f"Database owners are missing from patroni_users: {', '.join(strangers)}", "Declare these users.")
     if postgresql.pool_mode not in ("session", "transaction"):
-        raise Refusal(f"pgbouncer_pool_mode is {postgresql.pool_mode}: allowed on Kubernetes is session, transaction")
+        raise Refusal(
+            f"pgbouncer_pool_mode is {postgresql.pool_mode}. On Kubernetes, choose from session, transaction."
+        )
     {"new": _nothing, "import": _refuse_import, "replica": _refuse_replica}[tier.options["kubernetes_bootstrap"]](
         postgresql, users
     )
 
 
 def _nothing(_postgresql: Postgresql, _users: Mapping[str, Any]) -> None:
-    """A new cluster needs nothing of the machines."""
+    """Skip validation, since a new cluster does not connect to the existing hosts."""
 
 
 def _refuse_import(postgresql: Postgresql, _users: Mapping[str, Any]) -> None:
     if len(postgresql.databases) != 1:
         raise Refusal(
-            f"kubernetes_bootstrap is import, patroni_databases has {len(postgresql.databases)}: an import takes over one database",
-            "Take kubernetes_bootstrap=replica, which takes over all of them",
+            f"kubernetes_bootstrap=import requires exactly one database, but patroni_databases has {len(postgresql.databases)}",
+            "Use kubernetes_bootstrap=replica to migrate all databases.",
         )
     if not postgresql.application_networks:
         raise Refusal(
-            "kubernetes_bootstrap is import, but patroni_application_networks is empty: the machines would not let Kubernetes in",
-            "Name the networks from which its nodes come, and run site.yml",
+            "kubernetes_bootstrap is import, but patroni_application_networks is empty, so connections from Kubernetes would be refused",
+            "Add the Kubernetes node networks and run site.yml.",
         )
 
 
 def _refuse_replica(postgresql: Postgresql, users: Mapping[str, Any]) -> None:
     if not postgresql.replication_networks:
         raise Refusal(
-            "kubernetes_bootstrap is replica, but patroni_replication_networks is empty: the machines would not let Kubernetes in",
-            "Name the networks from which its nodes come, and run site.yml",
+            "kubernetes_bootstrap is replica, but patroni_replication_networks is empty, so connections from Kubernetes would be refused",
+            "Add the Kubernetes node networks and run site.yml.",
         )
     flags = [flag.upper() for flag in users.get(STREAMING, {}).get("flags") or ()]
     if not {"LOGIN", "REPLICATION"} <= set(flags):
         raise Refusal(
-            f"kubernetes_bootstrap is replica, but patroni_users has no {STREAMING} with LOGIN and REPLICATION: members of"
-            " CloudNativePG stream from each other as this user, and a replica has the users of what it follows",
-            f"Add {{name: {STREAMING}, flags: [LOGIN, REPLICATION]}} to patroni_users, and run site.yml",
+            f"kubernetes_bootstrap is replica, but patroni_users has no {STREAMING} with LOGIN and REPLICATION."
+            " CloudNativePG replicates as this user, and a replica cluster inherits its users from the source",
+            f"Add {{name: {STREAMING}, flags: [LOGIN, REPLICATION]}} to patroni_users and run site.yml.",
         )
 
 
@@ -132,7 +135,7 @@ def _spec(tier: Tier, postgresql: Postgresql, users: list[Mapping[str, Any]]) ->
             "parameters": declared,
             **({"shared_preload_libraries": libraries} if libraries else {}),
             **_synchronous(postgresql),
-            # The last line that CloudNativePG adds lets everybody in without TLS.
+            # CloudNativePG's final default rule allows connections without TLS.
             "pg_hba": ["hostnossl all all all reject"],
         },
         "managed": {"roles": [_role(tier, user) for user in users]},
@@ -152,7 +155,7 @@ def _spec(tier: Tier, postgresql: Postgresql, users: list[Mapping[str, Any]]) ->
 
 
 def _image(tier: Tier, postgresql: Postgresql) -> dict[str, Any]:
-    """Return the image: of the machines' own Debian release, so that text sorts by the same glibc and indexes stay right."""
+    """Select an image with the source hosts' Debian release, so that glibc collations match and indexes remain valid."""
     if tier.options["kubernetes_postgresql_image"]:
         return {"imageName": tier.options["kubernetes_postgresql_image"]}
     catalogue = f"postgresql-standard-{postgresql.release}"
@@ -176,7 +179,7 @@ def _synchronous(postgresql: Postgresql) -> dict[str, Any]:
         "dataDurability": "required" if postgresql.synchronous_strict else "preferred",
     }
     if quorum and standbys > 1:
-        # Without it the operator promotes by what it saw last, not by who has every commit.
+        # Otherwise the operator promotes from its last observed state, and may choose a standby that is missing commits.
         desired["failoverQuorum"] = True
     return {"synchronous": desired}
 
@@ -193,7 +196,7 @@ def _role(tier: Tier, user: Mapping[str, Any]) -> dict[str, Any]:
         positive = word if word in FLAGS else word.removeprefix("NO")
         if positive not in FLAGS:
             raise Refusal(
-                f"patroni_users: {user['name']} has the flag {flag}: allowed on Kubernetes is {', '.join(FLAGS)}, or NO before one"
+                f"patroni_users: {user['name']} has the flag {flag}. On Kubernetes, choose from {', '.join(FLAGS)} or their NO variants."
             )
         role[positive.lower()] = word == positive
     if user.get("member_of"):
@@ -201,7 +204,7 @@ def _role(tier: Tier, user: Mapping[str, Any]) -> dict[str, Any]:
     if user.get("expires"):
         if not TIMESTAMP.match(str(user["expires"])):
             raise Refusal(
-                f"patroni_users: {user['name']} expires {user['expires']}: allowed on Kubernetes is a time such as 2027-01-31T00:00:00Z"
+                f"patroni_users: {user['name']} expires {user['expires']}, but Kubernetes needs a timestamp such as 2027-01-31T00:00:00Z."
             )
         role["validUntil"] = str(user["expires"])
     return role
@@ -225,7 +228,7 @@ def _bootstrap(tier: Tier, postgresql: Postgresql) -> dict[str, Any]:
 
 
 def _external(tier: Tier, postgresql: Postgresql) -> dict[str, Any]:
-    """Return how the machines are reached: over mTLS, with a password on top, whichever member takes writes now."""
+    """Return the connection settings for the source cluster's current primary, using mTLS and a password."""
     if tier.options["kubernetes_bootstrap"] == "import":
         first = postgresql.databases[0]
         login = {"user": first["owner"], "dbname": first["name"]}
@@ -261,7 +264,7 @@ def _way_over_secrets(tier: Tier, postgresql: Postgresql) -> list[Manifest]:
 
 
 def _database(tier: Tier, database: Mapping[str, Any]) -> Manifest:
-    """Return a Database; it takes an existing one over, the one that the cluster began with and those that were copied too."""
+    """Return a Database resource, which also adopts an existing bootstrapped or migrated database."""
     spec: dict[str, Any] = {
         "cluster": {"name": tier.name},
         "name": database["name"],

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""All manifests of a tier, by the file that they go into. No I/O."""
+"""Group a cluster's manifests by output file. No I/O."""
 
 from __future__ import annotations
 
@@ -9,23 +9,23 @@ from ...module_utils.refusal import Refusal
 from . import postgresql, valkey
 from .model import LABEL, Manifest, Tier, manifest, secret
 
-# What lies in the folder when an engine is there; the secrets go in first.
+# Possible output files. Secrets must be applied before the engines.
 FILES = ("namespace.yml", "secrets.yml", "postgresql.yml", "valkey.yml")
 SECRETS = "secrets.yml"
 
 
 def files(tier: Tier, certificates: Mapping[str, Mapping[str, str]]) -> dict[str, list[Manifest]]:
-    """Return manifests by name of file, in the order in which they are applied.
+    """Return manifests by file name, in the order they must be applied.
 
-    certificates: for valkey and machines, as far as they are needed, ca.crt, tls.crt and tls.key. Raises Refusal.
+    `certificates` provides ca.crt, tls.crt and tls.key under `valkey` and `machines`, as needed. Raises Refusal.
     """
     for what, name in (("cluster_name", tier.name), ("kubernetes_namespace", tier.namespace)):
         if not LABEL.match(name):
             raise Refusal(
-                f"{what} is {name!r}: allowed are small letters, digits and dashes, 40 at most, a letter first"
+                f"{what} is {name!r}. Expected up to 40 lowercase letters, digits and dashes, starting with a letter."
             )
     if tier.postgresql is None and tier.valkey is None:
-        raise Refusal("neither the group postgresql nor the group valkey has a host, so there is nothing to render")
+        raise Refusal("The postgresql and valkey groups are both empty, so there is nothing to render.")
     parts = {"postgresql.yml": postgresql.manifests(tier), "valkey.yml": valkey.manifests(tier)}
     namespace = manifest("v1", "Namespace", tier, tier.namespace)
     del namespace["metadata"]["namespace"]

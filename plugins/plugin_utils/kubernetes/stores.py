@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Where backups go: an object store of the inventory as the Barman Cloud plugin has it. No I/O."""
+"""Convert an object storage repository to Barman Cloud plugin manifests. No I/O."""
 
 from __future__ import annotations
 
@@ -15,31 +15,31 @@ OBJECT_STORES = ("s3", "azure")
 
 
 def chosen(tier: Tier, postgresql: Postgresql) -> Mapping[str, Any] | None:
-    """Return the repository that backups go to, None where none is wanted. Raises Refusal."""
+    """Return the backup repository, or None if backups are disabled. Raises Refusal."""
     name = tier.options["kubernetes_backup_repository"]
     if name == NONE:
         return None
     fitting = {r["name"]: r for r in postgresql.repositories if r["type"] in OBJECT_STORES}
     if name and name not in fitting:
         raise Refusal(
-            f"kubernetes_backup_repository is {name}: allowed is {', '.join([*fitting, NONE])}",
-            "Only repositories of the types s3 and azure can be reached from Kubernetes",
+            f"kubernetes_backup_repository is {name}. Choose from {', '.join([*fitting, NONE])}",
+            "Only s3 and azure repositories are accessible from Kubernetes.",
         )
     if not fitting:
         raise Refusal(
-            "pgbackrest_repositories has no repository of the type s3 or azure, so there is no place for backups of Kubernetes",
-            f"Add one, or accept a cluster without backups by kubernetes_backup_repository={NONE}",
+            "pgbackrest_repositories has no s3 or azure repository to store backups from Kubernetes",
+            f"Add one, or set kubernetes_backup_repository={NONE} to deploy without backups.",
         )
     return fitting[name] if name else next(iter(fitting.values()))
 
 
 def manifests(tier: Tier, postgresql: Postgresql) -> list[Manifest]:
-    """Return Secret, ObjectStore and ScheduledBackup, none where no backup is wanted. Raises Refusal."""
+    """Return the Secret, ObjectStore and ScheduledBackup, or an empty list if backups are disabled. Raises Refusal."""
     repository = chosen(tier, postgresql)
     if repository is None:
         return []
     name, key_type = f"{tier.name}-backup", repository.get("key_type") or "shared"
-    # Never the folder of pgBackRest: the two formats know nothing of each other.
+    # Use a separate directory, because the Barman and pgBackRest formats are incompatible.
     folder = f"kubernetes/{tier.name}"
     content: dict[str, str] = {}
     if repository["type"] == "s3":

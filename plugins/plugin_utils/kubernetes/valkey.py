@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Valkey as a StatefulSet that survives new addresses of its pods. No I/O."""
+"""Generate a Valkey StatefulSet that tolerates pod IP changes. No I/O."""
 
 from __future__ import annotations
 
@@ -13,14 +13,14 @@ from .model import Manifest, Tier, Valkey, manifest, mebibytes, secret
 
 PORT = 6379
 BUS = 16379
-# The user of the image valkey/valkey.
+# The UID used by the valkey/valkey image.
 USER = 999
 CONFIG, TLS, DATA = "/etc/valkey", "/etc/valkey-tls", "/data"
 JOBS = "/etc/holdfast"
 
 
 def manifests(tier: Tier) -> list[Manifest]:
-    """Return everything but the secret of the certificate. Raises Refusal."""
+    """Return all Valkey manifests except the TLS Secret. Raises Refusal."""
     valkey = tier.valkey
     if valkey is None:
         return []
@@ -56,7 +56,7 @@ def manifests(tier: Tier) -> list[Manifest]:
 
 
 def pods(tier: Tier, valkey: Valkey) -> list[dict[str, Any]]:
-    """Return the servers as our modules take them, by the names that stay when addresses change."""
+    """Return the `nodes` module argument, using stable pod DNS names."""
     service = f"{tier.name}-valkey"
     return [
         {
@@ -69,7 +69,7 @@ def pods(tier: Tier, valkey: Valkey) -> list[dict[str, Any]]:
 
 
 def config(tier: Tier, valkey: Valkey) -> str:
-    """Return valkey.conf. What differs from pod to pod, and from start to start, is on the command line."""
+    """Return valkey.conf. Values that vary between pods or restarts are passed on the command line."""
     memory = mebibytes("kubernetes_valkey_memory", tier.options["kubernetes_valkey_memory"]) * 6 // 10
     newer = tuple(int(part) for part in valkey.version.split(".")[:2]) >= (9, 0)
     lines = {
@@ -79,7 +79,7 @@ def config(tier: Tier, valkey: Valkey) -> str:
         "tls-cert-file": f"{TLS}/tls.crt",
         "tls-key-file": f"{TLS}/tls.key",
         "tls-ca-cert-file": f"{TLS}/ca.crt",
-        # Clients log in by password; the list of authorities is the cluster bus's as well, so theirs is not in it.
+        # Clients authenticate by password. The client CA is excluded because the cluster bus uses the same CA bundle.
         "tls-auth-clients": "optional",
         "tls-replication": "yes",
         "tls-cluster": "yes",
@@ -96,7 +96,7 @@ def config(tier: Tier, valkey: Valkey) -> str:
         "cluster-enabled": "yes",
         "cluster-config-file": "nodes.conf",
         "cluster-node-timeout": str(valkey.node_timeout),
-        # Certificates carry names, and a client that is sent to an address could not verify it.
+        # Certificates contain DNS names, so verification would fail after a redirect to an IP address.
         "cluster-preferred-endpoint-type": "hostname",
         "cluster-require-full-coverage": "yes" if valkey.full_coverage else "no",
         "cluster-allow-replica-migration": "no",
@@ -107,13 +107,13 @@ def config(tier: Tier, valkey: Valkey) -> str:
 
 
 def users(valkey: Valkey) -> str:
-    """Return the file of ACL users, with hashes of passwords."""
+    """Return the ACL file, with hashed passwords."""
     lines = [
         "user default off resetchannels -@all",
         f"user admin on {_hash(valkey.admin_password)} ~* &* +@all",
         f"user replication on {_hash(valkey.replication_password)} resetchannels -@all +psync +replconf +ping"
         + (f" {SLOT_IMPORT_RULES}" if not valkey.version.startswith("8.") else ""),
-        # For probes, which would have to carry a password in the manifest otherwise.
+        # A dedicated user keeps passwords out of the probe definitions.
         "user probe on nopass resetchannels -@all +ping",
     ]
     rules = ((user, user.get("rules") or valkey.default_rules) for user in valkey.users)
@@ -124,17 +124,20 @@ def users(valkey: Valkey) -> str:
 
 
 def form(tier: Tier, valkey: Valkey) -> str:
-    """Return the playbook that makes the cluster, and adds pods to it; it changes nothing where all is well."""
+    """Return the idempotent playbook that creates the cluster and adds pods to it."""
     arguments = {**_login(tier), "nodes": pods(tier, valkey), "replicas": valkey.replicas}
     return _play(
         "Form the cluster",
-        [("Join what moved", "valkey_meet", _meeting(tier, valkey)), ("Form the cluster", "valkey_cluster", arguments)],
+        [
+            ("Reconnect the nodes", "valkey_meet", _meeting(tier, valkey)),
+            ("Form the cluster", "valkey_cluster", arguments),
+        ],
     )
 
 
 def meet(tier: Tier, valkey: Valkey) -> str:
-    """Return the playbook that joins pods again after all of them came back with new addresses."""
-    return _play("Join pods that moved", [("Join what moved", "valkey_meet", _meeting(tier, valkey))])
+    """Return the playbook that reconnects the pods after they all restart with new addresses."""
+    return _play("Reconnect pods after an IP change", [("Reconnect the nodes", "valkey_meet", _meeting(tier, valkey))])
 
 
 def _meeting(tier: Tier, valkey: Valkey) -> dict[str, Any]:
@@ -154,7 +157,7 @@ def _login(tier: Tier) -> dict[str, Any]:
 
 
 def _play(name: str, tasks: list[tuple[str, str, dict[str, Any]]]) -> str:
-    """Return a playbook as JSON, which is YAML."""
+    """Return a playbook as JSON, which is valid YAML."""
     steps = [
         {
             "name": title,
@@ -188,15 +191,15 @@ def _port(name: str, number: int) -> dict[str, Any]:
 def _refuse(tier: Tier, valkey: Valkey) -> None:
     if not tier.options["kubernetes_image"]:
         raise Refusal(
-            "kubernetes_image is empty: the jobs that form and join Valkey's cluster need an image with this collection",
-            "Build one by ansible-builder (docs/kubernetes.md) and name it",
+            "kubernetes_image is empty, but the Valkey cluster jobs need an image that contains this collection",
+            "Build one with ansible-builder (see docs/kubernetes.md) and set kubernetes_image.",
         )
     primaries = valkey.instances // (valkey.replicas + 1)
     if primaries < 3:
         raise Refusal(
-            f"valkey_instances make {valkey.instances} pods, with valkey_replicas {valkey.replicas} that is {primaries} primaries:"
-            " allowed are three and more, as fewer cannot elect",
-            "Declare more instances",
+            f"valkey_instances defines {valkey.instances} pods, giving {primaries} primaries with valkey_replicas={valkey.replicas}."
+            " Failover requires at least three primaries",
+            "Declare more instances.",
         )
 
 
@@ -218,7 +221,7 @@ def _probe(seconds: int, failures: int) -> dict[str, Any]:
 
 
 def command_line(tier: Tier) -> list[str]:
-    """Return the arguments of valkey-server: the address that the pod has now, and the name that it has for good, at each start."""
+    """Return the valkey-server arguments, which announce the pod's current IP and stable name at each start."""
     service = f"{tier.name}-valkey"
     name = f"$(POD_NAME).{service}.{tier.namespace}.svc.{tier.options['kubernetes_domain']}"
     words = [f"{CONFIG}/valkey.conf", "--cluster-announce-ip", "$(POD_IP)", "--cluster-announce-hostname", name]
@@ -280,7 +283,7 @@ def _stateful(tier: Tier, valkey: Valkey, labels: dict[str, str], digest: str) -
         "args": command_line(tier),
         "env": [_field("POD_IP", "status.podIP"), _field("POD_NAME", "metadata.name")],
         "ports": [{"name": "valkey", "containerPort": PORT}, {"name": "bus", "containerPort": BUS}],
-        # PING says LOADING, an error, while the data is read: such a server lives but is not ready.
+        # PING returns a LOADING error while the dataset loads. The server is alive but not ready.
         "startupProbe": _probe(5, 360),
         "readinessProbe": _probe(5, 3),
         "livenessProbe": _probe(10, 6),
@@ -293,7 +296,7 @@ def _stateful(tier: Tier, valkey: Valkey, labels: dict[str, str], digest: str) -
     }
     zones = {"maxSkew": 1, "topologyKey": "topology.kubernetes.io/zone", "whenUnsatisfiable": "ScheduleAnyway"}
     pod = {
-        # Passwords and rules are read at the start only.
+        # Passwords and ACL rules are read only at startup.
         "metadata": {"labels": labels, "annotations": {"holdfast/config": digest}},
         "spec": {
             "terminationGracePeriodSeconds": 60,

@@ -1,2 +1,2 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""The cluster model: the inventory, resolved once, and each host's part of it."""
+"""The cluster model, which resolves the inventory once and derives a plan for each host."""

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""The plans of the roles `pgbackrest` and `backup`: repositories, and the jobs that fill them. No I/O."""
+"""Plans for the `pgbackrest` and `backup` roles: repositories and backup jobs. No I/O."""
 
 from __future__ import annotations
 
@@ -15,10 +15,10 @@ LOCAL_TYPES = ("host", "disk")
 
 
 def repositories(host: Host) -> list[Plan]:
-    """Return the repositories as a host sees them.
+    """Return the repositories from a host's perspective.
 
-    number is the one that pgBackRest uses. direct: the host reaches the repository without another host. own: it takes the
-    repository's backups; a backup host also takes those for object stores.
+    number: the pgBackRest repository index. direct: the host accesses the repository directly. own: the host runs the
+    repository's backups; a backup host also runs the backups to object stores.
     """
     first_backup_host, member = next(iter(host["groups"].get("backup", ())), ""), host.runs("postgresql")
     listed = [
@@ -43,7 +43,7 @@ def repositories(host: Host) -> list[Plan]:
 
 
 def repository_directories(host: Host) -> list[str]:
-    """Return the directories of the repositories that are on the host's own file systems."""
+    """Return the directories of the host's local repositories."""
     return unique(entry["path"] for entry in repositories(host) if entry["direct"] and entry["type"] in LOCAL_TYPES)
 
 
@@ -66,10 +66,10 @@ def pgbackrest_plan(cluster: Cluster, host: Host) -> Plan:
     members = unique([*only(host.runs("postgresql"), host.name), *cluster.group("postgresql")])
     sources = members if own else members[:1]
     standby = {"prefer": "prefer" if platform["pgbackrest"]["prefer_standby"] else "n", "always": "y", "never": "n"}
-    # On a member, the role patroni updates PostgreSQL. A backup host has its servers only for drills.
+    # On a member, the patroni role updates PostgreSQL. A backup host uses the server packages only for restore drills.
     sets = ["pgbackrest", *only(not host.runs("postgresql"), "backup", "backup_postgresql", "backup_valkey", "offsite")]
     down = [entry["name"] for entry in listed if entry["host"] in host["cluster_hosts_down"]]
-    # pgBackRest creates and checks the stanza in all of a host's repositories at once. Only members use those of other hosts.
+    # pgBackRest creates and checks the stanza in all of a host's repositories together. Only members use remote repository hosts.
     available = host.archiving and not (down and host.runs("postgresql"))
     return {
         "repositories": [_without_secrets(entry) for entry in listed],
@@ -99,7 +99,7 @@ def pgbackrest_plan(cluster: Cluster, host: Host) -> Plan:
 
 
 def _without_down(host: Host, sources: list[str]) -> list[str]:
-    """Return the options with which a backup does not wait for hosts that are down. Only the address differs between hosts."""
+    """Return the options that exclude down hosts from a backup. Only the address differs between hosts."""
     same = ("host-type", "host-port", "host-ca-file", "host-cert-file", "host-key-file", "path", "port", "socket-path")
     numbered = dict(enumerate(sources, 1))
     members = {
@@ -189,7 +189,7 @@ def _receives_valkey(target: str, jobs: list[Values]) -> bool:
 
 
 def _offsite(target: Values) -> Plan:
-    """Refer to an off-site target. Without encryption, its generated secret is the key of the digests."""
+    """Return references to an off-site target's settings. Without encryption, the generated secret is used as the digest key."""
     found = {key: secrets.variable("backup_offsite", target["name"], key) for key in target}
     if not target.get("crypt_password"):
         purpose = "crypt_password" if target.get("encrypt", True) else "digest_key"

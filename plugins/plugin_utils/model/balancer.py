@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""The plans of the roles `pgbouncer` and `haproxy`. No I/O."""
+"""Plans for the `pgbouncer` and `haproxy` roles. No I/O."""
 
 from __future__ import annotations
 
@@ -13,12 +13,12 @@ from .cluster import Cluster, Host, Plan, names, only, unique
 
 LIBRARY = "/usr/local/lib/holdfast/pgbouncer"
 TARGETS = ("read_write", "read_only", "synchronous")
-# What Patroni's answer must contain, in addition to status 200, for a server that accepts writes.
+# A server accepts writes only if Patroni's response has status 200 and matches this pattern.
 PRIMARY_BODY = r'"\"postmaster_start_time\".*\"role\": *\"(primary|master)\""'
 
 
 def routes(cluster: Cluster, host: Host) -> Plan:
-    """Return the options of a check that connects through every balancer to the members."""
+    """Return the options for checking connectivity to the members through every balancer."""
     return {
         "balancers": cluster.addresses(host, "balancer"),
         "members": cluster.addresses(host, "postgresql"),
@@ -88,11 +88,11 @@ def pgbouncer_plan(cluster: Cluster, host: Host) -> Plan:
 
 
 def _isolation(host: Host) -> Plan:
-    """Return the settings that keep the clients of one server connection apart.
+    """Return the settings that isolate clients sharing a server connection.
 
     An empty simple query destroys the previous client's unnamed prepared statement (PostgreSQL manual, "Extended Query"), so a
-    driver that prepares and executes in separate round trips gets an error and not another client's rows. It runs after each
-    transaction if PgBouncer has a lifetime per database (1.24) to clean the session pools with, and otherwise before each one.
+    driver that prepares and executes in separate round trips gets an error instead of another client's rows. The query runs after
+    each transaction if PgBouncer can recycle session pools with a per-database lifetime (1.24), and otherwise before each one.
     """
     mode = host["pgbouncer_isolation"]
     after = mode == "checked" and is_at_least(host["cluster_platform"]["pgbouncer"]["version"], "1.24")
@@ -112,7 +112,8 @@ def haproxy_plan(cluster: Cluster, host: Host) -> Plan:
         return {}
     if host["haproxy_vip_command"] and not host["cluster_vip"]:
         raise Refusal(
-            "haproxy_vip_command is set, but cluster_vip is empty", "Set cluster_vip to the address that it moves"
+            "haproxy_vip_command is set, but cluster_vip is empty",
+            "Set cluster_vip to the virtual IP that the command manages.",
         )
     profile, lag = host["cluster_timings"][host["haproxy_timing"]]["haproxy"], host["haproxy_read_only_max_lag"]
     # Replicas change less often than the primary, and each check costs Patroni a TLS handshake.
@@ -124,7 +125,7 @@ def haproxy_plan(cluster: Cluster, host: Host) -> Plan:
         "downinter": profile["downinter"],
     }
     delay = int(host["haproxy_read_only_max_delay"])
-    # The balancers need not have the variables of the group postgresql.
+    # The postgresql group's variables may not be defined on the balancers.
     member = next((cluster.hosts[name] for name in cluster.group("postgresql")), host)
     quorum = (
         member["patroni_synchronous_mode"] == "quorum" and cluster.component(host, "patroni", "postgresql")["quorum"]

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""How the services of a host start at boot: the mounts that they require, and how they restart. No I/O.
+"""Boot-time settings for a host's services: required mounts and restart policy. No I/O.
 
-These settings have a drop-in of their own, so that changing them restarts no service. A role's drop-in overrides them.
+These settings use a separate drop-in, so changing them does not restart any service. A role's drop-in overrides them.
 """
 
 from __future__ import annotations
@@ -16,18 +16,18 @@ from .cluster import Host, Plan, only, unique
 
 # A name that ends with a dash applies to all units with that prefix (systemd.unit(5)).
 JOBS = "holdfast-backup-.service"
-# The OOM killer chooses the largest process, which on a converged host would be Valkey and not the query at fault.
+# The OOM killer picks the largest process, which on a converged host would be Valkey rather than the offending query.
 PROTECTED = ("valkey-server@.service", "pgbouncer.service", "haproxy.service", "keepalived.service")
 
 
 def probed_paths(host: Host) -> list[str]:
-    """Return the directories whose file systems the probe must find, other than those that depend on its facts."""
+    """Return the directories whose file systems must be probed, excluding paths that depend on probe results."""
     wal = only(host.runs("postgresql") and host.wal_dir, host.wal_dir)
     return unique([*DATA_PATHS.values(), *wal, *_backups(host)])
 
 
 def plan(host: Host, mounts: Mapping[str, str]) -> Plan:
-    """Return the drop-ins to write, and the paths of those to delete. mounts has the mount point of each probed path."""
+    """Return the drop-ins to write and the paths to delete. mounts maps each probed path to its mount point."""
     balancer, member = host.runs("balancer"), host.runs("postgresql")
     valkey = [f"{DATA_PATHS['valkey']}/{port}" for port in host.valkey_ports]
     # Whether the host has each unit, and the unit's data directories.
@@ -57,7 +57,7 @@ def plan(host: Host, mounts: Mapping[str, str]) -> Plan:
 
 
 def mount_point(directory: str, mounts: Mapping[str, str]) -> str:
-    """Return the mount point of a directory, which is that of its nearest probed ancestor."""
+    """Return the mount point of a directory's nearest probed ancestor."""
     ancestors = [path for path in mounts if PurePosixPath(directory).is_relative_to(path)]
     return mounts[max(ancestors, key=len)] if ancestors else "/"
 
@@ -69,7 +69,7 @@ def _backups(host: Host) -> list[str]:
 def _lines(unit: str, mounts: set[str]) -> list[str]:
     lines = ["# Managed by Ansible (holdfast.persistence.host).", "[Unit]"]
     for mount in sorted(path.replace("%", "%%") for path in mounts - {"/"}):
-        # The first waits for a mount in /etc/fstab. The second also covers one that systemd does not know.
+        # RequiresMountsFor waits for mounts in /etc/fstab. The assertion also covers mounts that systemd does not manage.
         lines += [f'RequiresMountsFor="{mount}"', f"{ASSERTION}{mount}"]
     if unit == JOBS:
         return lines

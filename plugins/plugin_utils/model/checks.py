@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""What status.yml, check.yml and report.yml query on a host. No I/O."""
+"""The per-host queries for status.yml, check.yml and report.yml. No I/O."""
 
 from __future__ import annotations
 
@@ -14,9 +14,9 @@ PARAMETERS = [
 
 
 def plan(cluster: Cluster, host: Host) -> Plan:
-    """Return the options of each query of the module `_status` that applies to the host, and what the report needs.
+    """Return the options for each `_status` query that applies to the host, plus the context for the report.
 
-    Any member can answer for its engine, so `candidates` lists them all and one that is down hides nothing.
+    Any member can report its cluster's state, so `candidates` lists them all in case one is down.
     """
     queries: Plan = {
         "host": {"certificates": host["cluster_tls_dir"], "held": host["host_hold_restarts"], "units": host.units},

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""The cluster and its hosts: who runs what, where, and with which versions. No I/O."""
+"""The cluster and its hosts: services, addresses and versions. No I/O."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ Values = Mapping[str, Any]
 Plan = dict[str, Any]
 
 GROUPS = ("etcd", "postgresql", "balancer", "valkey", "backup", "monitoring")
-# The collection knows the hosts of these groups, but does not configure them.
+# The collection refers to hosts in these groups but does not configure them.
 UNMANAGED_GROUPS = ("standalone", "application")
 PORTS = (
     *("etcd_client", "etcd_peer", "postgresql", "postgresql_copy", "patroni", "pgbackrest", "pgbouncer"),
@@ -41,7 +41,7 @@ class VariableError(Refusal):
 
 @dataclass(frozen=True)
 class Facts:
-    """What the module host_probe observed on a host. Its documentation describes the fields from `packages` on."""
+    """The facts gathered by the host_probe module. See its documentation for `packages` and the fields that follow."""
 
     release: str
     memory_mib: int = 4096
@@ -70,7 +70,7 @@ class Facts:
 
     @classmethod
     def from_probe(cls, probe: Values) -> Facts:
-        """Return the facts in a result of host_probe."""
+        """Build the facts from a host_probe result."""
         hardware = (probe["memory_total_mib"], probe["cpus_total"], probe["architecture"])
         software = (probe["python"], probe["postgresql_version"])
         mounts = {one["path"]: one["mount"] for one in probe["filesystems"]}
@@ -101,7 +101,7 @@ def unique(items: Iterable[Item]) -> list[Item]:
 
 
 def names(entries: Iterable[Values]) -> list[str]:
-    """Return the names of a list of users, databases or the like."""
+    """Return the name of each entry in a list, such as a list of users or databases."""
     return [entry["name"] for entry in entries]
 
 
@@ -113,8 +113,8 @@ def members(variables: Values, group: str) -> list[str]:
 def platform(variables: Values, facts: Facts) -> Plan:
     """Return a host's packages, and the version and features of each component.
 
-    The version is the installed one, or else the one that apt would install. The release's is assumed only if neither was observed.
-    upgrade_postgresql.yml sets __postgresql_version to plan for another major version than the cluster has.
+    Use the installed version, falling back to the apt candidate and then to the release default.
+    upgrade_postgresql.yml sets __postgresql_version to plan for a major version other than the cluster's current one.
     """
     release, recorded = variables["cluster_platforms"][facts.release], facts.postgresql_version
     declared, default = str(variables["cluster_postgresql_version"] or ""), str(release["postgresql"])
@@ -191,7 +191,7 @@ class Host:
         """The users, databases, pools and client certificates, including those of applications. Raises Refusals."""
         found = declare({name: self[name] for name in (*SOURCES, *LISTS)})
         if found.clashes:
-            raise Refusals([f"{clash.found}: {clash.remedy}" for clash in found.clashes])
+            raise Refusals([f"{clash.found}. {clash.remedy.removesuffix('.')}" for clash in found.clashes])
         return found
 
     @property
@@ -221,14 +221,14 @@ class Host:
 
     @property
     def wal_dir(self) -> str:
-        """Where pg_wal points, if anywhere. patroni_wal_dir itself may be a mount point, which cannot be renamed."""
+        """The target of the pg_wal symlink, if any. patroni_wal_dir itself may be a mount point, which cannot be renamed."""
         return f"{self['patroni_wal_dir']}/{self['cluster_name']}" if self["patroni_wal_dir"] else ""
 
     @property
     def pgbouncer_user(self) -> str:
-        """The system user of PgBouncer.
+        """The system user that PgBouncer runs as.
 
-        Processes of two users cannot share a port (SO_REUSEPORT, socket(7)), so one that runs as postgres keeps that user.
+        Different users cannot share a port (SO_REUSEPORT, socket(7)), so an instance already running as postgres keeps that user.
         """
         if self["cluster_pgbouncer_user"] != "auto":
             return str(self["cluster_pgbouncer_user"])
@@ -236,7 +236,7 @@ class Host:
 
     @cached_property
     def programs(self) -> list[str]:
-        """The collection's helper programs that belong on the host."""
+        """The agents and helper commands to install on the host."""
         member, balancer, valkey = self.runs("postgresql"), self.runs("balancer"), self.runs("valkey")
         return [
             *only(member and self.runs("etcd") and self["patroni_etcd_leader_away"], "etcd-leader-away"),
@@ -252,7 +252,7 @@ class Host:
         ]
 
     def program(self, name: str, **options: Any) -> Plan:
-        """Return a helper program as the module `_service` takes it."""
+        """Return the definition of an agent or helper command for the `_service` module."""
         return {"name": name, "state": "present" if name in self.programs else "absent", **options}
 
     @property
@@ -314,7 +314,7 @@ class Cluster:
         return {name: address for name, address in former.items() if address and address != self.hosts[name].address}
 
     def valkey_nodes(self, hosts: Iterable[str]) -> list[Plan]:
-        """Return the Valkey instances of the hosts, as the Valkey modules take them."""
+        """Return the hosts' Valkey instances in the format expected by the Valkey modules."""
         return [
             {
                 "address": host.address,

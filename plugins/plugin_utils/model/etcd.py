@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""The plan of the role `etcd`. No I/O."""
+"""Plan for the `etcd` role. No I/O."""
 
 from __future__ import annotations
 
@@ -8,14 +8,14 @@ from . import secrets
 from .cluster import Cluster, Host, Plan, unique
 from .tls import ETCD_PEER_NAME
 
-# While Patroni's password rotates, Patroni logs in as this user, which already has the new one.
-# Changing the password of the user that it is logged in as would cost it the leader lock.
+# During a password rotation, Patroni logs in as this user, which already has the new password.
+# Changing the password of the active user would cause Patroni to lose the leader lock.
 ROTATING_USER = "patroni-rotating"
 NEXT_PASSWORD = "etcd_patroni.next"
 
 
 def connection(cluster: Cluster, host: Host) -> Plan:
-    """Return the options with which the etcd modules connect from a host."""
+    """Return a host's connection options for the etcd modules."""
     return {
         "endpoints": cluster.urls(host, "etcd", "etcd_client"),
         "username": "root",
@@ -25,7 +25,7 @@ def connection(cluster: Cluster, host: Host) -> Plan:
 
 
 def patroni_login() -> Plan:
-    """Return the user name and password with which Patroni connects."""
+    """Return Patroni's etcd user name and password."""
     rotating = {"username": ROTATING_USER, "password": secrets.generated(NEXT_PASSWORD)}
     return secrets.if_exists(
         [NEXT_PASSWORD], rotating, {"username": "patroni", "password": secrets.password("etcd_patroni")}
@@ -33,7 +33,7 @@ def patroni_login() -> Plan:
 
 
 def plan(cluster: Cluster, host: Host) -> Plan:
-    """Return the section. A host that is no member gets only the connection."""
+    """Return the section. Non-members get only the connection options."""
     common = {"connection": connection(cluster, host)}
     if not host.runs("etcd"):
         return common
@@ -55,7 +55,7 @@ def plan(cluster: Cluster, host: Host) -> Plan:
         "other_endpoints": [endpoint for endpoint in endpoints if endpoint != client_url],
         "possible_endpoints": unique([*endpoints, *(url(address, host.ports["etcd_client"]) for address in former)]),
         "profile": host["cluster_timings"][host["etcd_timing"]]["etcd"],
-        # Every member's certificate has had the name since members got a CA of their own.
+        # All member certificates have included this name since the internal CA was separated from the client CA.
         "required_peer_name": host["etcd_peer_name"]
         if host["tls_provider"] == "own"
         else secrets.if_separate_cas(ETCD_PEER_NAME, ""),
@@ -69,7 +69,7 @@ def plan(cluster: Cluster, host: Host) -> Plan:
             "users": secrets.if_exists([NEXT_PASSWORD], [users, *rotating], users),
             "absent_users": secrets.if_exists([NEXT_PASSWORD, "etcd_patroni.previous"], [], [ROTATING_USER]),
         },
-        # The member's certificate is sufficient: even a denied request proves that the cluster has a quorum.
+        # The member's certificate is sufficient, because even a denied request confirms that the cluster has quorum.
         "health_check": [
             *("etcdctl", f"--cacert={host.tls('ca.crt')}", f"--cert={pem}", f"--key={pem}"),
             *(f"--endpoints={','.join(endpoints)}", "--command-timeout=5s", "endpoint", "health"),

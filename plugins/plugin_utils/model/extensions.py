@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""The packages and parameters that follow from the extensions of the declared databases. No I/O."""
+"""The packages and parameters required by the declared database extensions. No I/O."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ def declared(host: Host) -> list[Extension]:
         one["name"]: Extension(one.get("packages") or (), one.get("preload") or "")
         for one in host["patroni_extensions_extra"]
     }
-    # An entry for a known extension changes only where it comes from.
+    # An entry for a known extension overrides only its packages and preload library.
     known = {**CATALOG, **{name: _override(name, one) for name, one in own.items()}}
     listed = {name for one in host.declared.lists["patroni_databases"] for name in one.get("extensions") or ()}
     listed.update(only(host["patroni_query_statistics"], "pg_stat_statements"))
@@ -29,7 +29,7 @@ def _override(name: str, own: Extension) -> Extension:
 
 
 def packages(host: Host, cluster: Cluster | None = None) -> list[str]:
-    """Return the extensions' packages for a probed host. A backup host needs those of the cluster's members for its drills."""
+    """Return the extension packages for a probed host. A backup host needs the members' packages for restore drills."""
     members = [cluster.hosts[name] for name in cluster.group("postgresql")] if cluster and host.runs("backup") else []
     version = str(host["cluster_platform"]["postgresql"]["version"])
     return unique(

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""The plan of the role `host`: packages, system users, kernel settings and firewall. No I/O."""
+"""Plan for the `host` role: packages, system users, kernel settings and firewall. No I/O."""
 
 from __future__ import annotations
 
@@ -71,20 +71,20 @@ def plan(cluster: Cluster, host: Host) -> Plan:
 
 
 def packages(host: Host, cluster: Cluster | None = None) -> list[str]:
-    """Return the packages that a probed host needs. Without the cluster, a backup host's lack the extensions."""
+    """Return the packages that a probed host needs. For a backup host, extensions are included only if cluster is given."""
     sets = host["cluster_platform"]["packages"]
     listed = [name for one in _package_sets(host) for name in sets[one]]
     return unique([*listed, *extensions.packages(host, cluster), *host["host_packages_extra"]])
 
 
 def missing_packages(host: Host, cluster: Cluster | None = None) -> list[str]:
-    """Return the packages that a host needs and its probe has not found."""
+    """Return the required packages that are not installed on a host."""
     return [name for name in packages(host, cluster) if host.facts and name not in host.facts.packages]
 
 
 def lacks_versions(host: Host) -> bool:
     """Return whether a host's plan depends on the version of a component that is not installed there."""
-    # PgBouncer and Patroni are configured for each other, and --limit may exclude the other one's hosts.
+    # The PgBouncer and Patroni configurations depend on each other's version, and --limit may exclude either group.
     needed = {
         *packages(host),
         *only(host.runs("postgresql", "balancer") and "ansible_limit" in host.variables, "patroni", "pgbouncer"),
@@ -144,7 +144,7 @@ def _management_ports(host: Host) -> list[int]:
 
 
 def _firewall(cluster: Cluster, host: Host) -> Plan:
-    """Return the nftables rules that always apply, those that only host_firewall adds, and those that replace the latter."""
+    """Return the nftables rules that always apply, the rules added by host_firewall, and the drop rules used without it."""
 
     def ports(condition: object, *services: str) -> list[int]:
         return only(condition, *(host.ports[service] for service in services))
@@ -207,7 +207,7 @@ def _accept(networks: Iterable[str], match: str) -> Iterator[str]:
 
 
 def hba_networks(lines: Iterable[str]) -> list[str]:
-    """Return the networks that lines of pg_hba.conf admit, without loopback, host names, samehost and samenet.
+    """Return the networks allowed by pg_hba.conf lines, excluding loopback, host names, samehost and samenet.
 
     A line is TYPE DATABASE USER ADDRESS [MASK] METHOD [OPTIONS] (PostgreSQL manual, "The pg_hba.conf File").
     """

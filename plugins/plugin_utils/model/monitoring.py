@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""The plan of the role `monitoring`: exporters, the settings of holdfast-metrics, and Prometheus' targets. No I/O."""
+"""Plan for the `monitoring` role: exporters, holdfast-metrics settings and Prometheus targets. No I/O."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ _EXPORTER_FILE = re.compile(
 
 
 def targets(cluster: Cluster, host: Host) -> dict[str, list[Plan]]:
-    """Return what Prometheus scrapes, by job. Each target has a host, an address, a port and labels."""
+    """Return the Prometheus scrape targets by job. Each target has a host, an address, a port and labels."""
 
     def target(name: str, number: int, **labels: str) -> Plan:
         labels = {"cluster": host["cluster_name"], "host": name, **labels}
@@ -59,7 +59,7 @@ def plan(cluster: Cluster, host: Host) -> Plan:
         unit = f"valkey-exporter-{port}.service"
         exporters[unit] = {"path": f"{UNITS}/{unit}", "template": "valkey-exporter.service.j2", "vars": {"port": port}}
     paths = [file["path"] for file in exporters.values()]
-    # An instance or a whole engine may have left this host.
+    # An instance or an entire engine may have been removed from this host.
     obsolete = [match for path in host.facts.files if path not in paths and (match := _EXPORTER_FILE.fullmatch(path))]
     address = uri_host(host.address)
     settings = _metrics(cluster, host) if host.monitored else {}
@@ -72,7 +72,7 @@ def plan(cluster: Cluster, host: Host) -> Plan:
         ],
         "obsolete_units": [match[1] for match in obsolete],
         "obsolete_files": [*(match[0] for match in obsolete), *only(not host.runs("valkey"), VALKEY_PASSWORDS)],
-        # The exporter sends a password only to the address that it is listed for: without the user in Debian 12, with it later.
+        # The exporter looks up passwords by URL. The URL omits the user name on Debian 12 and includes it on later releases.
         "valkey_passwords": {
             f"rediss://{user}{address}:{port}": secrets.password("valkey_monitor")
             for user in ("", "monitor@")

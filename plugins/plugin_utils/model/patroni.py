@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""The plan of the role `patroni`: Patroni's and PostgreSQL's configuration, HBA rules, users and databases. No I/O."""
+"""Plan for the `patroni` role: Patroni and PostgreSQL configuration, HBA rules, users and databases. No I/O."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ from .cluster import (
 
 LIBRARY = "/usr/local/lib/holdfast"
 PRELOAD = "shared_preload_libraries"
-# Every attribute is listed, so that a privilege that someone adds by hand is revoked again.
+# Every attribute is listed so that manually granted privileges are revoked.
 PLAIN_FLAGS = ["LOGIN", "NOSUPERUSER", "NOCREATEDB", "NOCREATEROLE", "NOREPLICATION", "NOBYPASSRLS"]
 # The name of each system user's secret, and its attributes.
 SYSTEM_USERS = {
@@ -54,12 +54,12 @@ MONITOR_SETTINGS = {"statement_timeout": "5s", "lock_timeout": "1s", "default_tr
 
 
 def connection(host: Host) -> Plan:
-    """Return the options with which the Patroni modules connect to the host's own member."""
+    """Return the options for connecting the Patroni modules to the local member."""
     return {"url": url(host.address, host.ports["patroni"]), **host.client_tls("postgresql")}
 
 
 def replication_check(cluster: Cluster, host: Host) -> Plan:
-    """Return the options of the module postgresql_replication_check."""
+    """Return the options for the postgresql_replication_check module."""
     port = host.ports["postgresql"]
     return {
         "members": [
@@ -94,7 +94,7 @@ def declared_timing(host: Host) -> Plan:
 
 
 def user_passwords(host: Host) -> dict[str, Plan]:
-    """Refer to the passwords of the users that the inventory and its applications declare."""
+    """Return password references for the users declared by the inventory and its applications."""
     return secrets.user_passwords(host, "patroni_users", "postgresql_user_")
 
 
@@ -104,7 +104,7 @@ def plan(cluster: Cluster, host: Host) -> Plan:
     candidates = [name for name in members if not cluster.hosts[name]["patroni_reporting"]]
     if members and not candidates:
         raise Refusal(
-            "patroni_reporting is true for every member, so none can be the primary", "Set it only for single hosts"
+            "patroni_reporting is true for every member, so none can be the primary", "Set it only on individual hosts."
         )
     running = [name for name in candidates if name not in host["cluster_hosts_down"]]
     synchronous = 0 if asynchronous else min(int(host["patroni_synchronous_node_count"]), len(running) - 1)
@@ -145,8 +145,8 @@ def _configuration(cluster: Cluster, host: Host, facts: Facts) -> Plan:
         for name, one in {**tuned, "max_worker_processes": workers}.items()
     }
     standby = {"port": port, "create_replica_methods": ["copy_site"], **host["patroni_standby_cluster"]}
-    # Members of release 0.1 present neither user certificates nor a password to each other. An existing cluster starts to present
-    # both first, and requires them once all hosts do (demand.yml), so that an interrupted run locks no member out.
+    # In release 0.1, members send each other neither user certificates nor a password. An existing cluster first starts sending
+    # both and requires them only once all hosts do (demand.yml), so an interrupted run cannot lock out a member.
     strict = not facts.legacy_authentication or bool(host.variables.get("__patroni_strict"))
     moved = cluster.former_addresses
     peers = {
@@ -215,7 +215,7 @@ def _declared_parameters(host: Host) -> Plan:
 
 
 def _cluster_parameters(host: Host, workers: int = 0, without: Collection[str] = ()) -> Plan:
-    """Return the parameters of all members. Those in `without` are left out unless the inventory declares them."""
+    """Return the cluster-wide parameters. Those in `without` are omitted unless the inventory declares them."""
     stanza = host["cluster_name"]
     parameters = {
         **shared_parameters(host),
@@ -246,7 +246,7 @@ def _member_parameters(host: Host) -> Plan:
 
 
 def audit(host: Host) -> Plan:
-    """Return the options of the query `member`. Parameters that are computed from facts are compared with the member's own files."""
+    """Return the options for the `member` query. Parameters computed from facts are compared with the member's own files."""
     try:
         computed = ("max_worker_processes", "max_wal_size", "max_slot_wal_keep_size")
         parameters = {**_cluster_parameters(host, without=computed), **_member_parameters(host)}
@@ -289,7 +289,7 @@ def _dynamic(host: Host, parameters: Plan) -> Plan:
 
 
 def _workload(cluster: Cluster, host: Host) -> str:
-    """With `auto`, a cluster keeps the tuning that it has, and a new one gets `oltp`."""
+    """Return the workload profile. With `auto`, an existing cluster keeps its profile and a new one gets `oltp`."""
     if host["patroni_workload"] != "auto":
         return str(host["patroni_workload"])
     members = [name for name in cluster.group("postgresql") if name not in host["cluster_hosts_down"]]
@@ -301,7 +301,7 @@ def _workload(cluster: Cluster, host: Host) -> str:
 
 
 def _workers(cluster: Cluster, workload: str) -> tuning.Tuned:
-    """A replica needs as many worker processes as its primary. The number never falls, so that --limit does not change it."""
+    """Return the worker count. A replica needs as many as its primary. The count never decreases, so --limit cannot change it."""
     if workload == tuning.LEGACY:
         return tuning.Tuned(8, "PostgreSQL's default, and those of extensions")
     observed = filter(None, (cluster.hosts[name].facts for name in cluster.group("postgresql")))
@@ -327,7 +327,7 @@ def _local_parameters(host: Host, tuned: Mapping[str, tuning.Tuned]) -> Plan:
         "ssl": "on",
         "ssl_cert_file": host.tls("postgresql.pem"),
         "ssl_key_file": host.tls("postgresql.pem"),
-        # PostgreSQL has one CA file for replication and applications. pg_hba.conf tells them apart.
+        # PostgreSQL uses one CA file for both replication and applications. pg_hba.conf distinguishes between them.
         "ssl_ca_file": host.tls("both-ca.crt"),
         **({"log_connections": "on"} if host["cluster_audit"] else {}),
         **({"ssl_crl_file": host.tls("revoked.crl")} if host["tls_revoked"] else {}),
@@ -336,7 +336,7 @@ def _local_parameters(host: Host, tuned: Mapping[str, tuning.Tuned]) -> Plan:
 
 
 def _networks(cluster: Cluster, host: Host, group: str) -> list[str]:
-    """Return the members of a group as pg_hba.conf takes them: addresses with a prefix length, host names unchanged."""
+    """Return a group's members in pg_hba.conf format: addresses with a prefix length, host names unchanged."""
     return [
         address + ("/128" if ":" in address else "/32" if re.fullmatch(r"[0-9.]+", address) else "")
         for address in cluster.addresses(host, group).values()
@@ -344,7 +344,7 @@ def _networks(cluster: Cluster, host: Host, group: str) -> list[str]:
 
 
 def _hba(cluster: Cluster, host: Host, strict: bool) -> list[str]:
-    """Return pg_hba.conf, in which the first matching line decides.
+    """Return the lines of pg_hba.conf. The first matching line wins.
 
     An address does not identify a member, because clients arrive from a balancer that may share its host. The name in the
     certificate does (verify-full). Another site may run an earlier release, whose certificates have host names.
@@ -357,7 +357,7 @@ def _hba(cluster: Cluster, host: Host, strict: bool) -> list[str]:
     members, backups = _networks(cluster, host, "postgresql"), _networks(cluster, host, "backup")
     applications = [*_networks(cluster, host, "balancer"), *host["patroni_application_networks"]]
     named, sites = "verify-full" if strict else "verify-ca", host["patroni_replication_networks"]
-    # Without the collection's exporters, `monitor` may be somebody else's user.
+    # If the collection's exporters are disabled, `monitor` may be an unrelated user.
     reserved = ["postgres", "replicator", "rewinder", "dumper", "restorer", *only(host.monitored, "monitor")]
     return [
         *only(host.monitored, "local all monitor peer map=holdfast"),
@@ -394,10 +394,10 @@ def _programs(cluster: Cluster, host: Host) -> list[Plan]:
         "silence": float(host["patroni_fencing_silence"]),
         "timeout": float(host["patroni_fencing_timeout"]),
         "ports": unique([host.ports["patroni"], port, 22, int(host.variables.get("ansible_port") or 22)]),
-        # The DCS is not trusted to say which machine is powered off.
+        # Do not trust addresses from the DCS when choosing which machine to power off.
         "members": cluster.addresses(host, "postgresql"),
     }
-    # Moving etcd's leader needs its root user, which root on a member's host could create anyway.
+    # Transferring etcd leadership requires the etcd root user, which root on a member's host could create anyway.
     root_password = {"path": "/etc/holdfast/etcd-root-password", "mode": "0600", "sensitive": True}
     return [
         host.program("etcd-leader-away", files=[{**root_password, "lines": [secrets.password("etcd_root")]}]),
@@ -492,7 +492,7 @@ def _role_settings(host: Host) -> list[Plan]:
     found: list[Plan] = [
         {"name": name, "settings": unlimited} for name in _system_users(host) if name in ("postgres", "dumper")
     ]
-    # PostgreSQL would spend far longer on compiling pg_rewind's query than on running it (findings/pg_rewind_waits_for_jit.sh).
+    # JIT compilation of pg_rewind's query takes far longer than running it (findings/pg_rewind_waits_for_jit.sh).
     found.append({"name": "rewinder", "settings": {"jit": "off"}})
     found += only(host.monitored, {"name": MONITOR["name"], "settings": MONITOR_SETTINGS})
     for user in host.declared.lists["patroni_users"]:

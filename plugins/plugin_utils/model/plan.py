@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""A host's plan: its part of the cluster as plain data, with one section for each role. No I/O."""
+"""Build a host's plan: its desired state as plain data, with one section per role. No I/O."""
 
 from __future__ import annotations
 
@@ -15,12 +15,12 @@ from .cluster import GROUPS, Cluster, Host, Plan, VariableError, only
 
 Options = Mapping[str, Mapping[str, Mapping[str, Any]]]
 
-# Variables that can hold secrets although their specification names none. A plan only refers to them.
+# Variables that can contain secrets but are not marked as such in their specification. A plan stores only references to them.
 SENSITIVE = frozenset({
     "etcd_extra_environment", "etcd_previous_root_passwords", "monitoring_receiver", "monitoring_remote_write", "monitoring_watchdog_url",
     "haproxy_vip_command", "monitoring_webhooks", "patroni_fencing_command", "pgbackrest_options", "valkey_previous_passwords",
 })  # fmt: skip
-# What each role needs in addition to its own variables.
+# Builders for the derived values that each role needs in addition to its own variables.
 SECTIONS: dict[str, Callable[[Cluster, Host], Plan]] = {
     "host": machine.plan,
     "tls": tls.plan,
@@ -36,15 +36,15 @@ SECTIONS: dict[str, Callable[[Cluster, Host], Plan]] = {
 
 
 def plan(cluster: Cluster, host: Host, options: Options, applications: Sequence[str] = ()) -> Plan:
-    """Return a host's plan, which holds no secret. Raises Refusal.
+    """Return a host's plan, which contains no secrets. Raises Refusal.
 
-    The variable ROLE_NAME becomes the key NAME of the section ROLE; those of the role `cluster` are at the top level.
+    The variable ROLE_NAME becomes key NAME in section ROLE. The `cluster` role's variables are at the top level.
     If the host has not been probed, the key `platform` and everything that depends on it are missing.
-    options are the roles' argument specifications. applications are what applications have added in earlier runs.
+    options contains the roles' argument specifications. applications lists the entries added for applications in earlier runs.
     """
     if host.facts and "cluster_platform" not in host.variables:
         releases = ", ".join(host["cluster_platforms"])
-        raise Refusal(f"The release {host.facts.release!r} is not supported", f"Use one of {releases}")
+        raise Refusal(f"The release {host.facts.release!r} is not supported", f"Use one of {releases}.")
     settings = {role: _settings(host, role, options[role]) for role in ("cluster", *SECTIONS)}
     return {
         **settings["cluster"],
@@ -88,12 +88,12 @@ def _settings(host: Host, role: str, options: Mapping[str, Mapping[str, Any]]) -
             problems.append(f"{name} is {value!r}. Choose from {', '.join(map(str, option['choices']))}")
     if problems and host.facts:
         raise Refusals(problems)
-    # The sections have these lists with the entries that applications add.
+    # The sections already contain these lists, including the entries added for applications.
     return {name.removeprefix(f"{role}_"): value for name, value in settings.items() if name not in (*LISTS, *SOURCES)}
 
 
 def _applications(host: Host, recorded: Sequence[str]) -> Plan:
-    """Return what to add to the record of applications' users and certificates, and what applications that are gone have left."""
+    """Return the application users and certificates to record, and the leftovers of removed applications."""
     directory, added = host["cluster_secrets_dir"], host.declared.added
     retired = [line for line in recorded if line not in host.declared.names]
     passwords = ("", ".next", ".previous")

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""The contents of a recovery kit: where the backups are, and what opens them. See docs/disaster_recovery.md.
+"""The contents of a recovery kit: backup locations, credentials and passphrases. See docs/disaster_recovery.md.
 
-A kit has `cluster_name`, the two variables of STORES as the inventory sets them, and the generated passphrases under `secrets`.
+A kit contains `cluster_name`, the inventory values of the two STORES variables, and the generated passphrases under `secrets`.
 """
 
 from __future__ import annotations
@@ -20,12 +20,12 @@ from .cluster import Plan, Values
 STORES = ("pgbackrest_repositories", "backup_offsite")
 # These select and decrypt the backups. Credentials and endpoints may have changed since the kit was written.
 IDENTITY = ("type", "bucket", "account", "container", "path", "prefix", "encrypt", "passphrase", "crypt_password")
-# In the secrets directory: the digest of the kit that was last written or used.
+# File in the secrets directory that stores the digest of the most recently written or used kit.
 RECORD = ".recovery-kit"
 
 
 def current(loader: Any, task_vars: Values) -> tuple[Path, Plan]:
-    """Return the secrets directory, and the kit for the inventory, in which a missing secret is empty. Raises Refusal."""
+    """Return the secrets directory and the kit for the current inventory. Missing secrets are empty. Raises Refusal."""
     host = next(name for group in ("backup", "postgresql", "all") for name in task_vars["groups"].get(group, ()))
     own = variables.of_inventory_host(loader, task_vars["hostvars"], host)
     directory, (repositories, offsite) = Path(own["cluster_secrets_dir"]).expanduser(), (own[name] for name in STORES)
@@ -43,7 +43,7 @@ def digest(kit: Plan) -> str:
 
 
 def conflicts(kit: Plan, inventory: Plan) -> Iterator[str]:
-    """Yield a sentence, without secrets, for each reason why a kit does not open the backups of the inventory."""
+    """Yield a message for each mismatch between a kit and the inventory's backups. Messages never include secrets."""
     if kit["cluster_name"] != inventory["cluster_name"]:
         yield f"It belongs to the cluster {kit['cluster_name']}, but cluster_name is {inventory['cluster_name']}"
         return
@@ -51,14 +51,14 @@ def conflicts(kit: Plan, inventory: Plan) -> Iterator[str]:
         saved = {entry["name"]: entry for entry in kit[variable]}
         for entry in inventory[variable]:
             if keys := [key for key in IDENTITY if saved.get(entry["name"], entry).get(key) != entry.get(key)]:
-                yield f"It has another {' and '.join(keys)} for {entry['name']} in {variable}"
+                yield f"It has a different {' and '.join(keys)} for {entry['name']} in {variable}"
     for name, value in inventory["secrets"].items():
         if value and kit["secrets"].get(name, value) != value:
-            yield f"It has another {name} than the secrets directory; if that file was generated after the loss, move it away"
+            yield f"Its {name} differs from the file in the secrets directory. If that file was generated after the loss, move it aside"
 
 
 def check(directory: Path, kit: Plan) -> list[Finding]:
-    """Return a finding if a kit has been written and no longer has these contents."""
+    """Return a finding if the most recently written kit is out of date."""
     if read_text(str(directory / RECORD)) in ("", digest(kit)):
         return []
     found = "the repository settings or passphrases have changed since the recovery kit was written"

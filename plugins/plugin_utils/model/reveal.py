@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Replace the references of secrets.py with their values, and generate secrets that are missing."""
+"""Resolve the references created by secrets.py, generating any missing secrets."""
 
 from __future__ import annotations
 
@@ -33,13 +33,13 @@ def read_or_create(
     Raises ValueError if the name is not a plain file name, if the file is empty, or if it is missing and may not be created.
     """
     if name != os.path.basename(name) or name.startswith(".") or not name:
-        raise ValueError(f"{name!r} is not the name of a secret: give a file name without a folder and a leading dot")
+        raise ValueError(f"Invalid secret name {name!r}. Use a file name without a directory or a leading dot.")
     path = os.path.join(directory, name)
     if not os.path.exists(path):
         if not may_create:
             raise ValueError(
-                f"the file {path} is missing, and only site.yml makes secrets, after a look at the hosts: bring the folder "
-                f"from the controller that has it; for a new cluster run site.yml"
+                f"The file {path} is missing, and only site.yml generates secrets, after inspecting the hosts. "
+                "Copy the secrets directory from the original controller, or run site.yml if this is a new cluster."
             )
         if check_mode:
             return (PLACEHOLDER * length)[:length]
@@ -47,7 +47,7 @@ def read_or_create(
         _write_once(path, "".join(secrets.choice(ALPHABET) for _position in range(length)))
     value = Path(path).read_text(encoding="utf-8").strip()
     if not value:
-        raise ValueError(f"the file {path} is empty: write the secret into it, or delete it to have a new one made")
+        raise ValueError(f"The file {path} is empty. Write the secret to it, or delete it to generate a new one.")
     return value
 
 
@@ -64,7 +64,7 @@ def permissions(task_vars: Mapping[str, Any]) -> dict[str, bool]:
 
 
 def _write_once(path: str, value: str) -> None:
-    """Write a complete file or none. Of concurrent writers the first wins, because link() does not replace a file."""
+    """Create a file atomically. The first concurrent writer wins, because link() never replaces a file."""
     handle, temporary = tempfile.mkstemp(dir=os.path.dirname(path), prefix=".new-")
     try:
         with os.fdopen(handle, "w", encoding="utf-8") as stream:
@@ -75,7 +75,7 @@ def _write_once(path: str, value: str) -> None:
             os.link(temporary, path)
     finally:
         os.unlink(temporary)
-    # A host may use the secret next, so its name must survive a power failure too.
+    # A host may start using the secret immediately, so the directory entry must also survive a power failure.
     sync(os.path.dirname(path))
 
 

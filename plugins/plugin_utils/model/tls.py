@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""The plan of the role `tls`: a host's certificates, and the endpoints that present them. No I/O."""
+"""Plan for the `tls` role: a host's certificates and the endpoints that present them. No I/O."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ def plan(cluster: Cluster, host: Host) -> Plan:
 
 
 def certificates(cluster: Cluster, host: Host) -> list[Plan]:
-    """Return the host's certificates, as the module tls_files takes them."""
+    """Return the host's certificates in the format expected by the tls_files module."""
 
     def server(service: str, alternative_names: list[str], owner: str, prefix: str = "") -> Plan:
         return {"service": service, "common_name": prefix + host.name, "names": alternative_names, "owner": owner}
@@ -34,7 +34,7 @@ def certificates(cluster: Cluster, host: Host) -> list[Plan]:
 
     own = [host.name, host.address, "localhost", "127.0.0.1", "::1"]
     public = [*own, *only(host["cluster_vip"], host["cluster_vip"]), *host["tls_extra_names"]]
-    # HAProxy passes connections through unchanged, so the servers also answer under the balancers' names.
+    # HAProxy passes TLS through, so server certificates must also include the balancers' names.
     balancers = cluster.addresses(host, "balancer")
     balanced = [*public, *balancers, *balancers.values()]
     # renumber.yml keeps a member's former address in its certificate until all members have moved.
@@ -69,7 +69,7 @@ def certificates(cluster: Cluster, host: Host) -> list[Plan]:
 
 
 def endpoints(host: Host) -> list[Plan]:
-    """Return the host's TLS listeners, as the module tls_check takes them."""
+    """Return the host's TLS listeners in the format expected by the tls_check module."""
 
     def endpoint(name: str, port: str | int, service: str, **options: object) -> Plan:
         number = host.ports[port] if isinstance(port, str) else port

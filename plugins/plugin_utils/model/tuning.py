@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""PostgreSQL parameters that fit a machine and a workload, each with its reason. No I/O.
+"""Tune PostgreSQL parameters for a machine and a workload, recording the reason for each value. No I/O.
 
 The fractions are starting points, guided by "Resource Consumption" and "Query Planning" in the PostgreSQL manual.
 """
@@ -14,7 +14,7 @@ LEGACY = "legacy"
 
 @dataclass(frozen=True)
 class Machine:
-    """What PostgreSQL can use. memory and disk, the size of the WAL's file system, are in MiB. A disk of 0 is unknown."""
+    """The resources available to PostgreSQL. memory and disk (the WAL file system size, 0 if unknown) are in MiB."""
 
     memory: int
     cpus: int
@@ -31,9 +31,9 @@ class Tuned(NamedTuple):
 
 
 class _Profile(NamedTuple):
-    # The expected number of connections for each one that runs a large sort or hash.
+    # Expected ratio of all connections to those running a large sort or hash.
     sharing: int
-    # Upper limits: MiB, workers of one query, and MiB.
+    # Upper limits. work_mem and wal are in MiB; workers is per query.
     work_mem: int
     workers: int
     wal: int

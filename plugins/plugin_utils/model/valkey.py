@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""The plan of the role `valkey`: nodes, ACL users and helper programs. No I/O."""
+"""Plan for the `valkey` role: nodes, ACL users and agents. No I/O."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ RULES = {
     "sentinel": "resetchannels &__sentinel__:hello -@all +multi +exec +slaveof +replicaof +ping +info +role +subscribe +publish"
     " +config|rewrite +client|setname +client|kill +script|kill",
 }
-# Sentinel needs rules of its own, because it rejects those for commands that it lacks. Other users can only discover servers.
+# Sentinel needs separate rules because it rejects rules for commands it does not implement. Other users can only discover servers.
 SENTINEL_RULES = {
     "admin": "&* +@all",
     "sentinel": "&__sentinel__:hello -@all +ping +publish +client|setname +sentinel|is-master-down-by-addr"
@@ -55,7 +55,7 @@ YIELD = (
 
 
 def connection(host: Host) -> Plan:
-    """Return the options with which the Valkey modules connect from a host."""
+    """Return a host's connection options for the Valkey modules."""
     return {
         "username": "admin",
         "password": secrets.password("valkey_admin"),
@@ -66,7 +66,7 @@ def connection(host: Host) -> Plan:
 
 
 def sentinel_port(host: Host) -> Plan:
-    """Return the option that selects replication mode in modules and helper programs, if it applies."""
+    """Return the option that selects replication mode in modules and agents, if applicable."""
     return {"sentinel_port": host.ports["valkey_sentinel"]} if host.replicates_valkey() else {}
 
 
@@ -101,7 +101,7 @@ def plan(cluster: Cluster, host: Host) -> Plan:
         "connection": connection(host),
         "nodes": staying,
         "declared_passwords": passwords,
-        # A majority of the Sentinels is one of all hosts, including those that are down.
+        # The Sentinel majority is calculated over all hosts, including those that are down.
         "endpoints": endpoints(staying if host.replicates_valkey() else running),
         **balancers(cluster, host),
         "generated_users": [name for name, reference in passwords.items() if reference[secrets.KEY] == "generated"],
@@ -134,7 +134,7 @@ def plan(cluster: Cluster, host: Host) -> Plan:
     drop_in = {"path": "/etc/systemd/system/valkey-server@.service.d/holdfast.conf", "template": "holdfast.conf.j2"}
     section = {
         **common,
-        # Leaving nodes hand their slots over to the others.
+        # Slots are migrated from departing nodes to the remaining ones.
         "declared_nodes": staying + [{**node, "state": "absent"} for node in cluster.valkey_nodes(leaving)],
         "lost_nodes": cluster.valkey_nodes(name for name in listed if name in lost),
         "surviving_nodes": [node for node in staying if node["host"] not in lost],
@@ -167,9 +167,9 @@ def plan(cluster: Cluster, host: Host) -> Plan:
 
 
 def _replication(cluster: Cluster, host: Host, section: Plan) -> Plan:
-    """Return what replication mode adds to a Valkey host's section, or replaces there."""
+    """Return the keys that replication mode adds to or overrides in a Valkey host's section."""
     if len(host.valkey_ports) != 1:
-        raise Refusal(f"{host.name} has {len(host.valkey_ports)} valkey_instances", "Replication mode requires one")
+        raise Refusal(f"{host.name} has {len(host.valkey_ports)} valkey_instances", "Replication mode requires one.")
     node = f"{uri_host(host.address)}:{host.valkey_ports[0]}"
     group = {"name": host["cluster_name"], "node": node, "nodes": sorted(section["endpoints"]), **sentinel_port(host)}
     check = _user("sentinel_check", _own_password("sentinel_check"), "valkey_sentinel_check", "")
@@ -193,7 +193,7 @@ def _replication(cluster: Cluster, host: Host, section: Plan) -> Plan:
         "sentinel_unit": {
             "name": SENTINEL_UNIT,
             "enabled": True,
-            # Sentinel has no CONFIG SET, so it loads certificates only at its start.
+            # Sentinel has no CONFIG SET, so it loads certificates only at startup.
             "restart_on": [
                 *SENTINEL_FILES.values(),
                 *certificates,
@@ -214,7 +214,7 @@ def _replication(cluster: Cluster, host: Host, section: Plan) -> Plan:
 
 
 def _application_rules(host: Host, rules: str) -> str:
-    """Keep a user with all channels from publishing on that of the Sentinels. An ACL cannot exclude a channel, only list the others."""
+    """Prevent an unrestricted user from publishing to the Sentinel channel. ACLs cannot deny a channel, so allow all the others."""
     unrestricted = "&* +@all" in rules and not re.search(r"pub|reset|nocommands|-@all|-@fast|\(", rules)
     return (
         f"{rules} -publish (+publish &[^_]* &_[^_]* &__[^s]*)" if unrestricted and host.replicates_valkey() else rules
@@ -227,7 +227,7 @@ def _own_password(user: str) -> Plan:
 
 
 def _other_passwords(user: str, secret: str) -> list[Plan]:
-    """During a rotation, the previous and the next password are valid too."""
+    """Return references to the previous and next passwords, which are also valid during a rotation."""
     rotating = secrets.existing(f"{secret}.next", f"{secret}.previous")
     return [secrets.variable("valkey_previous_passwords", user, default=[]), rotating]
 

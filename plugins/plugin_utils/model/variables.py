@@ -18,15 +18,15 @@ from . import definitions
 from .cluster import Cluster, Facts, Host, VariableError, members, platform
 from .computed import COMPUTED
 
-# The variables in which the role `cluster` keeps the result of host_probe, and the host's plan.
+# The variables in which the `cluster` role stores the host_probe result and the host's plan.
 PROBE = "cluster_probe"
 PLAN = "cluster_plan"
-# With these, the lookup `secret` returns a placeholder for a missing secret and creates nothing.
+# With these variables, the `secret` lookup returns a placeholder instead of generating a missing secret.
 READ_ONLY = {"ansible_check_mode": True, "__preflight_verdict": {}}
 
 
 class Variables(Mapping[str, Any]):
-    """The variables of one host over the roles' defaults, each evaluated on first use and returned as plain data.
+    """A host's variables layered over the role defaults, evaluated lazily and returned as plain data.
 
     raw holds the variables as Ansible has merged them. A variable that cannot be evaluated raises VariableError.
     """
@@ -38,18 +38,18 @@ class Variables(Mapping[str, Any]):
         self._templar = Templar(loader=loader, variables=self._scope)
         del self._scope["cluster_platform"]
         if facts:
-            # What was observed in this run takes precedence over a fact cache.
+            # Facts gathered in this run take precedence over cached facts.
             self._scope["ansible_facts"] = {**raw.get("ansible_facts", {}), **facts.as_ansible_facts()}
             if facts.release in self["cluster_platforms"]:
                 self.define("cluster_platform", platform(self, facts))
 
     def define(self, name: str, value: Any) -> None:
-        """Give a variable a value that needs no evaluation."""
+        """Set a variable to a value that needs no evaluation."""
         self._scope[name] = self._values[name] = value
         self._templar.available_variables = self._scope
 
     def is_given(self, name: str) -> bool:
-        """Return whether a variable has another value than the role's default."""
+        """Return whether a variable differs from the role default."""
         return name in self.raw and self.raw[name] != definitions.defaults().get(name)
 
     def __getitem__(self, name: str) -> Any:
@@ -68,7 +68,7 @@ class Variables(Mapping[str, Any]):
 
     def _evaluate(self, name: str) -> Any:
         value = self._scope[name]
-        # A string from a trusted source is a subclass of str, so these types hold no template.
+        # Trusted strings are a subclass of str, so values of these exact types cannot be templates.
         if type(value) in (bool, int, float, str):
             return value
         try:
@@ -78,7 +78,7 @@ class Variables(Mapping[str, Any]):
 
 
 def of_host(loader: Any, raw: Mapping[str, Any], facts: Facts | None = None) -> Variables:
-    """Return a host's variables, by default with the facts of its latest probe. Evaluating them creates no secret."""
+    """Return a host's variables, by default with the facts from its latest probe. Evaluation never generates secrets."""
     probe = raw.get(PROBE)
     observed = Facts.from_probe(plain(probe)) if isinstance(probe, Mapping) and "os" in probe else None
     return Variables(loader, {**raw, **READ_ONLY}, facts or observed)
@@ -90,7 +90,7 @@ def of_inventory_host(loader: Any, hostvars: Any, name: str, facts: Facts | None
 
 
 def host(name: str, own: Variables) -> Host:
-    """Return the host that has these variables. Raises VariableError."""
+    """Build a Host from its variables. Raises VariableError."""
     return Host(name, frozenset(own["group_names"]), str(own["cluster_address"]), own, own.facts)
 
 

@@ -1,2 +1,2 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""What Prometheus is told to scrape and to judge."""
+"""Prometheus scrape configuration and alerting rules."""

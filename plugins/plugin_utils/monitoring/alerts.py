@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""The alerts. No I/O.
+"""Alert definitions. No I/O.
 
-They stand on names that the servers themselves (Patroni, etcd), node exporter and this collection own: those of exporters for single
-engines change from release to release. How long a state has to last follows from the timing profile, so that a planned switchover
-raises nothing and a failover only what does not heal by itself.
+Alerts use metrics from Patroni, etcd, node exporter and this collection, because engine-specific exporters rename metrics between
+releases. Alert durations are derived from the timing profile, so a planned switchover fires no alerts and a failover fires them only
+for conditions that do not resolve automatically.
 """
 
 from __future__ import annotations
@@ -14,17 +14,17 @@ from typing import Any
 
 MINUTE = 60
 HOUR = 3600
-# Metrics are up to one turn of holdfast-metrics and one scrape old: what two hosts say may lie so far apart.
+# Metrics from two hosts can differ in age by up to one collection cycle plus one scrape.
 TURN = 10
-# Pipelines run these all day, by file or by name. They take no host away, so they must not hide one that is lost.
+# Pipelines run these playbooks frequently, by path or FQCN. They never take a host down, so they must not mask a host failure.
 ROUTINE = "(.*[.])?(site|switchover)([.]yml)?"
 
 
 @dataclass(frozen=True)
 class Timing:
-    """What follows from the profile, in seconds.
+    """Durations derived from the timing profile, in seconds.
 
-    skew: how far apart in time two hosts' metrics may be; failover: how long an unplanned change of the primary takes at most;
+    skew: maximum age difference between two hosts' metrics; failover: maximum duration of an unplanned failover;
     loop: Patroni's loop_wait; election: etcd's election timeout.
     """
 
@@ -36,10 +36,10 @@ class Timing:
 
 @dataclass(frozen=True)
 class Alert:
-    """One alert.
+    """An alerting rule.
 
-    seconds: for how long the expression has to hold; page: of docs/runbooks; quiet: whether planned work may cause it, so that it
-    waits until that is over; despite: a pattern of playbooks for which it does not wait.
+    `seconds` is the `for` duration, and `page` names a runbook in docs/runbooks. `quiet` suppresses the alert during planned
+    maintenance, except for playbooks that match the `despite` pattern.
     """
 
     name: str
@@ -53,7 +53,7 @@ class Alert:
 
 
 def timing_of(timings: Mapping[str, Mapping[str, int]], interval: int) -> Timing:
-    """Return what follows from a profile of `cluster_timings` and the interval of scrapes in seconds."""
+    """Derive alert timings from a `cluster_timings` profile and the scrape interval in seconds."""
     patroni = timings["patroni"]
     skew = TURN + 2 * interval
     failover = patroni["ttl"] + patroni["loop_wait"] + skew
@@ -61,11 +61,11 @@ def timing_of(timings: Mapping[str, Mapping[str, int]], interval: int) -> Timing
 
 
 def found(rules: str, severity: str) -> str:
-    """Return the expression for findings of check.yml's rules, by the place that they are about."""
+    """Return an expression that matches check.yml findings, grouped by location."""
     return f'max by (cluster, rule, where) (holdfast_finding_info{{rule=~"{rules}",severity="{severity}"}}) > 0'
 
 
-FOUND = "{{ $labels.where }}: the rule {{ $labels.rule }} of check.yml does not hold"
+FOUND = "{{ $labels.where }}: check.yml rule {{ $labels.rule }} is failing"
 
 
 def alerts(timing: Timing) -> list[Alert]:
@@ -88,7 +88,7 @@ def _postgresql(timing: Timing) -> list[Alert]:
             'count by (cluster) (up{job="patroni"}) unless on (cluster) (patroni_primary == 1 or patroni_standby_leader == 1)',
             timing.failover,
             "critical",
-            "Nobody takes writes",
+            "PostgreSQL has no primary",
             "no-primary",
             quiet=False,
         ),
@@ -97,7 +97,7 @@ def _postgresql(timing: Timing) -> list[Alert]:
             "count by (cluster) (holdfast_postgresql_writable == 1) > 1",
             timing.skew + TURN,
             "critical",
-            "{{ $value }} servers take writes",
+            "{{ $value }} PostgreSQL servers are accepting writes",
             "two-primaries",
             quiet=False,
         ),
@@ -106,17 +106,17 @@ def _postgresql(timing: Timing) -> list[Alert]:
             "holdfast_postgresql_standbys_streaming < holdfast_postgresql_standbys_needed",
             timing.failover,
             "critical",
-            "Commits on {{ $labels.host }} wait for a standby that is not there",
+            "Commits on {{ $labels.host }} are blocked waiting for a synchronous standby",
             "commits-hang",
             quiet=False,
         ),
         Alert(
             "PostgreSQLMemberDown",
-            # Patroni keeps its one connection, so it does not see a postmaster that stands still and lets nobody in.
+            # Patroni reuses its connection, so it cannot detect a hung postmaster that accepts no new ones.
             'max by (cluster, host) (up{job="patroni"} == 0 or patroni_postgres_running == 0 or holdfast_postgresql_up == 0)',
             2 * timing.failover,
             "warning",
-            "PostgreSQL or Patroni of {{ $labels.host }} does not answer",
+            "PostgreSQL or Patroni on {{ $labels.host }} is not responding",
             "service-down",
         ),
         Alert(
@@ -140,7 +140,7 @@ def _postgresql(timing: Timing) -> list[Alert]:
             f"time() - patroni_dcs_last_seen > {3 * timing.loop + timing.skew}",
             30,
             "warning",
-            "Patroni of {{ $labels.host }} does not reach etcd",
+            "Patroni on {{ $labels.host }} cannot reach etcd",
             "etcd-quorum",
             despite=ROUTINE,
         ),
@@ -149,7 +149,7 @@ def _postgresql(timing: Timing) -> list[Alert]:
             "max by (cluster) (patroni_is_paused) == 1",
             HOUR,
             "warning",
-            "Automatic failover has been off for an hour",
+            "Automatic failover has been paused for an hour",
             "no-primary",
         ),
         Alert(
@@ -158,7 +158,7 @@ def _postgresql(timing: Timing) -> list[Alert]:
             # Patroni can be scraped before the metric that reports the playbook.
             timing.skew,
             "info",
-            "Another member leads, and no playbook asked for that",
+            "The PostgreSQL primary changed outside a playbook run",
             "host-lost",
         ),
         Alert(
@@ -166,7 +166,7 @@ def _postgresql(timing: Timing) -> list[Alert]:
             "changes(patroni_postmaster_start_time[4m]) > 0 and patroni_postgres_running == 1",
             timing.skew,
             "info",
-            "PostgreSQL of {{ $labels.host }} started anew, and no playbook asked for that",
+            "PostgreSQL on {{ $labels.host }} restarted outside a playbook run",
             "service-down",
         ),
         Alert("PostgreSQLSettingDrift", found("setting_drift", "warning"), 15 * MINUTE, "warning", FOUND, "drift"),
@@ -230,7 +230,7 @@ def _routing(timing: Timing) -> list[Alert]:
             'holdfast_route_up{port=~"read_write|pools"} == 0',
             timing.failover,
             "critical",
-            "Nobody answers behind {{ $labels.port }} of {{ $labels.host }}",
+            "No server is reachable through the {{ $labels.port }} port on {{ $labels.host }}",
             "clients-cannot-connect",
         ),
         Alert(
@@ -246,7 +246,7 @@ def _routing(timing: Timing) -> list[Alert]:
             "sum by (cluster, address) (holdfast_address_held) != 1",
             timing.skew + TURN,
             "critical",
-            "{{ $value }} hosts hold {{ $labels.address }}",
+            "Virtual IP {{ $labels.address }} is assigned to {{ $value }} hosts",
             "clients-cannot-connect",
         ),
         Alert(
@@ -254,7 +254,7 @@ def _routing(timing: Timing) -> list[Alert]:
             "max by (cluster, host, database) (holdfast_pool_wait_seconds) > 5",
             MINUTE,
             "warning",
-            "Clients of {{ $labels.database }} wait for a connection on {{ $labels.host }}",
+            "Clients are waiting for a connection to {{ $labels.database }} on {{ $labels.host }}",
             "clients-cannot-connect",
         ),
         Alert(
@@ -262,7 +262,7 @@ def _routing(timing: Timing) -> list[Alert]:
             "max by (cluster, host, database) (holdfast_pool_paused) == 1",
             2 * MINUTE,
             "critical",
-            "PgBouncer of {{ $labels.host }} holds the clients of {{ $labels.database }}",
+            "PgBouncer database {{ $labels.database }} is paused on {{ $labels.host }}",
             "clients-cannot-connect",
             quiet=False,
         ),
@@ -271,7 +271,7 @@ def _routing(timing: Timing) -> list[Alert]:
 
 def _etcd(timing: Timing) -> list[Alert]:
     members = 'by (cluster) (up{job="etcd"})'
-    # A disk that takes a tenth of the election timeout for one write leaves no room for the network.
+    # An fsync that takes a tenth of the election timeout leaves no margin for network latency.
     slow = max(0.1, timing.election / 10)
     return [
         Alert(
@@ -279,7 +279,7 @@ def _etcd(timing: Timing) -> list[Alert]:
             f"sum {members} < floor(count {members} / 2) + 1 or max by (cluster) (etcd_server_has_leader) == 0",
             30,
             "critical",
-            "etcd decides nothing: PostgreSQL has no failover",
+            "etcd has lost quorum, so PostgreSQL cannot fail over",
             "etcd-quorum",
             quiet=False,
         ),
@@ -288,7 +288,7 @@ def _etcd(timing: Timing) -> list[Alert]:
             'up{job="etcd"} == 0 or etcd_server_has_leader == 0',
             2 * MINUTE,
             "warning",
-            "The member of etcd on {{ $labels.host }} does not take part",
+            "The etcd member on {{ $labels.host }} is down or has no leader",
             "etcd-member",
             despite=ROUTINE,
         ),
@@ -297,7 +297,7 @@ def _etcd(timing: Timing) -> list[Alert]:
             "max by (cluster) (increase(etcd_server_leader_changes_seen_total[15m])) >= 4",
             5 * MINUTE,
             "warning",
-            "etcd changes its leader again and again",
+            "The etcd leader is changing frequently",
             "etcd-quorum",
         ),
         Alert(
@@ -306,7 +306,7 @@ def _etcd(timing: Timing) -> list[Alert]:
             f" > {slow:g}",
             10 * MINUTE,
             "warning",
-            "etcd of {{ $labels.host }} waits {{ $value | humanizeDuration }} for its disk",
+            "etcd fsync latency on {{ $labels.host }} is {{ $value | humanizeDuration }}",
             "etcd-quorum",
         ),
         Alert(
@@ -314,7 +314,7 @@ def _etcd(timing: Timing) -> list[Alert]:
             "etcd_mvcc_db_total_size_in_bytes / etcd_server_quota_backend_bytes > 0.8",
             10 * MINUTE,
             "warning",
-            "etcd of {{ $labels.host }} has used {{ $value | humanizePercentage }} of its quota",
+            "etcd on {{ $labels.host }} has used {{ $value | humanizePercentage }} of its quota",
             "etcd-full",
         ),
         Alert("EtcdAlarm", found("etcd_alarm", "critical"), 0, "critical", FOUND, "etcd-full", quiet=False),
@@ -328,7 +328,7 @@ def _valkey(timing: Timing) -> list[Alert]:
             "max by (cluster) (holdfast_valkey_cluster_ok) == 0",
             timing.skew,
             "critical",
-            "Valkey answers CLUSTERDOWN",
+            "The Valkey cluster is down (CLUSTERDOWN)",
             "valkey-slots",
             quiet=False,
         ),
@@ -361,7 +361,7 @@ def _valkey(timing: Timing) -> list[Alert]:
             "holdfast_valkey_up == 0",
             MINUTE,
             "warning",
-            "The Valkey server {{ $labels.port }} of {{ $labels.host }} does not answer, or still loads its data",
+            "Valkey server {{ $labels.host }}:{{ $labels.port }} is not responding or is still loading data",
             "valkey-instance",
         ),
         Alert(
@@ -397,7 +397,7 @@ def _valkey(timing: Timing) -> list[Alert]:
             "holdfast_valkey_memory_used_bytes / (holdfast_valkey_memory_limit_bytes > 0) > 0.9",
             5 * MINUTE,
             "warning",
-            "The Valkey server {{ $labels.port }} of {{ $labels.host }} has used {{ $value | humanizePercentage }} of its memory",
+            "Valkey server {{ $labels.host }}:{{ $labels.port }} is at {{ $value | humanizePercentage }} of its memory limit",
             "host-short",
         ),
         Alert(
@@ -405,7 +405,7 @@ def _valkey(timing: Timing) -> list[Alert]:
             "holdfast_valkey_persistence_ok == 0",
             MINUTE,
             "critical",
-            "The Valkey server {{ $labels.port }} of {{ $labels.host }} cannot write to its disk",
+            "Valkey server {{ $labels.host }}:{{ $labels.port }} cannot write to disk",
             "disk-full",
         ),
         Alert(
@@ -413,7 +413,7 @@ def _valkey(timing: Timing) -> list[Alert]:
             "increase(holdfast_valkey_rejected_connections_total[5m]) > 0",
             0,
             "warning",
-            "The Valkey server {{ $labels.port }} of {{ $labels.host }} has too many clients",
+            "Valkey server {{ $labels.host }}:{{ $labels.port }} has reached its client limit",
             "clients-cannot-connect",
         ),
     ]
@@ -427,7 +427,7 @@ def _backups() -> list[Alert]:
             ' > ignoring (what) (holdfast_backup_limit_seconds{what="good"} > 0)',
             10 * MINUTE,
             "critical",
-            "The last good backup of {{ $labels.engine }} is {{ $value | humanizeDuration }} old",
+            "The last successful {{ $labels.engine }} backup is {{ $value | humanizeDuration }} old",
             "backups",
         ),
         Alert(
@@ -447,7 +447,7 @@ def _backups() -> list[Alert]:
             "holdfast_backup_task_ok == 0",
             MINUTE,
             "warning",
-            "The backup job {{ $labels.task }} of {{ $labels.host }} failed",
+            "Backup job {{ $labels.task }} failed on {{ $labels.host }}",
             "backups",
         ),
         Alert(
@@ -455,7 +455,7 @@ def _backups() -> list[Alert]:
             "holdfast_backup_repository_up == 0",
             MINUTE,
             "critical",
-            "The repository {{ $labels.repository }} does not answer",
+            "Backup repository {{ $labels.repository }} is unreachable",
             "archiving",
         ),
         Alert(
@@ -463,7 +463,7 @@ def _backups() -> list[Alert]:
             f"time() - holdfast_backup_read_timestamp_seconds > {HOUR}",
             MINUTE,
             "warning",
-            "Nobody has looked at the backups of {{ $labels.host }} for {{ $value | humanizeDuration }}",
+            "Backups on {{ $labels.host }} have not been checked for {{ $value | humanizeDuration }}",
             "backups",
         ),
     ]
@@ -471,7 +471,7 @@ def _backups() -> list[Alert]:
 
 def _hosts(timing: Timing) -> list[Alert]:
     disks = 'fstype!~"ramfs|squashfs|nsfs|fuse.*"'
-    # A device counts once, wherever else parts of it are mounted.
+    # Count each device once, even if it has several mount points.
     device = "min by (cluster, host, device)"
     publishers = ("node", "holdfast")
     shares = " or ".join(
@@ -489,7 +489,7 @@ def _hosts(timing: Timing) -> list[Alert]:
             'up{job="node"} == 0',
             timing.failover,
             "critical",
-            "{{ $labels.host }} does not answer",
+            "{{ $labels.host }} is unreachable",
             "host-lost",
             despite=ROUTINE,
         ),
@@ -499,16 +499,16 @@ def _hosts(timing: Timing) -> list[Alert]:
             "holdfast_unit_active == 0",
             2 * MINUTE,
             "critical",
-            "{{ $labels.unit }} of {{ $labels.host }} does not run",
+            "{{ $labels.unit }} is not running on {{ $labels.host }}",
             "service-down",
         ),
         Alert(
             "ServiceRestarted",
-            # systemd counts the starts that it made by itself, and none that somebody asked for.
+            # systemd counts only automatic restarts.
             "increase(node_systemd_service_restart_total[4m]) > 0",
             0,
             "warning",
-            "{{ $labels.name }} of {{ $labels.host }} died, and systemd started it again",
+            "{{ $labels.name }} on {{ $labels.host }} exited unexpectedly and was restarted by systemd",
             "service-down",
             despite=ROUTINE,
         ),
@@ -517,7 +517,7 @@ def _hosts(timing: Timing) -> list[Alert]:
             "holdfast_guard_out == 1",
             0,
             "warning",
-            "The guard stopped Patroni on {{ $labels.host }}: PostgreSQL or a disk is sick",
+            "The guard stopped Patroni on {{ $labels.host }} because PostgreSQL or a disk is unhealthy",
             "service-down",
             quiet=False,
         ),
@@ -526,7 +526,7 @@ def _hosts(timing: Timing) -> list[Alert]:
             "count by (cluster) (holdfast_fencing_silent == 1) > 0",
             0,
             "warning",
-            "{{ $value }} members find the primary's host silent",
+            "{{ $value }} members report that the primary host is unresponsive",
             "host-lost",
             quiet=False,
         ),
@@ -535,7 +535,7 @@ def _hosts(timing: Timing) -> list[Alert]:
             f"{room} < 0.3 and {device} ({tomorrow}) < 0",
             30 * MINUTE,
             "warning",
-            "{{ $labels.device }} of {{ $labels.host }} is full within a day",
+            "{{ $labels.device }} on {{ $labels.host }} is predicted to fill up within 24 hours",
             "disk-full",
         ),
         Alert(
@@ -543,7 +543,7 @@ def _hosts(timing: Timing) -> list[Alert]:
             f"{room} < 0.05",
             MINUTE,
             "critical",
-            "{{ $labels.device }} of {{ $labels.host }} has {{ $value | humanizePercentage }} left",
+            "{{ $labels.device }} on {{ $labels.host }} has only {{ $value | humanizePercentage }} free space",
             "disk-full",
             quiet=False,
         ),
@@ -560,17 +560,17 @@ def _hosts(timing: Timing) -> list[Alert]:
             "node_timex_sync_status == 0 and node_timex_maxerror_seconds >= 16",
             10 * MINUTE,
             "warning",
-            "Nothing keeps the clock of {{ $labels.host }}",
+            "The clock on {{ $labels.host }} is not synchronized",
             "host-short",
         ),
         Alert(
             "HostClockWrong",
-            # Patroni's last contact with etcd can't lie in the future.
+            # Patroni's last contact with etcd cannot be in the future.
             "max by (cluster, host) (abs(node_time_seconds - timestamp(node_time_seconds)) > 30"
             " or patroni_dcs_last_seen - timestamp(patroni_dcs_last_seen) > 30)",
             30,
             "warning",
-            "The clock of {{ $labels.host }} differs from that of Prometheus by {{ $value | humanizeDuration }}",
+            "Clock skew between {{ $labels.host }} and Prometheus is {{ $value | humanizeDuration }}",
             "host-short",
             quiet=False,
         ),
@@ -579,7 +579,7 @@ def _hosts(timing: Timing) -> list[Alert]:
             f"{ends} < {30 * 24 * HOUR}",
             HOUR,
             "warning",
-            "{{ $labels.file }} of {{ $labels.host }} ends in {{ $value | humanizeDuration }}",
+            "Certificate {{ $labels.file }} on {{ $labels.host }} expires in {{ $value | humanizeDuration }}",
             "certificates",
         ),
         Alert(
@@ -587,7 +587,7 @@ def _hosts(timing: Timing) -> list[Alert]:
             f"{ends} < {7 * 24 * HOUR}",
             MINUTE,
             "critical",
-            "{{ $labels.file }} of {{ $labels.host }} ends in {{ $value | humanizeDuration }}",
+            "Certificate {{ $labels.file }} on {{ $labels.host }} expires in {{ $value | humanizeDuration }}",
             "certificates",
         ),
     ]
@@ -601,7 +601,7 @@ def _monitoring(timing: Timing) -> list[Alert]:
             ' or (up{job="node"} == 1) unless on (cluster, host) holdfast_collected_timestamp_seconds',
             2 * MINUTE,
             "warning",
-            "holdfast-metrics of {{ $labels.host }} tells nothing new",
+            "holdfast-metrics on {{ $labels.host }} is not updating its metrics",
             "monitoring",
         ),
         Alert(
@@ -609,7 +609,7 @@ def _monitoring(timing: Timing) -> list[Alert]:
             "holdfast_collect_failed == 1",
             10 * MINUTE,
             "warning",
-            "holdfast-metrics of {{ $labels.host }} cannot read {{ $labels.part }}",
+            "holdfast-metrics on {{ $labels.host }} cannot collect {{ $labels.part }} metrics",
             "monitoring",
         ),
         Alert(
@@ -617,7 +617,7 @@ def _monitoring(timing: Timing) -> list[Alert]:
             'up{job!~"node|patroni|etcd"} == 0',
             5 * MINUTE,
             "warning",
-            "{{ $labels.job }} of {{ $labels.host }} cannot be scraped",
+            "{{ $labels.job }} on {{ $labels.host }} cannot be scraped",
             "monitoring",
         ),
         Alert(
@@ -626,7 +626,7 @@ def _monitoring(timing: Timing) -> list[Alert]:
             " or prometheus_config_last_reload_successful == 0 or rate(alertmanager_notifications_failed_total[5m]) > 0",
             5 * MINUTE,
             "critical",
-            "Prometheus or Alertmanager of {{ $labels.host }} fails at its work",
+            "Prometheus or Alertmanager on {{ $labels.host }} has notification, rule evaluation or reload errors",
             "monitoring",
             quiet=False,
         ),
@@ -635,25 +635,31 @@ def _monitoring(timing: Timing) -> list[Alert]:
             "max by (cluster, playbook) (holdfast_operation_running) == 1",
             2 * HOUR,
             "warning",
-            "{{ $labels.playbook }} has run for two hours, and keeps alerts quiet",
+            "{{ $labels.playbook }} has been running for two hours and is suppressing alerts",
             "run-interrupted",
             quiet=False,
         ),
         Alert(
-            "Watchdog", "vector(1)", 0, "none", "Alerts work: whoever misses this one looks", "monitoring", quiet=False
+            "Watchdog",
+            "vector(1)",
+            0,
+            "none",
+            "This alert always fires to verify that alerting works",
+            "monitoring",
+            quiet=False,
         ),
     ]
 
 
 def rule_file(timing: Timing, runbooks: str) -> dict[str, Any]:
-    """Return the content of a file of rules. runbooks: URL of the folder in which the runbooks are."""
+    """Return the contents of a Prometheus rule file. `runbooks` is the base URL for runbook links."""
     return {"groups": [{"name": "holdfast", "rules": [_rule(alert, runbooks) for alert in alerts(timing)]}]}
 
 
 def planned(despite: str = "") -> str:
-    """Return the expression that holds while a playbook changes the cluster, and for as long afterwards as replicas need to catch up.
+    """Return an expression that matches during a playbook run and for a grace period while replicas catch up.
 
-    Parameters: despite, a pattern of playbooks that do not count.
+    Playbooks that match the `despite` pattern are ignored.
     """
     but = f'{{playbook!~"{despite}"}}' if despite else ""
     return f"max by (cluster) (max_over_time(holdfast_operation_running{but}[5m]))"

@@ -1,2 +1,2 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""The decisions of operations: the order of restarts, and the steps of upgrades and switchovers."""
+"""Decision logic for operations: restart order, upgrade steps and switchover steps."""

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""The decisions of clone.yml: what prevents it, and how the restore reads the source. No I/O."""
+"""Decision logic for clone.yml: preconditions and access to the source repository. No I/O."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ REQUIRED = {"s3": ("bucket", "endpoint", "region"), "azure": ("account", "contai
 
 
 def decide(run: Run, host: str) -> dict[str, Any]:
-    """Return the problems, the source as a list of repositories, and options of the module _pgbackrest_restore."""
+    """Return the problems, the source as a list of repositories, and the options for the _pgbackrest_restore module."""
     given, plan = run.options["clone_source"], run.of(host, "cluster_plan")
     name = given.get("cluster_name", "")
     source = {"path": f"/{name}", **given, "number": 1}
@@ -48,10 +48,10 @@ def _source_problems(source: Result, plan: Result) -> Iterator[str]:
     has_key = kind in ("s3", "azure") and source.get("key_type", "shared") in ("shared", "sas")
     secrets = steps(key=has_key, key_secret=has_key and kind == "s3", passphrase=source.get("encrypt", True))
     if missing := [key for key in ("cluster_name", "type", *REQUIRED.get(kind, ()), *secrets) if key not in source]:
-        yield f"clone_source lacks {', '.join(missing)}. See docs/clone.md."
+        yield f"clone_source is missing {', '.join(missing)}. See docs/clone.md."
     if source.get("cluster_name") == plan["name"]:
         yield (
-            f"The clone has the name of its source, {plan['name']}. Give it another cluster_name, "
+            f"The clone has the same name as its source, {plan['name']}. Set a different cluster_name, "
             "or rebuild the source itself with disaster_recovery.yml."
         )
     if source.get("endpoint", "").lower().startswith("http://"):
@@ -60,7 +60,7 @@ def _source_problems(source: Result, plan: Result) -> Iterator[str]:
 
 def _target_problems(run: Run, plan: Result, inspected: list[Result]) -> Iterator[str]:
     if missing := [host for host in run.managed if not run.of(host, "probe")]:
-        yield f"A clone needs every host, and {', '.join(missing)} is not in this run. Remove --limit."
+        yield f"Cloning requires all hosts, but this run excludes {', '.join(missing)}. Remove --limit."
     if run.options["confirm_restore"] != plan["name"] and not run.check_mode:
         yield (
             f"This playbook replaces all PostgreSQL data and physical backups of {plan['name']}. "
@@ -86,9 +86,9 @@ def _repository_problems(run: Run, source: Result) -> Iterator[str]:
     plan = run.of(run.members[0], "cluster_plan")
     for entry in plan["pgbackrest"]["repositories"] if "platform" in plan else ():
         if location(entry) == location(source):
-            yield f"The repository {entry['name']} is that of the source. Give it another path in pgbackrest_repositories."
+            yield f"Repository {entry['name']} has the same location as the source. Set a different path in pgbackrest_repositories."
     if problem := run.first("previewed", "problem").get("problem"):
-        # The planner names the variables of a cluster's own repositories.
+        # The planner's messages refer to the variables for a cluster's own repositories.
         yield (
             problem.replace("cluster_name", "clone_source.cluster_name").replace(
                 "pgbackrest_repositories", "clone_source"

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""The decisions of disaster_recovery.yml: what prevents it, and which engines remain to be restored. No I/O.
+"""Decision logic for disaster_recovery.yml: preconditions and the engines still to be restored. No I/O.
 
 Until the recovery is complete, the PostgreSQL and Valkey hosts keep a record of it. The record has the `request`, the
 `valkey_backup` that was chosen, and the recovery point under the name of each engine that has been restored.
@@ -49,7 +49,7 @@ def decide(run: Run, host: str) -> dict[str, Any]:
     return {
         "problems": problems,
         "steps": [] if run.check_mode else remaining,
-        # A backup host that has survived remembers the lost secrets. Once etcd runs, its CA must not be replaced.
+        # A surviving backup host still lists the lost secrets. Once etcd is running, its CA must not be replaced.
         # An interrupted restore leaves an incomplete data directory.
         "skip_rules": steps(
             recovery_unfinished=True,
@@ -64,7 +64,7 @@ def decide(run: Run, host: str) -> dict[str, Any]:
 
 
 def preview_options(run: Run) -> dict[str, Any]:
-    """Return the options with which the module _pgbackrest_restore previews the request on any host."""
+    """Return the _pgbackrest_restore options for previewing the request on any host."""
     options = run.of(run.members[0], "cluster_plan").get("patroni", {}).get("restore_options", {})
     return {**options, "request": {name: run.options[f"restore_{name}"] for name in REQUEST}}
 
@@ -79,11 +79,11 @@ def _with_data(run: Run, engine: str) -> list[str]:
 
 def _problems(run: Run, plan: Result, resumes: bool) -> Iterator[str]:
     if missing := [host for host in run.managed if not run.of(host, "probe")]:
-        yield f"A disaster recovery needs every host, and {', '.join(missing)} is not in this run. Remove --limit."
+        yield f"Disaster recovery requires all hosts, but this run excludes {', '.join(missing)}. Remove --limit."
     if not plan["archiving"]:
-        yield "The inventory has no backup repository. Set pgbackrest_repositories, or add a host to the group backup."
+        yield "The inventory has no backup repository. Set pgbackrest_repositories, or add a host to the backup group."
     if run.options["confirm_restore"] != plan["name"] and not run.check_mode:
-        yield f"The original cluster must be stopped for good. To continue, add -e confirm_restore={plan['name']}."
+        yield f"The original cluster must be permanently shut down. To continue, add -e confirm_restore={plan['name']}."
     for name, default in FIXED.items():
         if run.options[name] != default:
             yield f"{name} does not apply to a disaster recovery. Remove it."

@@ -25,25 +25,25 @@ class Change(NamedTuple):
 def plan(
     step: str, names: Sequence[str], selected: Collection[str], files: Collection[str]
 ) -> tuple[list[Change], str]:
-    """Return the changes of the step begin, switch or finish in order, and a notice for the operator. Raises Refusal.
+    """Return the ordered changes for a step (begin, switch or finish) and a notice for the operator. Raises Refusal.
 
-    names are an engine's secrets, selected those that get new passwords, and files the contents of the directory.
+    names lists an engine's secrets, selected the secrets to rotate, and files the contents of the directory.
     """
     new, old = ([name for name in names if f"{name}.{suffix}" in files] for suffix in ("next", "previous"))
     if step == "switch":
-        # The copy comes first, because applications that have the old password must be served throughout.
+        # Copy first, so that applications using the old password can connect throughout.
         copies = [Change("copy", f"{name}.previous", name) for name in new]
         return [*copies, *(Change("move", name, f"{name}.next") for name in new)], ""
     if step == "finish":
         if new:
             raise Refusal(
-                f"Nothing was changed. The new passwords of {', '.join(new)} are not current yet",
-                "Run the playbook without rotate_passwords_finish first, and give applications the new passwords",
+                f"Nothing was changed. The new passwords for {', '.join(new)} are not current yet",
+                "Run the playbook without rotate_passwords_finish first, then update your applications with the new passwords.",
             )
         return [Change("delete", f"{name}.previous") for name in old], "" if old else "No rotation is in progress."
     if old:
         return [], (
-            f"No new passwords are generated, because the old passwords of {', '.join(old)} are still valid. This run completes that"
+            f"No new passwords were generated because the old passwords for {', '.join(old)} are still valid. This run completes that"
             " rotation. To start another one, run the playbook with rotate_passwords_finish=true first."
         )
     # A secret without a file comes from the inventory. An existing NAME.next stays, because servers may accept it already.
@@ -57,7 +57,7 @@ def weak_passwords(passwords: Mapping[str, object]) -> list[str]:
     faults = {
         name: secret_fault(password, [name])
         if all(" " <= character <= "~" for character in str(password))
-        else "characters that are not plain ASCII"
+        else "characters other than printable ASCII"
         for name, password in passwords.items()
     }
     return [f"{name}: found {fault}" for name, fault in faults.items() if fault]

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""In which order the members of a Patroni cluster are upgraded and restarted. No I/O."""
+"""The order in which Patroni members are upgraded and restarted. No I/O."""
 
 from __future__ import annotations
 
@@ -11,9 +11,9 @@ SYNCHRONOUS = frozenset({"sync_standby", "quorum_standby"})
 
 
 def order(members: Sequence[Mapping[str, Any]], status: Mapping[str, Mapping[str, Any]]) -> list[dict[str, Any]]:
-    """Return the steps of a rolling update: replicas first, those on which no commit waits before the others, the leader last.
+    """Return the steps of a rolling update: asynchronous replicas, then synchronous standbys, then the leader.
 
-    members: the result `members` of the module patroni_cluster_info. status: by member the result of the module package_status.
+    members: the `members` result of patroni_cluster_info. status: the package_status result for each member.
     A step has name, why (one line each), upgrade (packages), restart (`patroni` with PostgreSQL, or only `postgresql`) and leads.
     """
     steps = [step for member in members if (step := _step(member, status.get(member["name"], {})))]
@@ -43,4 +43,4 @@ def _pending(member: Mapping[str, Any]) -> list[str]:
         f"{name} {change.get('old_value')} -> {change.get('new_value')}" if isinstance(change, Mapping) else name
         for name, change in sorted((member.get("pending_restart_reason") or {}).items())
     ]
-    return [f"waits for a restart: {', '.join(changes) or 'settings'}"]
+    return [f"pending restart: {', '.join(changes) or 'settings'}"]

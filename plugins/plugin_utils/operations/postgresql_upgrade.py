@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""The decisions of upgrade_postgresql.yml: which method, what prevents it, and each host's next steps. No I/O.
+"""Decision logic for upgrade_postgresql.yml: the method, preconditions and each host's next steps. No I/O.
 
 Each member records its progress. The result `before` has that record from the start of the run, and `now` from the start of
 a rollback. A record has `way` if the upgrade uses a logical copy, and `reached`, the last stage that the member completed.
@@ -29,7 +29,7 @@ class Upgrade(Run):
     """The state of an upgrade, as far as the playbook has observed it."""
 
     def record(self, host: str, name: str = "before") -> Result:
-        """Return what a member has recorded of an upgrade."""
+        """Return a member's upgrade progress record."""
         return self.of(host, name).get("state") or {}
 
     def stages(self, name: str = "before") -> set[str]:
@@ -76,7 +76,7 @@ class Upgrade(Run):
 
     @cached_property
     def patroni(self) -> Result:
-        """What Patroni reported at the start."""
+        """The cluster state reported by Patroni at the start of the run."""
         return self.first("patroni", "result").get("result", {})
 
     @cached_property
@@ -102,7 +102,7 @@ class Upgrade(Run):
 
     @property
     def unrehearsed(self) -> list[str]:
-        """Why an in-place upgrade needs a rehearsal first. A logical copy is its own rehearsal."""
+        """The reasons why an in-place upgrade must be rehearsed first. A logical copy needs no separate rehearsal."""
         backup = self.groups.get("backup")
         problem = (
             self.of(backup[0], "rehearsed").get("problem") if backup else "there is no backup host for a rehearsal"
@@ -114,7 +114,7 @@ class Upgrade(Run):
         ):
             return []
         return [
-            f"{problem}: run this playbook with -e upgrade_action=rehearse first, or skip that with -e upgrade_accept=rehearsal"
+            f"{problem} (run this playbook with -e upgrade_action=rehearse first, or skip the rehearsal with -e upgrade_accept=rehearsal)"
         ]
 
     @property
@@ -124,7 +124,7 @@ class Upgrade(Run):
         found = [*self.reported("pools", "errors"), *([] if health.get("answered_by") else health.get("errors", ()))]
         # An interrupted run has paused Patroni itself.
         if self.patroni.get("paused") and "prepared" not in self.stages():
-            found.append("Patroni is paused: resume it (patronictl resume) when the maintenance is complete")
+            found.append("Patroni is paused (run patronictl resume when maintenance is complete)")
         if logical or self.requested == "in_place":
             found += dict.fromkeys([*self.reported("plan"), *logical])
         return found if self.check_mode else found + self.unrehearsed
@@ -229,7 +229,7 @@ def _rollback(upgrade: Upgrade, host: str, leader: str) -> list[str]:
     if host not in upgrade.members:
         return []
     restarts, copied = _needs_restart(upgrade, "now"), upgrade.is_copied("now")
-    # After a failed switch, a copy that nothing has touched is kept for the next attempt.
+    # After a failed cutover, an unmodified copy is kept for the next attempt.
     ends = restarts or not copied or upgrade.action == "back"
     return steps(
         reject_rollback=upgrade.action == "back" and not upgrade.is_copied() and upgrade.stages() <= {"", "done"},
@@ -258,11 +258,11 @@ def _needs_restart(upgrade: Upgrade, name: str) -> bool:
 
 
 def _rollback_problem(upgrade: Upgrade, leader: str) -> str:
-    finish = "Run upgrade_postgresql.yml again without upgrade_action to complete the upgrade."
+    finish = "Rerun upgrade_postgresql.yml without upgrade_action to complete the upgrade."
     copied = upgrade.is_copied("now")
     if _has_writes(upgrade, "now") and not (copied and "writes" in upgrade.options["upgrade_accept"]):
         remedy = "To discard these writes, use -e upgrade_accept=writes." if copied else finish
-        return f"Nothing was changed. Clients write to the new version already, and the old data does not have their changes. {remedy}"
+        return f"Nothing was changed. Clients are already writing to the new version, and a rollback would lose their changes. {remedy}"
     return (
         "" if leader else f"The new version has modified the data on every host, so a rollback is impossible. {finish}"
     )
@@ -278,7 +278,7 @@ def _completion(upgrade: Upgrade, host: str) -> list[str]:
         # The record is kept until the hosts and the stanza have the old version again, so that a rerun can complete that.
         finish_rollback=_discards_writes(upgrade),
         analyze=upgraded and host == upgrade.primary and upgrade.method == "in_place",
-        # Removing a copy changes only Patroni's configuration. A change of version also changes that of the backups.
+        # Removing a copy affects only the Patroni configuration. A version change also affects the backup configuration.
         reconfigure=upgraded or copy_removed,
         reconfigure_backups=upgraded or (copy_removed and _needs_restart(upgrade, "before")),
     )
@@ -286,28 +286,28 @@ def _completion(upgrade: Upgrade, host: str) -> list[str]:
 
 def _announcement(upgrade: Upgrade) -> str:
     versions = f"from PostgreSQL {upgrade.version('old')} to {upgrade.version('new')}"
-    unpaused = not upgrade.balancers and "No host is in the group balancer, so connections will break."
+    unpaused = not upgrade.balancers and "The balancer group is empty, so client connections will be dropped."
     if upgrade.method == "in_place":
         plan = upgrade.of(upgrade.primary, "plan").get("plan")
         return sentences(
-            f"The primary {upgrade.primary} is upgraded in place {versions}, and the replicas are built from their own files.",
-            f"Clients wait for about {round(plan['seconds'])} s, in which {len(plan['moved'])} indexes are rebuilt. With"
+            f"The primary {upgrade.primary} will be upgraded in place {versions}, and the replicas rebuilt from their local files.",
+            f"Clients will wait for about {round(plan['seconds'])} s, during which {len(plan['moved'])} indexes are rebuilt. With"
             " -e upgrade_way=logical they wait for about 5 s, after all data has been copied."
             if plan
             else NOT_INSTALLED,
-            *(f"Without --check this fails, because {problem}." for problem in upgrade.unrehearsed),
+            *(f"Without --check, this run would fail because {problem}." for problem in upgrade.unrehearsed),
             unpaused,
         )
     plan, obstacles = upgrade.of(upgrade.primary, "copy_plan").get("plan") or {}, upgrade.reported("plan")
     return sentences(
-        f"The primary {upgrade.primary} is copied {versions} by logical replication, while clients keep working.",
+        f"The primary {upgrade.primary} will be copied {versions} by logical replication while it remains online.",
         f"Copying {size(plan['bytes'])} takes about {math.ceil(plan['copying'] / 60)} min. Then clients wait for about"
         f" {round(plan['stop'])} s. A database whose schema changes before that is copied again."
         if plan
         else NOT_INSTALLED,
-        plan.get("restarts") and "PostgreSQL first restarts behind paused pools, to set wal_level to logical.",
+        plan.get("restarts") and "PostgreSQL first restarts with the pools paused to set wal_level to logical.",
         plan.get("keyless")
         and f"Changes to these tables without a key replicate more slowly: {', '.join(plan['keyless'])}.",
-        obstacles and f"An upgrade in place is not possible: {'; '.join(obstacles)}.",
+        obstacles and f"An in-place upgrade is not possible: {'; '.join(obstacles)}.",
         unpaused,
     )

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""The decisions of restarting the primary in place, for update.yml and upgrade_postgresql.yml. No I/O.
+"""Decision logic for restarting the primary in place, used by update.yml and upgrade_postgresql.yml. No I/O.
 
 The primary restarts only after every balancer has paused its pools.
 """
@@ -31,6 +31,6 @@ def decide(run: Run, host: str) -> dict[str, Any]:
         "pause_timeout": run.options[f"{operation}_pause_timeout"],
         "failure": (
             f"{leader} was not restarted, and the pools have resumed. {len(paused)} of {len(balancers)} balancers"
-            f" ({', '.join(balancers)}) were paused. Correct the errors above, then run the playbook again."
+            f" ({', '.join(balancers)}) were paused. Fix the errors above, then rerun the playbook."
         ),
     }

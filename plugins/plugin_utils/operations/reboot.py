@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""The order of a rolling reboot, and what moves away from each host first. No I/O."""
+"""The order of a rolling reboot and the roles to move off each host first. No I/O."""
 
 from __future__ import annotations
 
@@ -15,11 +15,11 @@ PREFIX = "__reboot_"
 def decide(run: Run, host: str) -> dict[str, Any]:
     """Return the hosts to reboot before (`first`) and after (`last`) the switchover, and the steps of one host.
 
-    The holder of the virtual IP address comes late, so that the address can move to a balancer that has already rebooted.
+    The virtual IP holder reboots late, so that the address can move to a balancer that has already rebooted.
     """
     plan, hosts = run.of(host, "cluster_plan"), select(["all"], run.groups)
     reasons = {name: list(run.of(name, "state").get("reboot", ())) for name in hosts}
-    # A forced run that finds the requests of an interrupted one continues it.
+    # If an interrupted run left reboot requests behind, a forced run resumes it.
     if run.options["reboot_force"] and not any(REQUESTED in found for found in reasons.values()):
         reasons = {name: [*found, "reboot_force is set"] for name, found in reasons.items()}
     can_switch = len(run.members) > 1 and len(plan["patroni"]["candidates"]) > 1

@@ -2,7 +2,7 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""In which order hosts go to the next release of Debian, and what stands in the way. No I/O."""
+"""Host order and preconditions for upgrading to the next Debian release. No I/O."""
 
 from __future__ import annotations
 
@@ -13,18 +13,18 @@ from typing import Any
 from .run import Run
 
 PREFIX = "__release_"
-# How many hosts a tier needs to serve on while one of them is away.
+# Minimum number of hosts for a component to stay available while one host is down.
 _SERVES_ON = {"etcd": 3, "postgresql": 2, "balancer": 2, "valkey": 2}
-# Both releases' packages lie in apt's cache for a while, and obsolete libraries stay installed.
+# The apt cache temporarily contains packages from both releases, and obsolete libraries stay installed.
 _ROOM_MIB = 3072
 
 
 @dataclass(frozen=True)
 class Host:
-    """A host as it was found.
+    """The observed state of a host.
 
-    release is its code name; begun tells that an earlier run was interrupted there; foreign are package sources that are not Debian's
-    and name the former release; work is what runs there for long, such as a backup.
+    release: the codename. begun: an earlier run was interrupted on this host. foreign: third-party package sources that refer to
+    the previous release. work: long-running jobs in progress, such as a backup.
     """
 
     name: str
@@ -38,16 +38,16 @@ class Host:
 
 
 def waiting(hosts: Sequence[Host], target: str) -> list[Host]:
-    """Return the hosts that still have to go to the release `target`, or that were interrupted on their way."""
+    """Return the hosts that are not on the target release yet or whose upgrade was interrupted."""
     return [host for host in hosts if host.release != target or host.begun]
 
 
 def order(hosts: Sequence[Host], target: str, leader: str) -> tuple[list[str], list[str]]:
-    """Return the hosts that wait, by name: those that go before another member leads PostgreSQL, and the one that goes afterwards.
+    """Return the names of the hosts to upgrade before and after the PostgreSQL switchover.
 
-    What was interrupted comes first, as its tiers lack a member. Hosts that only keep or watch go before those that serve: what goes wrong
-    there costs no client anything. The holder of the virtual address goes after the other balancers, so that the address comes to one that
-    is through. All members but the leader are through when it hands over: a synchronous standby alone can take over, and Patroni chose it.
+    Interrupted hosts come first, because their clusters are missing a member. Backup and monitoring hosts are next, because a failure
+    there does not affect clients. The virtual IP holder follows the other balancers, so the address moves to an upgraded host. All
+    replicas are upgraded before the switchover, because only a synchronous standby can be promoted and Patroni selects that standby.
     """
 
     def rank(host: Host) -> tuple[bool, bool, bool]:
@@ -58,16 +58,16 @@ def order(hosts: Sequence[Host], target: str, leader: str) -> tuple[list[str], l
 
 
 def problems(hosts: Sequence[Host], target: str, releases: Sequence[str]) -> list[str]:
-    """Return everything that stands in the way of the release `target`, a sentence each.
+    """Return a message for each problem that blocks the upgrade to the target release.
 
-    releases: the code names that the collection knows, the oldest first.
+    releases: the supported codenames, oldest first.
     """
     if target not in releases[1:]:
         found = f"upgrade_to is '{target}'" if target else "upgrade_to is missing"
-        return [f"{found}; allowed are {', '.join(releases[1:])}: run the playbook again with -e upgrade_to=RELEASE"]
+        return [f"{found}. Rerun the playbook with -e upgrade_to=RELEASE, choosing from {', '.join(releases[1:])}"]
     if others := [host.name for host in hosts if host.release not in releases]:
         return [
-            f"only Debian can be upgraded in place: reinstall {', '.join(others)} one at a time and run replace_node.yml"
+            f"Only Debian can be upgraded in place. Reinstall {', '.join(others)} one at a time and run replace_node.yml"
         ]
     former = releases[releases.index(target) - 1]
     waits = waiting(hosts, target)
@@ -78,8 +78,8 @@ def _steps(hosts: Sequence[Host], former: str, target: str) -> Iterator[str]:
     for host in hosts:
         if host.release not in (former, target):
             yield (
-                f"{host.name} has Debian {host.release}, and {target} is reached from {former} alone: "
-                f"go one release at a time, every host"
+                f"{host.name} runs Debian {host.release}, but upgrading to {target} requires {former}. "
+                "Upgrade all hosts one release at a time"
             )
 
 
@@ -88,8 +88,8 @@ def _tiers(hosts: Sequence[Host]) -> Iterator[str]:
         members = [host.name for host in hosts if tier in host.groups]
         if 0 < len(members) < needed:
             yield (
-                f"the group {tier} has {', '.join(members)} alone, and would not serve while a host is away: "
-                f"add hosts until there are {needed} (site.yml)"
+                f"The {tier} group contains only {', '.join(members)} and would be unavailable while a host is down. "
+                f"Expand it to {needed} hosts and run site.yml"
             )
 
 
@@ -97,17 +97,17 @@ def _hosts(waits: Sequence[Host]) -> Iterator[str]:
     for host in waits:
         if host.foreign:
             yield (
-                f"{host.name} has package sources that are not Debian's and name the former release ({', '.join(host.foreign)}): "
-                "disable them there until all hosts are through"
+                f"{host.name} has third-party package sources for the previous release ({', '.join(host.foreign)}). "
+                "Disable them until all hosts are upgraded"
             )
         if host.free_mib < _ROOM_MIB:
-            yield f"{host.name} has {host.free_mib} MiB free for packages, {_ROOM_MIB} are needed: make room on its root file system"
+            yield f"{host.name} has {host.free_mib} MiB free for packages but needs {_ROOM_MIB} MiB. Free up space on its root file system"
         if host.work:
-            yield f"{host.name} is at work ({'; '.join(host.work)}): wait until that is done"
+            yield f"{host.name} is busy ({'; '.join(host.work)}). Wait for the running jobs to finish"
 
 
 def decide(run: Run, host: str) -> dict[str, Any]:
-    """Return the order of the hosts, what prevents the upgrade, and a host's own state before it."""
+    """Return the host order, any blocking problems, and the given host's state before the upgrade."""
     hosts = {name: _observed(run, name) for name in run.managed if run.of(name, "sources")}
     plan, target = run.of(host, "cluster_plan"), run.options["upgrade_to"]
     leader = run.first("__asked_patroni", "result").get("result", {}).get("leader", "")
@@ -117,14 +117,14 @@ def decide(run: Run, host: str) -> dict[str, Any]:
         "last": last,
         "problems": problems(list(hosts.values()), target, list(plan["releases"])),
         "announcement": (
-            f"Upgrading to Debian {target} in this order: {', '.join(first + last)}. Until the last host is done, Patroni has members"
-            f" of two releases. PostgreSQL stays at version {plan['platform']['postgresql']['version']}."
+            f"Upgrading to Debian {target} in this order: {', '.join(first + last)}. Until the last host is done, Patroni members will run"
+            f" on two different releases. PostgreSQL stays at version {plan['platform']['postgresql']['version']}."
             if first or last
-            else f"All hosts already have Debian {target}."
+            else f"All hosts already run Debian {target}."
         ),
         "release": hosts[host].release,
         "begun": hosts[host].begun,
-        # In stop order. The helper programs can start or stop Patroni, so they stop before it.
+        # In stop order. The agents can start or stop Patroni, so they are stopped first.
         "units": sorted(plan["units"], key=lambda unit: (not unit.startswith("patroni-"), unit != "patroni.service")),
     }
 

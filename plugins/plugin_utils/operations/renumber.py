@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Which hosts renumber.yml moves, and whether that is safe. No I/O."""
+"""Determine which hosts renumber.yml moves and whether the move is safe. No I/O."""
 
 from __future__ import annotations
 
@@ -11,18 +11,18 @@ PREFIX = "__renumber_"
 
 
 def decide(run: Run, host: str) -> dict[str, Any]:
-    """Return the address at which the cluster knows a host, a line for each host that moves, and what prevents the move."""
+    """Return a host's registered address, a line for each host that moves, and any blocking problem."""
     probes = {name: run.of(name, "cluster_probe") for name in run.managed}
     new = {name: run.of(name, "cluster_plan")["address"] for name in run.managed if run.of(name, "cluster_plan")}
     former = {name: probes[name].get("address") or address for name, address in new.items()}
     moving = [name for name in new if new[name] != former[name]]
     problem = ""
     if len(new) < len(run.managed):
-        problem = "Every member must learn the new addresses. Run the playbook on the whole inventory, without --limit."
+        problem = "Every member must be updated with the new addresses. Run the playbook on the whole inventory, without --limit."
     elif taken := [new[name] for name in moving if new[name] in former.values()]:
         problem = (
-            f"{', '.join(taken)} belonged to another host until now, so members could not tell the two apart."
-            " First move the hosts to addresses that none of them has had, then to the final ones."
+            f"{', '.join(taken)} previously belonged to another host, so members could not distinguish the two hosts."
+            " Move the hosts to unused addresses first, then to the final ones."
         )
     return {
         "former": former[host],

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""What a playbook has observed so far, from which an operation decides its next steps. No I/O."""
+"""The results gathered by a playbook so far, which determine an operation's next steps. No I/O."""
 
 from __future__ import annotations
 

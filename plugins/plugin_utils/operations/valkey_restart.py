@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""In which order instances of a Valkey cluster restart. No I/O."""
+"""The order in which Valkey instances are restarted. No I/O."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from ..urls import uri_host
 
 
 def with_roles(nodes: Sequence[Mapping[str, Any]], primary: str) -> list[dict[str, Any]]:
-    """Return the declared nodes of replication mode as `order` takes them. primary is address:port."""
+    """Convert the declared replication-mode nodes to the format expected by `order`. primary is address:port."""
     names = {f"{uri_host(node['address'])}:{node['port']}": f"{node['host']}:{node['port']}" for node in nodes}
     return [
         {
@@ -24,10 +24,10 @@ def with_roles(nodes: Sequence[Mapping[str, Any]], primary: str) -> list[dict[st
 
 
 def order(nodes: Sequence[Mapping[str, Any]], waiting: Mapping[str, Sequence[str]]) -> list[dict[str, Any]]:
-    """Return the steps of a rolling restart: shard after shard, in each replicas first, its primary last.
+    """Return the steps of a rolling restart: one shard at a time, replicas before their primary.
 
-    nodes: the result `nodes` of the module valkey_cluster. waiting: why an instance has to restart, by host:port.
-    A step has name, host, port, why and hand_over: whether it leads a shard with replicas, of which one leads meanwhile.
+    nodes: the `nodes` result of valkey_cluster. waiting: the restart reasons for each instance, by host:port.
+    A step has name, host, port, why and hand_over, which is true for a primary that must fail over to a replica first.
     """
     by_name = {node["name"]: node for node in nodes}
     followed = {node["primary"] for node in nodes if node["role"] == "replica"}

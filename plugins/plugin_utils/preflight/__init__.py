@@ -1,2 +1,2 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Rules over an inventory and its hosts, applied before anything changes."""
+"""Preflight rules, which validate the inventory and its hosts before any change is made."""

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Rules about applications, their event stores and journals, and the hosts on which they run. No I/O."""
+"""Rules for applications, event stores, journals and application hosts. No I/O."""
 
 from __future__ import annotations
 
@@ -20,13 +20,13 @@ _READS = (
     "tls_clients",
     "valkey_users",
 )
-# Which tier serves what an application names.
+# The inventory group required by each application key.
 _TIERS = {"databases": "postgresql", "valkey": "valkey"}
 
 
 @rule("application_clash", reads=_READS)
 def application_clashes(inventory: Inventory) -> Iterator[Problem]:
-    """Refuse applications that ask for what they can't have together, or with the operator's own entries."""
+    """Reject applications that conflict with each other or with explicitly declared entries."""
     for host in inventory.stack:
         for clash in declare(host.variables).clashes:
             yield Problem(
@@ -34,17 +34,17 @@ def application_clashes(inventory: Inventory) -> Iterator[Problem]:
                 hosts=(host.name,),
                 subject="applications",
                 found=clash.found,
-                allowed="applications, event stores and journals that can have what they need",
+                allowed="valid, non-conflicting applications, event stores and journals",
                 remedy=clash.remedy,
             )
 
 
 @rule("application_groups", reads=_READS)
 def application_groups(inventory: Inventory) -> Iterator[Problem]:
-    """Refuse lists that hosts of one group alone have.
+    """Reject lists that differ between hosts.
 
-    Any host may be the one that tells what applications have. One without them would take their logins away, and one without the
-    operator's own users would take those for an application's. Entries may hold passwords, so hosts alone are named.
+    Any host's variables may be used to configure applications. A host missing the applications would revoke their logins, and a host
+    missing the explicit users would treat them as application users. Entries may contain passwords, so only host names are reported.
     """
     stack = inventory.stack
     anyone = any(host.value(name) for host in stack for name in SOURCES)
@@ -56,15 +56,15 @@ def application_groups(inventory: Inventory) -> Iterator[Problem]:
                 rule="application_groups",
                 hosts=(),
                 subject="applications" if variable == APPLICATIONS else variable,
-                found=f"other entries on {', '.join(other)} than on {first.name}",
-                allowed="one list in the whole inventory, as it has applications, event stores or journals",
-                remedy="set it once, in group_vars/all",
+                found=f"the entries on {', '.join(other)} differ from those on {first.name}",
+                allowed="the same list on all hosts when applications, event stores or journals are declared",
+                remedy="Set the variable only in group_vars/all.",
             )
 
 
 @rule("application_tier", reads=("cluster_applications",))
 def application_tiers(inventory: Inventory) -> Iterator[Problem]:
-    """Refuse an application that needs a tier without hosts."""
+    """Reject an application that requires a component with no hosts."""
     named = {
         (str(entry.get("name")), need)
         for host in inventory.stack
@@ -78,15 +78,15 @@ def application_tiers(inventory: Inventory) -> Iterator[Problem]:
                 rule="application_tier",
                 hosts=(),
                 subject="applications",
-                found=f"the application {name} with {need}, and no host in the group {_TIERS[need]}",
-                allowed="what the inventory has hosts for",
-                remedy=f"fill the group {_TIERS[need]}, or remove {need} from the application",
+                found=f"application {name} uses {need}, but the {_TIERS[need]} group is empty",
+                allowed="hosts for every component that an application uses",
+                remedy=f"Add hosts to the {_TIERS[need]} group, or remove {need} from the application.",
             )
 
 
 @rule("application_host")
 def application_hosts(inventory: Inventory) -> Iterator[Problem]:
-    """Refuse a host of the tier among those that no tier touches."""
+    """Reject cluster hosts that are also in the unmanaged application group."""
     for host in inventory.members(GROUP):
         both = sorted(host.groups.intersection(KNOWN_GROUPS))
         if both:
@@ -94,7 +94,7 @@ def application_hosts(inventory: Inventory) -> Iterator[Problem]:
                 rule="application_host",
                 hosts=(host.name,),
                 subject=f"group {GROUP}",
-                found=f"a host that is in {', '.join(both)} as well",
-                allowed="hosts on which nothing of the tier runs: nothing is installed there",
-                remedy=f"take the host out of the group {GROUP}",
+                found=f"the host is also in {', '.join(both)}",
+                allowed="only hosts without cluster services, because nothing is installed on application hosts",
+                remedy=f"Remove the host from the {GROUP} group.",
             )

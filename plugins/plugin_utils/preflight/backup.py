@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Rules about repositories of backups. No I/O."""
+"""Rules for backup repositories. No I/O."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from ...module_utils.backup import jobs, manifest, retention
 from ...module_utils.refusal import Refusal
 from .model import Host, Inventory, Problem, archives, as_int, rule
 
-# What each type can't do without.
+# Required keys for each repository type.
 _NEEDS = {
     "s3": ("bucket", "endpoint", "region"),
     "azure": ("account", "container"),
@@ -21,7 +21,7 @@ _NEEDS = {
 
 @rule("pgbackrest_repository", reads=("pgbackrest_repositories",))
 def repositories(inventory: Inventory) -> Iterator[Problem]:
-    """Refuse repositories that can't work: double names, missing parts, bad paths, retention below one."""
+    """Reject repositories with duplicate names, missing keys, invalid paths or a retention below 1."""
     for host in inventory.members("postgresql", "backup"):
         declared = host.value("pgbackrest_repositories")
         names: set[str] = set()
@@ -31,49 +31,66 @@ def repositories(inventory: Inventory) -> Iterator[Problem]:
             subject = f"pgbackrest_repositories[{index}]"
             name = str(entry.get("name"))
             if name in names:
-                yield _problem(host, f"{subject}.name", f"{name!r} a second time", "names of their own", "rename it")
+                yield _problem(
+                    host, f"{subject}.name", f"duplicate name {name!r}", "unique names", "Rename the repository."
+                )
             names.add(name)
             for part, found, allowed, remedy in entry_faults(entry, inventory):
                 yield _problem(host, f"{subject}.{part}", found, allowed, remedy)
 
 
 def entry_faults(entry: Mapping[str, Any], inventory: Inventory) -> Iterator[tuple[str, str, str, str]]:
-    """Yield (key, found, allowed, remedy) for each fault of one repository. No value of a secret is told."""
+    """Yield (key, found, allowed, remedy) for each error in a repository entry. Secret values are never included."""
     kind = entry.get("type")
     path = entry.get("path")
     if path is not None and not str(path).startswith("/"):
-        yield "path", repr(path), "an absolute path", f"write /{path}, or leave it out"
+        yield "path", repr(path), "an absolute path", f"Use /{path}, or omit the path."
     for key in ("retention_full", "retention_diff"):
         number = as_int(entry.get(key, 1))
         if number is None or number < 1:
-            yield key, repr(entry[key]), "a whole number, at least 1", "keep one at least"
+            yield key, repr(entry[key]), "an integer of at least 1", "Retain at least one backup."
     for key in _NEEDS.get(str(kind), ()):
         if not entry.get(key):
-            yield key, "nothing", f"what a repository of type {kind} can't be found without", f"set {key}"
+            yield key, "not set", f"a value (required for {kind} repositories)", f"Set {key}."
     secret = ("key", "key_secret") if kind == "s3" else ("key",)
     if kind in _NEEDS and entry.get("key_type", "shared") in ("shared", "sas"):
         for key in secret:
             if not entry.get(key):
-                yield key, "nothing", "the credentials of the store, best from a vault", f"set {key}"
+                yield key, "not set", "the object store credentials, preferably from a vault", f"Set {key}."
     members = [host.name for host in inventory.members("backup")]
     if kind == "host" and not members:
-        yield "type", "host, and no host in the group backup", "a host that keeps it", "fill the group backup"
+        yield (
+            "type",
+            "type is host, but the backup group is empty",
+            "a repository host",
+            "Add a host to the backup group.",
+        )
     elif kind == "disk" and "host" in entry:
-        yield "host", repr(entry["host"]), "no host, as the PostgreSQL hosts have the folder", "take host out"
+        yield (
+            "host",
+            repr(entry["host"]),
+            "no host, because a disk repository is on the PostgreSQL hosts",
+            "Remove the host key.",
+        )
     elif "host" in entry and entry["host"] not in members:
-        yield "host", repr(entry["host"]), f"a host of the group backup: {', '.join(members) or 'none'}", "correct it"
+        yield (
+            "host",
+            repr(entry["host"]),
+            f"a host in the backup group: {', '.join(members) or 'none'}",
+            "Correct the host name.",
+        )
     if kind == "disk" and len(inventory.members("postgresql")) > 1 and entry.get("shared") is not True:
         yield (
             "shared",
-            "a disk of each PostgreSQL host, so that a failover leaves the backups behind",
-            "a file system that all PostgreSQL hosts mount, with shared: true, or another type",
-            "use a backup host or an object store, or mount one file system everywhere and set shared: true",
+            "a local disk on each PostgreSQL host, so the new primary would have no backups after a failover",
+            "a file system mounted on all PostgreSQL hosts with shared: true, or a different repository type",
+            "Use a backup host or an object store, or mount a shared file system and set shared: true.",
         )
 
 
 @rule("backup_unlocked", reads=("pgbackrest_repositories",))
 def locks(inventory: Inventory) -> Iterator[Problem]:
-    """Warn of object stores in which a host that was taken over could delete every backup."""
+    """Warn about object stores in which a compromised host could delete every backup."""
     for host in _schedulers(inventory):
         for variable in ("pgbackrest_repositories", "backup_offsite"):
             declared = host.value(variable)
@@ -83,16 +100,16 @@ def locks(inventory: Inventory) -> Iterator[Problem]:
                         rule="backup_unlocked",
                         hosts=(host.name,),
                         subject=f"{variable}[{index}].locked",
-                        found="not said that the store keeps what its key deletes",
-                        allowed="versions and object lock, so that a deletion by a host that was taken over can be undone",
-                        remedy="set both up as docs/backup.md shows, then locked: true",
+                        found="the object store is not marked as protected against deletion",
+                        allowed="versioning and object lock, so that backups deleted by a compromised host can be recovered",
+                        remedy="Enable both as described in docs/backup.md, then set locked: true.",
                         warning=True,
                     )
 
 
 @rule("backup_plain_http")
 def plain_http(inventory: Inventory) -> Iterator[Problem]:
-    """Refuse repositories and places off site that would be reached without TLS, but for one on the host itself."""
+    """Reject repositories and off-site targets that do not use TLS, except on loopback addresses."""
     readers = [(host, "pgbackrest_repositories") for host in inventory.members("postgresql", "backup")]
     for host, variable in readers + [(host, "backup_offsite") for host in _schedulers(inventory)]:
         declared = host.value(variable)
@@ -104,8 +121,8 @@ def plain_http(inventory: Inventory) -> Iterator[Problem]:
                     hosts=(host.name,),
                     subject=f"{variable}[{index}].endpoint",
                     found=repr(endpoint),
-                    allowed="https://, as keys and backups would cross the network in the clear",
-                    remedy="write https://, with ca_file where the system does not know the store's authority",
+                    allowed="an https:// endpoint, because HTTP sends keys and backups in cleartext",
+                    remedy="Use https://, and set ca_file if the object store's CA is not in the system trust store.",
                 )
 
 
@@ -118,7 +135,7 @@ def _is_loopback(name: str) -> bool:
 
 @rule("backup_schedule")
 def schedules(inventory: Inventory) -> Iterator[Problem]:
-    """Refuse jobs and rules that can't be understood: calendars, kinds, two jobs of one name, retention."""
+    """Reject invalid calendars, job kinds and retention rules, and duplicate job names."""
     for host in _schedulers(inventory):
         declared = host.value("backup_jobs")
         if isinstance(declared, list):
@@ -128,7 +145,9 @@ def schedules(inventory: Inventory) -> Iterator[Problem]:
                 yield _schedule(host, "backup_jobs", str(error))
         for engine, kept, subject in _rules(host):
             if engine not in manifest.ENGINES:
-                yield _schedule(host, subject, f"a rule for {engine}; there are {', '.join(manifest.ENGINES)}")
+                yield _schedule(
+                    host, subject, f"a rule for unknown engine {engine} (valid engines: {', '.join(manifest.ENGINES)})"
+                )
                 continue
             try:
                 retention.parse_rule(kept, str(engine))
@@ -157,15 +176,15 @@ def _schedule(host: Host, subject: str, found: str) -> Problem:
         rule="backup_schedule",
         hosts=(host.name,),
         subject=subject,
-        found=found,
-        allowed="what the role backup documents",
-        remedy="correct the inventory",
+        found=found.removesuffix("."),
+        allowed="a valid value as described in the backup role documentation",
+        remedy="Correct the inventory.",
     )
 
 
 @rule("pgbackrest_release", reads=("pgbackrest_repositories",))
 def releases(inventory: Inventory) -> Iterator[Problem]:
-    """Refuse hosts with another release: pgBackRest talks only to its own version, and drills need the same PostgreSQL."""
+    """Reject mixed OS releases, because pgBackRest versions must match and restore drills need the same PostgreSQL version."""
     found: dict[str, list[Host]] = {}
     for host, probe in inventory.probed():
         if archives(inventory, host):
@@ -177,9 +196,9 @@ def releases(inventory: Inventory) -> Iterator[Problem]:
             hosts=(),
             subject="groups postgresql and backup",
             found=sizes,
-            allowed="one release: pgBackRest on both sides must be the same version",
-            remedy="install the backup hosts with the release of the PostgreSQL hosts; where these are on their way to the next release, "
-            "finish that by upgrade_release.yml",
+            allowed="the same release on all hosts, because pgBackRest versions must match",
+            remedy="Install the same release on the backup hosts as on the PostgreSQL hosts. If a release upgrade is in progress, "
+            "complete it with upgrade_release.yml.",
         )
 
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Rules about certificates: whose names clients may not have, and what keeps the two authorities apart. No I/O."""
+"""Rules for certificates: reserved client names and separation of the internal and client CAs. No I/O."""
 
 from __future__ import annotations
 
@@ -9,33 +9,33 @@ from collections.abc import Collection, Iterator, Mapping
 from ...module_utils import own_users
 from .model import Inventory, Problem, rule
 
-# RFC 5280, ub-common-name: 64 characters at most. They are names of files, too.
+# At most 64 characters (RFC 5280, ub-common-name). The names are also used as file names.
 _NAME = re.compile(r"[A-Za-z0-9_][A-Za-z0-9_.-]{0,63}")
-# Services that tell hosts by the name in their certificate.
+# Services that identify hosts by certificate name.
 SERVICE_PREFIXES = ("backup-", "monitoring-", "pgbackrest-")
-# etcd takes the name in a certificate for a user's, PostgreSQL compares the two.
+# etcd uses the certificate name as the user name, and PostgreSQL compares the two.
 _USERS = own_users.POSTGRESQL | {"root", "patroni", "patroni-rotating"}
 
 
 def fault_of_client(name: str, hosts: Collection[str]) -> str:
-    """Return why no application's certificate may have this name, or nothing.
+    """Return the reason why a name is invalid for a client certificate, or an empty string.
 
-    Parameters: hosts, names of the inventory's hosts.
+    hosts lists the inventory host names.
     """
     if not _NAME.fullmatch(name):
-        return "other characters than letters, digits, -, _ and ., or more than 64"
+        return "longer than 64 characters or not limited to letters, digits, hyphens, underscores and dots"
     if name in _USERS:
-        return "the name of a user of the collection's own"
+        return "reserved for a system user"
     if name in hosts:
-        return "the name of a host, whose certificates have it"
+        return "already used by a host's certificates"
     if name.startswith(SERVICE_PREFIXES):
-        return "a name by which a service knows hosts"
+        return "reserved for service certificates"
     return ""
 
 
 @rule("client_name", reads=("tls_clients",))
 def client_names(inventory: Inventory) -> Iterator[Problem]:
-    """Refuse applications whose certificate would speak for a member."""
+    """Reject client certificates that could be used to impersonate a member."""
     hosts = {host.name for host in inventory.hosts}
     found: dict[str, list[str]] = {}
     for host in inventory.stack:
@@ -50,38 +50,38 @@ def client_names(inventory: Inventory) -> Iterator[Problem]:
                 rule="client_name",
                 hosts=tuple(places),
                 subject="tls_clients",
-                found=f"the name {name!r}: {fault}",
-                allowed="letters, digits, -, _ and .; no name of a host, of a system user, or that begins with "
-                + ", ".join(SERVICE_PREFIXES),
-                remedy="choose another name for the application",
+                found=f"the name {name!r} is {fault}",
+                allowed="a name of letters, digits, hyphens, underscores and dots that is not a host or system user "
+                "and does not start with " + ", ".join(SERVICE_PREFIXES),
+                remedy="Choose a different name for the application.",
             )
 
 
 @rule("one_authority", reads=("tls_folder", "tls_provider"))
 def one_authority(inventory: Inventory) -> Iterator[Problem]:
-    """Refuse one authority under two names: every application's certificate would open the members' doors."""
+    """Reject identical internal and client CAs, which would let any application authenticate as a member."""
     for host in inventory.stack:
         if host.value("tls_provider") == "own" and host.authorities and host.authorities == host.client_authorities:
             yield Problem(
                 rule="one_authority",
                 hosts=(host.name,),
                 subject="tls_folder",
-                found=f"the same certificates in ca.crt and clients-ca.crt of {host.value('tls_folder')}",
-                allowed="an authority for members and another one for clients",
-                remedy="put the authority that signs for applications into clients-ca.crt, the one that signs for hosts into ca.crt",
+                found=f"ca.crt and clients-ca.crt in {host.value('tls_folder')} contain the same certificates",
+                allowed="separate CAs for members and clients",
+                remedy="Put the CA for application certificates in clients-ca.crt and the CA for host certificates in ca.crt.",
             )
 
 
 @rule("valkey_bus_open", reads=("host_firewall", "valkey_client_certificates"))
 def valkey_bus(inventory: Inventory) -> Iterator[Problem]:
-    """Refuse Valkey's bus ports open to clients' certificates, which are all that the bus asks for."""
+    """Reject Valkey bus ports that clients can reach, because the bus authenticates by certificate only."""
     for host in inventory.members("valkey") if inventory.valkey_mode == "cluster" else ():
         if host.value("valkey_client_certificates") is True and not host.value("host_firewall"):
             yield Problem(
                 rule="valkey_bus_open",
                 hosts=(host.name,),
                 subject="valkey_client_certificates",
-                found="certificates demanded of clients, and bus ports that any of them can reach",
-                allowed="true only with host_firewall, which opens the bus ports to members alone",
-                remedy="set host_firewall to true, or leave valkey_client_certificates false: clients log in by password over verified TLS",
+                found="client certificates are required, and any client with a certificate can connect to the cluster bus",
+                allowed="true only with host_firewall, which restricts the bus ports to members",
+                remedy="Set host_firewall to true, or set valkey_client_certificates to false to use passwords over verified TLS.",
             )

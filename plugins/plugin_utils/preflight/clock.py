@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""What can be said about the difference of two clocks that were read over a network. No I/O."""
+"""Estimate the skew between clocks read over a network. No I/O."""
 
 from __future__ import annotations
 
@@ -15,21 +15,20 @@ Interval = tuple[float, float]
 
 
 def offset(before: float, after: float, first: float, elapsed: float = 0.0) -> Interval:
-    """Bound how far a host's clock is ahead of the controller's.
+    """Return the lower and upper bounds of a host's clock offset from the controller.
 
-    Parameters, in seconds: before and after, the controller's clock around the call; first, the host's clock at its
-    first reading; elapsed, how long the host worked after that reading.
-    Returns the least and the greatest offset that explain the readings.
-    Raises ValueError when the call ended before it began: the controller's clock was set meanwhile.
+    All values are in seconds. before and after are the controller's clock readings around the call, first is the host's first
+    reading, and elapsed is the time spent on the host after that reading.
+    Raises ValueError if the controller's clock was set back during the call.
     """
     low, high = first - (after - elapsed), first - before
     if low - high > _ROUNDING:
-        raise ValueError(f"the controller's clock went back: {before} before the call, {after} after it")
+        raise ValueError(f"The controller's clock moved backward: {before} before the call, {after} after it.")
     return min(low, high), max(low, high)
 
 
 def narrowest(intervals: Iterable[Interval]) -> Interval:
-    """Intersect several bounds of the same offset; where they contradict (a clock was set meanwhile) span them all."""
+    """Intersect several bounds of the same offset. If a clock adjustment made them disjoint, return their overall span."""
     known = list(intervals)
     low, high = max(item[0] for item in known), min(item[1] for item in known)
     if low <= high:
@@ -38,13 +37,13 @@ def narrowest(intervals: Iterable[Interval]) -> Interval:
 
 
 def proven_skew(one: Interval, other: Interval) -> float:
-    """Return the smallest difference of two clocks that their bounds allow, in seconds; 0 if they may agree."""
+    """Return the minimum possible skew between two clocks in seconds, or 0 if their bounds overlap."""
     return max(one[0] - other[1], other[0] - one[1], 0.0)
 
 
 @rule("clock_skew")
 def clock_skew(inventory: Inventory) -> Iterator[Problem]:
-    """Refuse hosts whose clocks are provably more than a second away from the clock that most hosts agree with."""
+    """Reject hosts whose clocks definitely differ from the majority by more than one second."""
     clocks = {host.name: probe.clock for host, probe in inventory.probed() if probe.clock is not None}
     if not clocks:
         return
@@ -59,8 +58,8 @@ def clock_skew(inventory: Inventory) -> Iterator[Problem]:
             hosts=(name,),
             subject="clock",
             found=f"at least {skew:.1f} s {side} {reference}",
-            allowed=f"at most {MOST_SKEW:.0f} s between any two hosts: certificates and recovery targets need it",
-            remedy="synchronise the clock (chrony or systemd-timesyncd), then run again",
+            allowed=f"at most {MOST_SKEW:.0f} s between any two hosts, because certificates and recovery targets depend on accurate time",
+            remedy="Synchronize the clock with chrony or systemd-timesyncd, then rerun the playbook.",
         )
 
 

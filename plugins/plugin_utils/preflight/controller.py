@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Rules about the controller: its ansible-core release and the cluster's secrets directory. No I/O."""
+"""Rules for the controller: the ansible-core version and the secrets directory. No I/O."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ NEWEST_ANSIBLE_CORE = (2, 22)
 _USERS = {"postgresql_user_": "patroni_users", "valkey_user_": "valkey_users"}
 _REPOSITORY = "pgbackrest_"
 _OFFSITE = "offsite_"
-# Secrets of the services. Most are made whatever the inventory has, but hosts use one only if each of its groups has members.
+# Service secrets. Most are always generated, but a secret is in use only if all of its groups have members.
 SECRETS = {
     "etcd_root": ("etcd",),
     "etcd_patroni": ("postgresql",),
@@ -47,34 +47,34 @@ def ansible_core_untested(inventory: Inventory) -> Iterator[Problem]:
             rule="ansible_core_untested",
             hosts=(),
             subject="ansible-core",
-            found=f"release {running}, with which this version of the collection has not been tested",
-            allowed=f"any release from {oldest}, tested up to {newest}",
-            remedy=f"review the output of --check --diff first, or run pip install ansible 'ansible-core=={newest}.*'",
+            found=f"release {running}, which has not been tested with this version of the collection",
+            allowed=f"{oldest} or later, tested up to {newest}",
+            remedy=f"Review the output of --check --diff first, or run pip install ansible 'ansible-core=={newest}.*'.",
             warning=True,
         )
 
 
 @rule("authority", reads=("cluster_secrets_dir", "tls_folder"))
 def authority(inventory: Inventory) -> Iterator[Problem]:
-    """Refuse a controller whose folder does not know the authority by which hosts' certificates are issued."""
+    """Reject a controller that does not have the CA that issued the hosts' certificates."""
     for host, probe in inventory.probed():
         if not probe.authorities or probe.authorities & host.authorities:
             continue
         folder = host.value("tls_folder")
-        knows = "knows another authority" if host.authorities else "has none"
+        knows = "contains a different CA" if host.authorities else "contains no CA"
         yield Problem(
             rule="authority",
             hosts=(host.name,),
             subject="tls_folder",
-            found=f"certificates of an authority on the host, and {folder} of this controller {knows}",
-            allowed="the folder with which this cluster was set up; another one would cut every host off from the others",
-            remedy=f"bring the folder {host.value('cluster_secrets_dir')} from the controller that has it, or from its backup",
+            found=f"the host already has certificates, but {folder} on this controller {knows}",
+            allowed="the CA used to deploy this cluster, because a different CA would disconnect the hosts from each other",
+            remedy=f"Copy {host.value('cluster_secrets_dir')} from the original controller, or restore it from a backup.",
         )
 
 
 @rule("authority", reads=("tls_folder",))
 def first_run(inventory: Inventory) -> Iterator[Problem]:
-    """Refuse to make an authority while hosts are left out, which may have one."""
+    """Prevent creating a CA while hosts that may already have one are excluded from the run."""
     unseen = [host.name for host in inventory.stack if host.probe is None]
     seen = [host for host, _probe in inventory.probed()]
     if unseen and seen and not any(host.authorities for host in seen):
@@ -82,15 +82,15 @@ def first_run(inventory: Inventory) -> Iterator[Problem]:
             rule="authority",
             hosts=(),
             subject="tls_folder",
-            found=f"no authority in {seen[0].value('tls_folder')}, and hosts that were not looked at: {', '.join(unseen)}",
-            allowed="a new authority only where no host of the inventory has one",
-            remedy="bring the folder of the cluster's secrets, or run without --limit",
+            found=f"no CA in {seen[0].value('tls_folder')}, and some hosts were not inspected: {', '.join(unseen)}",
+            allowed="confirmation that no host has a CA before a new one is created",
+            remedy="Restore the cluster's secrets directory, or run the playbook without --limit.",
         )
 
 
 @rule("missing_secret", reads=("cluster_secrets_dir",))
 def missing_secrets(inventory: Inventory) -> Iterator[Problem]:
-    """Refuse a folder that lacks a secret which the cluster uses; a new one would fit nothing."""
+    """Reject a secrets directory that is missing a secret in use. A regenerated secret would not match the cluster."""
     for host, probe in inventory.probed():
         for name in sorted(probe.secrets - host.secrets):
             if host.secrets and needed(name, host, inventory):
@@ -98,15 +98,15 @@ def missing_secrets(inventory: Inventory) -> Iterator[Problem]:
                     rule="missing_secret",
                     hosts=(host.name,),
                     subject="cluster_secrets_dir",
-                    found=f"no file {name} in {host.value('cluster_secrets_dir')}, with which the cluster was set up",
+                    found=f"the secret {name} is in use but missing from {host.value('cluster_secrets_dir')}",
                     allowed="every secret that the cluster uses",
-                    remedy="bring the file from the controller that has it, or from its backup",
+                    remedy="Copy the file from the original controller, or restore it from a backup.",
                 )
 
 
 @rule("secrets_exposed", "secrets_tracked", reads=("cluster_secrets_dir",))
 def secrets_of_others(inventory: Inventory) -> Iterator[Problem]:
-    """Warn of a folder of secrets that others on the controller can read; refuse one that git hands on."""
+    """Warn if other users can read the secrets directory, and reject secrets tracked by Git."""
     seen: dict[str, Host] = {str(host.value("cluster_secrets_dir")): host for host in reversed(inventory.stack)}
     for folder, host in seen.items():
         if host.exposed:
@@ -114,9 +114,9 @@ def secrets_of_others(inventory: Inventory) -> Iterator[Problem]:
                 rule="secrets_exposed",
                 hosts=(),
                 subject="cluster_secrets_dir",
-                found=f"{folder} open to other users of this controller, with {count(len(host.exposed) - 1, 'file')} that they can read",
-                allowed="a folder and files that only their owner can open",
-                remedy=f"chmod -R go= {folder}",
+                found=f"other users on this controller can access {folder} and read {count(len(host.exposed) - 1, 'file')}",
+                allowed="a directory and files accessible only to their owner",
+                remedy=f"Run `chmod -R go= {folder}`.",
                 warning=True,
             )
         if host.tracked:
@@ -124,16 +124,16 @@ def secrets_of_others(inventory: Inventory) -> Iterator[Problem]:
                 rule="secrets_tracked",
                 hosts=(),
                 subject="cluster_secrets_dir",
-                found=f"{count(len(host.tracked), 'file')} of {folder} in a git repository, such as {host.tracked[0]}",
-                allowed="secrets that no repository hands on",
-                remedy=f"git -C {folder} rm -r --cached . and commit; then rotate all of them: the history keeps the old ones",
+                found=f"Git tracks {count(len(host.tracked), 'file')} in {folder}, including {host.tracked[0]}",
+                allowed="no secrets in version control",
+                remedy=f"Run `git -C {folder} rm -r --cached .` and commit. Then rotate all secrets, because they remain in the history.",
             )
 
 
 def needed(name: str, host: Host, inventory: Inventory) -> bool:
-    """Return whether the inventory as it is now still takes a secret from its file."""
+    """Return whether the current inventory still reads a secret from its file."""
     if name in SECRETS:
-        # A Prometheus elsewhere needs no host of the group.
+        # An external Prometheus does not require a host in the monitoring group.
         groups = set(SECRETS[name]) - ({"monitoring"} if "monitoring_enabled" in host.given else set())
         return f"cluster_{name}_password" not in host.given and all(map(inventory.members, groups))
     for prefix, users in _USERS.items():
@@ -146,7 +146,7 @@ def needed(name: str, host: Host, inventory: Inventory) -> bool:
         wanted = name.removeprefix(_REPOSITORY)
         return any(_takes_file(entry, wanted, "passphrase") for entry in declared)
     if name.startswith(_OFFSITE):
-        # Another one would neither open nor prove a copy that is there.
+        # A new secret could neither decrypt nor verify the existing copies.
         places = _entries(inventory, "backup_offsite")
         return any(_takes_file(place, name.removeprefix(_OFFSITE), "crypt_password") for place in places)
     return False

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Rules about PostgreSQL's data directory: whose it is, where it lies, and the locales that a new one needs. No I/O."""
+"""Rules for the PostgreSQL data directory: ownership, location and required locales. No I/O."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from .model import Host, Inventory, PostgresqlDir, Probe, Problem, rule
 
 
 def wanted_directory(host: Host, version: str) -> str:
-    """Return the data directory that the inventory asks for on a host."""
+    """Return the data directory configured for a host."""
     name = str(host.value("cluster_name", ""))
     path = str(host.value("patroni_data_dir") or f"{DATA_PATHS['postgresql']}/{version}/{name}")
     return posixpath.normpath(path)
@@ -19,7 +19,7 @@ def wanted_directory(host: Host, version: str) -> str:
 
 @rule("postgresql_data_dir", "postgresql_data_dir_mount", "postgresql_data_dir_moved", reads=("patroni_data_dir",))
 def directories(inventory: Inventory) -> Iterator[Problem]:
-    """Refuse data directories that hold something else, that are a mount point, or that the cluster's data is not in."""
+    """Reject data directories that contain unrelated data, are mount points, or differ from the current data location."""
     for host, probe in inventory.probed():
         version, name = inventory.postgresql_version(host), str(host.value("cluster_name", ""))
         if "postgresql" not in host.groups or not version or not name:
@@ -41,30 +41,30 @@ def recovery_unfinished(inventory: Inventory) -> Iterator[Problem]:
             rule="recovery_unfinished",
             hosts=hosts,
             subject="/etc/holdfast/recovery.json",
-            found="a disaster recovery that is not complete",
-            allowed="no other operation until it is",
-            remedy="run disaster_recovery.yml again, or delete the file on these hosts to abandon the recovery",
+            found="an incomplete disaster recovery",
+            allowed="no other operations until the recovery is complete",
+            remedy="Rerun disaster_recovery.yml, or delete the file on these hosts to abandon the recovery.",
         )
 
 
 def _other_version(host: Host, probe: Probe, item: PostgresqlDir, wanted: str, version: str) -> Problem:
-    """Data of another version is an upgrade's, where the cluster runs in its own directory: kept, or in the making."""
+    """Report data from a different major version. If the cluster runs in the configured directory, the data is from an upgrade."""
     found, remedy = (
-        f"while PostgreSQL {version} is asked for",
-        f"set cluster_postgresql_version to {item.version}; upgrade_postgresql.yml changes the version of a running cluster",
+        f"but PostgreSQL {version} is configured",
+        f"Set cluster_postgresql_version to {item.version}. Use upgrade_postgresql.yml to change the version of a running cluster.",
     )
     runs = probe.patroni_data_dir == wanted and probe.postgresql_version == version
     if runs and int(item.version) > int(version):
-        found = "which an upgrade has begun"
-        remedy = "finish it by upgrade_postgresql.yml, or take it away with -e upgrade_action=back"
+        found = "created by an unfinished upgrade"
+        remedy = "Complete the upgrade with upgrade_postgresql.yml, or roll it back with -e upgrade_action=back."
     elif runs:
-        found = f"kept when PostgreSQL {version} came"
-        remedy = "delete it by upgrade_postgresql.yml with -e upgrade_action=cleanup once nobody wants to go back"
+        found = f"retained after the upgrade to PostgreSQL {version}"
+        remedy = "Once you no longer need to roll back, run upgrade_postgresql.yml with -e upgrade_action=cleanup."
     return Problem(
         rule="postgresql_data_dir",
         hosts=(host.name,),
         subject=item.path,
-        found=f"the cluster {host.value('cluster_name')} in PostgreSQL {item.version}, {found}",
+        found=f"PostgreSQL {item.version} data for cluster {host.value('cluster_name')}, {found}",
         allowed=f"one version of the cluster, in {wanted}",
         remedy=remedy,
         warning=runs,
@@ -72,7 +72,7 @@ def _other_version(host: Host, probe: Probe, item: PostgresqlDir, wanted: str, v
 
 
 def _moved(host: Host, probe: Probe, wanted: str, version: str) -> Iterator[Problem]:
-    """Patroni would make an empty directory a replica, or a second cluster, beside the one with the data."""
+    """Report a changed data directory. Patroni would initialize the empty directory as a replica or as a second cluster."""
     known = {item.path: item for item in probe.postgresql_dirs}
     there = known.get(probe.patroni_data_dir)
     if probe.patroni_scope != host.value("cluster_name") or there is None or there.version != version:
@@ -83,10 +83,10 @@ def _moved(host: Host, probe: Probe, wanted: str, version: str) -> Iterator[Prob
             rule="postgresql_data_dir_moved",
             hosts=(host.name,),
             subject="patroni_data_dir",
-            found=f"{wanted}, while the cluster's data is in {there.path}",
-            allowed="the directory that the data is in",
-            remedy=f"set patroni_data_dir to {there.path}; to move the data, take the host out (remove_node.yml), change the "
-            "variable for it, and put it in again (site.yml), one host after the other",
+            found=f"{wanted}, but the cluster's data is in {there.path}",
+            allowed="the current data directory",
+            remedy=f"Set patroni_data_dir to {there.path}. To move the data, remove one host at a time with remove_node.yml, "
+            "change its variable, and add it back with site.yml.",
         )
 
 
@@ -100,23 +100,23 @@ def _wanted(host: Host, probe: Probe, item: PostgresqlDir, version: str) -> Iter
             hosts=(host.name,),
             subject=item.path,
             found="a mount point" + (f" (behind a symbolic link to {item.real})" if item.real != item.path else ""),
-            allowed="a folder on the file system: a mount point can be neither renamed nor made anew, which replicas and restores need",
-            remedy=f"set patroni_data_dir to a folder below it, such as {item.path}/data, before the first installation",
-            # A cluster that lives there keeps working; what can't be done is refused where it is asked for.
+            allowed="a regular directory, because replica rebuilds and restores must rename or recreate it",
+            remedy=f"Set patroni_data_dir to a subdirectory, such as {item.path}/data, before the first deployment.",
+            # An existing cluster keeps working. Operations that cannot handle a mount point reject it themselves.
             warning=ours and bool(item.version),
         )
     elif not item.empty and not ours and item.version != version:
-        found = f"data of PostgreSQL {item.version}" if item.version else "files that are not PostgreSQL's"
-        yield _foreign(host, item.path, found, f"PostgreSQL {version}'s data, or nothing")
+        found = f"PostgreSQL {item.version} data" if item.version else "files that do not belong to PostgreSQL"
+        yield _foreign(host, item.path, found, f"PostgreSQL {version} data or an empty directory")
     elif not item.empty and not ours:
         found = f"a cluster (system identifier {item.system_identifier or 'unreadable'}) that {_owner(probe)}"
-        yield _foreign(host, item.path, found, f"data of the cluster {name}, or nothing")
+        yield _foreign(host, item.path, found, f"data for cluster {name} or an empty directory")
 
 
 def _owner(probe: Probe) -> str:
     if probe.patroni_scope:
-        return f"Patroni's configuration gives to {probe.patroni_scope} in {probe.patroni_data_dir or 'no directory'}"
-    return "no Patroni configuration on the host owns"
+        return f"does not match the Patroni configuration ({probe.patroni_scope} in {probe.patroni_data_dir or 'an unknown directory'})"
+    return "is not managed by Patroni on this host"
 
 
 def _foreign(host: Host, path: str, found: str, allowed: str) -> Problem:
@@ -126,13 +126,13 @@ def _foreign(host: Host, path: str, found: str, allowed: str) -> Problem:
         subject=path,
         found=found,
         allowed=allowed,
-        remedy="find out what it is; move it away if nobody needs it, or choose another name",
+        remedy="Inspect the data and move it elsewhere if it is unused, or choose a different name.",
     )
 
 
 @rule("postgresql_wal_dir", reads=("patroni_data_dir", "patroni_wal_dir"))
 def wal_folders(inventory: Inventory) -> Iterator[Problem]:
-    """Refuse a folder for WAL that lies in the data directory; mention a member whose WAL is elsewhere than declared."""
+    """Reject a WAL directory that overlaps the data directory, and warn if a member's WAL is not in the configured location."""
     for host, probe in inventory.probed():
         version, declared = inventory.postgresql_version(host), str(host.value("patroni_wal_dir") or "")
         if "postgresql" not in host.groups or not version:
@@ -145,8 +145,8 @@ def wal_folders(inventory: Inventory) -> Iterator[Problem]:
             yield _wal_dir(
                 host,
                 declared,
-                f"an absolute path that is neither in {data} nor above it",
-                "choose a folder on another file system",
+                f"an absolute path that is neither inside {data} nor one of its parents",
+                "Choose a directory on a separate file system.",
             )
             continue
         requested = f"{folder}/{host.value('cluster_name')}" if folder else f"{data}/pg_wal"
@@ -160,7 +160,7 @@ def wal_folders(inventory: Inventory) -> Iterator[Problem]:
                     host,
                     f"WAL in {item.wal}",
                     requested,
-                    f"copy the member anew when convenient: patronictl reinit {host.value('cluster_name')} {host.name}, replicas first",
+                    f"Reinitialize the member when convenient, replicas first: patronictl reinit {host.value('cluster_name')} {host.name}.",
                     warning=True,
                 )
 
@@ -179,7 +179,7 @@ def _wal_dir(host: Host, found: str, allowed: str, remedy: str, warning: bool = 
 
 @rule("locale_missing")
 def locales(inventory: Inventory) -> Iterator[Problem]:
-    """Refuse locales that a host lacks: initdb would fail there, and a server could not open the databases of another host's copy."""
+    """Reject missing locales, which would cause initdb to fail and prevent a replica from opening its databases."""
     for host, probe in inventory.probed():
         if "postgresql" in host.groups:
             for name in probe.missing_locales:
@@ -187,8 +187,7 @@ def locales(inventory: Inventory) -> Iterator[Problem]:
                     rule="locale_missing",
                     hosts=(host.name,),
                     subject="patroni_initdb",
-                    found=f"the locale {name}, which the host does not have",
-                    allowed="a locale of every host of the group postgresql (locale -a)",
-                    remedy=f"install the package locales there, write a line for {name} into /etc/locale.gen and run locale-gen, "
-                    "or choose C.UTF-8",
+                    found=f"the locale {name} is not installed",
+                    allowed="a locale available on every PostgreSQL host (see locale -a)",
+                    remedy=f"Install the locales package, add {name} to /etc/locale.gen and run locale-gen, or use C.UTF-8.",
                 )

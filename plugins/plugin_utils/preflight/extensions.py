@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Rules about the extensions of databases. No I/O."""
+"""Rules for database extensions. No I/O."""
 
 from __future__ import annotations
 
@@ -27,15 +27,15 @@ def unknown_extensions(inventory: Inventory) -> Iterator[Problem]:
             if name in known:
                 continue
             nearest = [] if name in CATALOG else difflib.get_close_matches(name.lower(), known, n=1)
-            reason = f"which PostgreSQL {major} does not have" if name in CATALOG else "which is unknown"
-            first = f"write {nearest[0]} if you meant that" if nearest else "remove it"
+            reason = f"is not available for PostgreSQL {major}" if name in CATALOG else "is unknown"
+            first = f"Change the name to {nearest[0]}" if nearest else "Remove it"
             yield Problem(
                 rule="extension_unknown",
                 hosts=(host.name,),
                 subject="patroni_databases",
-                found=f"the extension {name} in {database}, {reason}",
-                allowed="the extensions in docs/extensions.md and patroni_extensions_extra",
-                remedy=f"{first}, or add it and its packages to patroni_extensions_extra",
+                found=f"the extension {name} in {database} {reason}",
+                allowed="an extension listed in docs/extensions.md or patroni_extensions_extra",
+                remedy=f"{first}, or add the extension and its packages to patroni_extensions_extra.",
             )
 
 
@@ -54,5 +54,5 @@ def cron_database(inventory: Inventory) -> Iterator[Problem]:
                 subject="patroni_databases",
                 found=f"pg_cron in {', '.join(sorted(databases))}",
                 allowed="one database, which must match cron.database_name if patroni_parameters sets it",
-                remedy="keep it in one, and schedule jobs for the others with cron.schedule_in_database()",
+                remedy="Keep pg_cron in one database, and schedule jobs for the others with cron.schedule_in_database().",
             )

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Rules about groups and their sizes. No I/O."""
+"""Rules for inventory groups and their sizes. No I/O."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from .model import KNOWN_GROUPS, Inventory, Problem, count, rule
 
 _BUILT_IN = frozenset({"all", "ungrouped"})
 
-# Names that other projects and people use for what our groups do.
+# Common alternative names for the collection's groups.
 _SYNONYMS = {
     "cache": "valkey",
     "database": "postgresql",
@@ -38,7 +38,7 @@ _SYNONYMS = {
 
 
 def nearest_group(name: str) -> str:
-    """Return the group of the collection that a name was probably meant to be, or an empty string."""
+    """Return the known group that best matches a name, or an empty string."""
     lowered = name.lower()
     if lowered in _SYNONYMS:
         return _SYNONYMS[lowered]
@@ -48,10 +48,10 @@ def nearest_group(name: str) -> str:
 
 @rule("unknown_group")
 def unknown_groups(inventory: Inventory) -> Iterator[Problem]:
-    """Refuse groups that look like ours but aren't, and groups with hosts on which nothing of ours runs.
+    """Reject likely misspellings of known groups, and groups containing hosts without a role.
 
-    A group that contains one of ours, or is contained in one, is a view of it and welcome; so is any group whose
-    hosts all have a role here (racks, rooms, environments).
+    Subsets and supersets of a known group are accepted, as is any other group whose hosts all have a role (such as racks,
+    data centers or environments).
     """
     with_role = {name for group in KNOWN_GROUPS for name in inventory.groups.get(group, ())}
     for group, names in inventory.groups.items():
@@ -63,9 +63,9 @@ def unknown_groups(inventory: Inventory) -> Iterator[Problem]:
                 rule="unknown_group",
                 hosts=(),
                 subject=f"group {group}",
-                found=f"a group that no role knows, with {count(len(names), 'host')}",
+                found=f"an unknown group with {count(len(names), 'host')}",
                 allowed=", ".join(KNOWN_GROUPS),
-                remedy=f"rename it to {meant}, or list it in preflight_extra_groups if it means something else",
+                remedy=f"Rename it to {meant}, or list it in preflight_extra_groups if the name is intentional.",
             )
         elif set(names) - with_role:
             strangers = sorted(set(names) - with_role)
@@ -73,10 +73,12 @@ def unknown_groups(inventory: Inventory) -> Iterator[Problem]:
                 rule="unknown_group",
                 hosts=(),
                 subject=f"group {group}",
-                found=f"a group that no role knows, with hosts that have no other role: {', '.join(strangers)}",
-                allowed=f"{', '.join(KNOWN_GROUPS)}, and groups of their hosts",
-                remedy=(f"move them to the group {meant}" if meant else "move these hosts to an inventory of their own")
-                + ", or list the group in preflight_extra_groups",
+                found=f"an unknown group containing hosts without a role: {', '.join(strangers)}",
+                allowed=f"{', '.join(KNOWN_GROUPS)}, or a group made up of their hosts",
+                remedy=(
+                    f"Move these hosts to the {meant} group" if meant else "Move these hosts to a separate inventory"
+                )
+                + ", or list the group in preflight_extra_groups.",
             )
 
 
@@ -86,7 +88,7 @@ def _is_view(names: set[str], known: set[str]) -> bool:
 
 @rule("host_without_role")
 def hosts_without_role(inventory: Inventory) -> Iterator[Problem]:
-    """Warn of hosts on which nothing would be installed."""
+    """Warn about hosts on which nothing would be installed."""
     grouped = {name for group, names in inventory.groups.items() if group not in _BUILT_IN for name in names}
     for host in inventory.hosts:
         if host.name not in grouped:
@@ -94,16 +96,16 @@ def hosts_without_role(inventory: Inventory) -> Iterator[Problem]:
                 rule="host_without_role",
                 hosts=(host.name,),
                 subject="",
-                found="a host that is in no group of the collection",
+                found="the host is not in any of the collection's groups",
                 allowed=f"a member of at least one of {', '.join(KNOWN_GROUPS)}",
-                remedy="put the host into a group, or take it out of the inventory",
+                remedy="Add the host to a group, or remove it from the inventory.",
                 warning=True,
             )
 
 
 @rule("etcd_members", "etcd_single")
 def etcd_members(inventory: Inventory) -> Iterator[Problem]:
-    """Refuse an even or missing etcd; one member is refused under a name of its own."""
+    """Reject an empty or even-sized etcd group. A single member is reported under a separate rule."""
     members = len(inventory.members("etcd"))
     if members == 0 and not inventory.members("postgresql"):
         return
@@ -113,32 +115,32 @@ def etcd_members(inventory: Inventory) -> Iterator[Problem]:
             hosts=(),
             subject="group etcd",
             found=count(members, "member"),
-            allowed="an odd number, 3 or 5: a majority must survive the loss of a host",
-            remedy="add a host to the group etcd"
-            + (", or remove one" if members else ": Patroni keeps its lock there"),
+            allowed="an odd number (3 or 5), so that a majority survives the loss of a host",
+            remedy="Add a host to the etcd group"
+            + (", or remove one." if members else ", because Patroni stores its leader lock in etcd."),
         )
     elif members == 1:
         yield Problem(
             rule="etcd_single",
             hosts=(),
             subject="group etcd",
-            found="1 member, whose loss makes PostgreSQL read-only",
+            found="1 member, whose failure would make PostgreSQL read-only",
             allowed="3 or 5 members",
-            remedy="add two hosts to the group etcd",
+            remedy="Add two hosts to the etcd group.",
         )
 
 
 @rule("empty_inventory", "group_needs", "postgresql_single")
 def group_needs(inventory: Inventory) -> Iterator[Problem]:
-    """Refuse tiers that lack the tier they stand on, and an inventory that asks for nothing."""
+    """Reject an empty inventory and components with missing dependencies."""
     if not inventory.stack:
         yield Problem(
             rule="empty_inventory",
             hosts=(),
             subject="groups",
-            found="no host in any group of the collection",
+            found="all of the collection's groups are empty",
             allowed=f"hosts in {', '.join(KNOWN_GROUPS)}",
-            remedy="put hosts into the groups; inventories/converged is a complete example",
+            remedy="Add hosts to the groups. See inventories/converged for a complete example.",
         )
     elif inventory.members("balancer") and not inventory.members("postgresql"):
         yield Problem(
@@ -146,16 +148,16 @@ def group_needs(inventory: Inventory) -> Iterator[Problem]:
             hosts=(),
             subject="group balancer",
             found=f"{count(len(inventory.members('balancer')), 'balancer')} and no PostgreSQL host",
-            allowed="balancers in front of at least one host in the group postgresql",
-            remedy="fill the group postgresql, or empty the group balancer",
+            allowed="at least one PostgreSQL host behind the balancers",
+            remedy="Add hosts to the postgresql group, or remove all hosts from the balancer group.",
         )
     if len(inventory.members("postgresql")) == 1:
         yield Problem(
             rule="postgresql_single",
             hosts=(),
             subject="group postgresql",
-            found="1 host: no replica to fail over to",
-            allowed="2 hosts or more, 3 for synchronous commits that survive the loss of one",
-            remedy="add hosts to the group postgresql",
+            found="1 host, with no replica to fail over to",
+            allowed="at least 2 hosts, or 3 to keep synchronous replication after a host failure",
+            remedy="Add hosts to the postgresql group.",
             warning=True,
         )

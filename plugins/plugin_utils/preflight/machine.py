@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Rules about the machines themselves: release, PID 1, time, memory and disks. No I/O."""
+"""Rules for the hosts: OS release, init system, time, memory and disks. No I/O."""
 
 from __future__ import annotations
 
@@ -12,11 +12,11 @@ from .model import Host, Inventory, Probe, Problem, as_float, as_int, rule
 
 _MIB = 1024 * 1024
 
-# PostgreSQL's units are powers of 1024 (documentation, 19.1.1); its plain numbers for shared_buffers are 8 KiB blocks.
+# PostgreSQL units are powers of 1024 (documentation, 19.1.1). Without a unit, shared_buffers is in 8 KiB blocks.
 _POSTGRESQL_UNITS = {"B": 1, "kB": 1024, "MB": _MIB, "GB": 1024 * _MIB, "TB": _MIB * _MIB}
 _POSTGRESQL_BLOCK = 8192
 
-# Valkey tells k (1000) from kb (1024) (valkey.conf, "Note on units"); case does not matter.
+# Valkey distinguishes k (1000) from kb (1024) (valkey.conf, "Note on units"). Units are case-insensitive.
 _VALKEY_UNITS = {
     "": 1,
     "b": 1,
@@ -28,12 +28,12 @@ _VALKEY_UNITS = {
     "gb": 1024 * _MIB,
 }
 
-# What the kernel, etcd, HAProxy and connections need beside the limits, of the whole memory.
+# Fraction of memory available for the configured limits. The rest is reserved for the kernel, etcd, HAProxy and connections.
 _USABLE = 0.9
 
 _OLDEST_PYTHON = (3, 11)
 
-# Where each tier writes.
+# The data directory of each component.
 DATA_PATHS = {
     "etcd": "/var/lib/etcd",
     "postgresql": "/var/lib/postgresql",
@@ -44,7 +44,7 @@ DATA_PATHS = {
 
 
 def postgresql_mib(text: Any) -> float | None:
-    """Return a PostgreSQL memory setting in MiB, None if it isn't one."""
+    """Return a PostgreSQL memory setting in MiB, or None if it is invalid."""
     match = re.fullmatch(r"\s*(\d+(?:\.\d+)?)\s*(B|kB|MB|GB|TB)?\s*", str(text))
     if match is None:
         return None
@@ -53,7 +53,7 @@ def postgresql_mib(text: Any) -> float | None:
 
 
 def valkey_mib(text: Any) -> float | None:
-    """Return a Valkey memory setting in MiB, None if it isn't one."""
+    """Return a Valkey memory setting in MiB, or None if it is invalid."""
     match = re.fullmatch(r"\s*(\d+)\s*([a-z]*)\s*", str(text).lower())
     if match is None or match[2] not in _VALKEY_UNITS:
         return None
@@ -62,7 +62,7 @@ def valkey_mib(text: Any) -> float | None:
 
 @rule("os_release", "python_version", "systemd", reads=("host_allow_untested_os",))
 def releases(inventory: Inventory) -> Iterator[Problem]:
-    """Refuse releases that the collection has no platform for, hosts without systemd, and too old Pythons."""
+    """Reject unsupported OS releases, hosts without systemd, and outdated Python versions."""
     known = ", ".join(f"{one['os'].title()} {name}" for name, one in inventory.collection.platforms.items())
     for host, probe in inventory.probed():
         platform = inventory.platform(host)
@@ -74,7 +74,9 @@ def releases(inventory: Inventory) -> Iterator[Problem]:
                 subject="operating system",
                 found=f"{probe.os_name}, on which the collection has not been tested",
                 allowed="Debian, or Ubuntu with host_allow_untested_os",
-                remedy="test failover and restore yourself" if accepted else "set host_allow_untested_os to true",
+                remedy="Test failover and restore on this platform."
+                if accepted
+                else "Set host_allow_untested_os to true.",
                 warning=accepted,
             )
         if platform is None:
@@ -84,16 +86,16 @@ def releases(inventory: Inventory) -> Iterator[Problem]:
                 "operating system",
                 probe.os_name or "unknown",
                 known,
-                "install one of these releases",
+                "Install one of these releases.",
             )
         if not probe.systemd:
             yield _problem(
                 "systemd",
                 host,
-                "process 1",
+                "PID 1",
                 "a process other than systemd",
                 "systemd, which runs and supervises all services",
-                "boot the host with systemd",
+                "Boot the host with systemd.",
             )
         version = tuple(int(part) for part in re.findall(r"\d+", probe.python)[:2])
         if version and version < _OLDEST_PYTHON:
@@ -103,7 +105,7 @@ def releases(inventory: Inventory) -> Iterator[Problem]:
                 "python",
                 probe.python,
                 "3.11 or newer",
-                "point ansible_python_interpreter to the release's own Python",
+                "Set ansible_python_interpreter to the distribution's Python.",
             )
 
 
@@ -122,7 +124,7 @@ def postgresql_versions(inventory: Inventory) -> Iterator[Problem]:
         rejected = (host, "cluster_postgresql_version", declared)
         if declared and declared not in POSTGRESQL_MAJORS:
             yield _problem(
-                "postgresql_version", *rejected, ", ".join(POSTGRESQL_MAJORS), "choose one of these major versions"
+                "postgresql_version", *rejected, ", ".join(POSTGRESQL_MAJORS), "Choose one of these major versions."
             )
         elif declared and declared != wanted:
             upgrade = ", or run upgrade_postgresql.yml" if int(declared) > int(wanted) else ""
@@ -130,7 +132,7 @@ def postgresql_versions(inventory: Inventory) -> Iterator[Problem]:
                 "postgresql_version",
                 *rejected,
                 f"{wanted}, the version of the existing cluster",
-                f"set it to {wanted}{upgrade}",
+                f"Set it to {wanted}{upgrade}.",
             )
     if len(versions) > 1:
         yield Problem(
@@ -138,8 +140,8 @@ def postgresql_versions(inventory: Inventory) -> Iterator[Problem]:
             hosts=(),
             subject="group postgresql",
             found=_listed({f"PostgreSQL {version}": names for version, names in versions.items()}),
-            allowed="one major version: a replica can't follow a primary of another",
-            remedy="set cluster_postgresql_version, and use the same release on all hosts of the group postgresql",
+            allowed="one major version, because streaming replication does not work across major versions",
+            remedy="Set cluster_postgresql_version, and use the same release on all PostgreSQL hosts.",
         )
     elif len(releases) > 1:
         yield Problem(
@@ -147,8 +149,8 @@ def postgresql_versions(inventory: Inventory) -> Iterator[Problem]:
             hosts=(),
             subject="group postgresql",
             found=_listed(releases),
-            allowed="one Debian release: members would get settings that only some of them know",
-            remedy="bring the others to the same release: upgrade_release.yml, which also finishes an upgrade that was interrupted",
+            allowed="one Debian release, so that all members support the same settings",
+            remedy="Run upgrade_release.yml to upgrade the remaining hosts or resume an interrupted upgrade.",
         )
 
 
@@ -158,9 +160,9 @@ def _listed(hosts: Mapping[str, list[str]]) -> str:
 
 @rule("time_sync", reads=("host_time_sync",))
 def time_synchronisation(inventory: Inventory) -> Iterator[Problem]:
-    """Refuse hosts whose kernel says that nothing keeps its clock right, unless that is about to change.
+    """Reject hosts whose kernel reports an unsynchronized clock.
 
-    A warning is enough in containers, which have their host's clock, and where the role `host` installs chrony.
+    This is only a warning in containers, which share their host's clock, or if the `host` role will install chrony.
     """
     for host, probe in inventory.probed():
         if probe.synchronized is False:
@@ -169,8 +171,8 @@ def time_synchronisation(inventory: Inventory) -> Iterator[Problem]:
                 rule="time_sync",
                 hosts=(host.name,),
                 subject="clock",
-                found="the kernel's clock is not synchronised" + (f" ({probe.container})" if probe.container else ""),
-                allowed="a clock that chrony, ntpd or systemd-timesyncd keeps",
+                found="the system clock is not synchronized" + (f" ({probe.container})" if probe.container else ""),
+                allowed="a clock synchronized by chrony, ntpd or systemd-timesyncd",
                 remedy=_time_remedy(probe, will_be),
                 warning=bool(probe.container) or will_be,
             )
@@ -178,10 +180,10 @@ def time_synchronisation(inventory: Inventory) -> Iterator[Problem]:
 
 def _time_remedy(probe: Probe, will_be: bool) -> str:
     if probe.container:
-        return "synchronise the clock of the container's host"
+        return "Synchronize the clock on the container's host."
     if will_be:
-        return "see that chrony, which the role host installs, reaches its servers (host_time_servers)"
-    return "set host_time_sync to true, or install chrony and let it reach its servers"
+        return "Make sure that chrony, which the host role installs, can reach its servers (host_time_servers)."
+    return "Set host_time_sync to true, or install chrony and make sure that it can reach its servers."
 
 
 @rule(
@@ -190,7 +192,7 @@ def _time_remedy(probe: Probe, will_be: bool) -> str:
     reads=("patroni_host_parameters", "patroni_memory", "valkey_instances", "valkey_memory_fraction"),
 )
 def memory(inventory: Inventory) -> Iterator[Problem]:
-    """Refuse limits of Valkey and PostgreSQL that together exceed what a host has."""
+    """Reject Valkey and PostgreSQL memory limits whose total exceeds the host's usable memory."""
     for host, probe in inventory.probed():
         if not probe.memory_mib:
             continue
@@ -204,9 +206,9 @@ def memory(inventory: Inventory) -> Iterator[Problem]:
                 "memory",
                 host,
                 "memory limits",
-                f"{listed}; together {total:.0f} MiB",
-                f"{usable:.0f} MiB, nine tenths of the host's {probe.memory_mib} MiB",
-                "lower the limits, move a service to another host, or give the host more memory",
+                f"{listed}; total {total:.0f} MiB",
+                f"at most {usable:.0f} MiB (90% of the host's {probe.memory_mib} MiB)",
+                "Lower the limits, move a service to another host, or add memory.",
             )
         elif "postgresql" in host.groups and (peak := total + sum(valkey.values())) > usable:
             yield Problem(
@@ -215,7 +217,7 @@ def memory(inventory: Inventory) -> Iterator[Problem]:
                 subject="memory limits",
                 found=f"up to {peak:.0f} MiB, because Valkey's memory use can double during a snapshot or an AOF rewrite",
                 allowed=f"{usable:.0f} MiB on a host that also runs PostgreSQL",
-                remedy="lower valkey_memory_fraction, maxmemory or shared_buffers, or add memory",
+                remedy="Lower valkey_memory_fraction, maxmemory or shared_buffers, or add memory.",
                 warning=True,
             )
 
@@ -235,7 +237,7 @@ def _valkey_limits(host: Host, memory_mib: int) -> Iterator[tuple[str, float]]:
 
 
 def _postgresql_buffers(host: Host, memory_mib: int) -> Iterator[tuple[str, float]]:
-    """As the role `patroni` does it: the operator's own value, else a quarter of `patroni_memory`."""
+    """Yield shared_buffers as the `patroni` role computes it: the configured value, or a quarter of `patroni_memory`."""
     if "postgresql" not in host.groups:
         return
     planned = as_int(host.value("patroni_memory")) or memory_mib
@@ -261,26 +263,26 @@ def watchdogs(inventory: Inventory) -> Iterator[Problem]:
                     "patroni_watchdog",
                     f"required, but {host.value('patroni_watchdog_device')} {found}",
                     "a device that Patroni can arm and disarm",
-                    f"{remedy}, or set patroni_watchdog to off",
+                    f"{remedy}, or set patroni_watchdog to off.",
                 )
 
 
 def _watchdog_obstacle(probe: Probe) -> tuple[str, str]:
     device = probe.watchdog
     if not device.get("present") and probe.container:
-        return "is missing in this container", "use a virtual or physical machine"
+        return "is missing in this container", "Use a virtual or physical machine"
     if not device.get("present") and not device.get("softdog"):
-        return "is missing, and softdog cannot provide it", "load the device's driver, install a kernel with softdog"
+        return "is missing, and softdog cannot provide it", "Load the device's driver, install a kernel with softdog"
     if device.get("holder", "") not in ("", "patroni"):
-        return f"is in use by {device['holder']}", "release the device (for systemd, RuntimeWatchdogSec=off)"
+        return f"is in use by {device['holder']}", "Release the device (for systemd, RuntimeWatchdogSec=off)"
     if device.get("nowayout"):
-        return "cannot be disarmed, so a switchover would reset the host", "load its driver with nowayout=0"
+        return "cannot be disarmed, so a switchover would reset the host", "Load its driver with nowayout=0"
     return "", ""
 
 
 @rule("disk_read_only", "disk_space", reads=("etcd_data_dir", "patroni_data_dir"))
 def disks(inventory: Inventory) -> Iterator[Problem]:
-    """Refuse data paths on file systems that are read-only or nearly full."""
+    """Reject data paths on read-only or nearly full file systems."""
     for host, probe in inventory.probed():
         paths = {path for group, path in DATA_PATHS.items() if group in host.groups}
         if "postgresql" in host.groups:
@@ -298,8 +300,8 @@ def disks(inventory: Inventory) -> Iterator[Problem]:
                     host,
                     item.path,
                     f"a read-only file system ({item.mount})",
-                    "a writable one",
-                    "mount it read-write; look for disk errors in the kernel's log first",
+                    "a writable file system",
+                    "Check the kernel log for disk errors, then remount the file system read-write.",
                 )
             elif item.free_mib < inventory.free_mib:
                 yield _problem(
@@ -307,14 +309,14 @@ def disks(inventory: Inventory) -> Iterator[Problem]:
                     host,
                     item.path,
                     f"{item.free_mib} MiB free of {item.size_mib} MiB ({item.mount})",
-                    f"{inventory.free_mib} MiB free or more (preflight_free_mib)",
-                    "free space, or mount a larger file system there",
+                    f"at least {inventory.free_mib} MiB free (preflight_free_mib)",
+                    "Free up disk space, or mount a larger file system.",
                 )
 
 
 @rule("etcd_data_dir", "valkey_data_dir", reads=("etcd_data_dir", "valkey_instances"))
 def data_directories(inventory: Inventory) -> Iterator[Problem]:
-    """Refuse data directories that hold something else; nothing of ours may ever overwrite them."""
+    """Reject data directories that contain unrelated data, which must never be overwritten."""
     for host, probe in inventory.probed():
         if "etcd" in host.groups:
             yield from _etcd_directories(host, probe)
@@ -323,15 +325,15 @@ def data_directories(inventory: Inventory) -> Iterator[Problem]:
 
 
 def _etcd_directories(host: Host, probe: Probe) -> Iterator[Problem]:
-    """Our directory may only hold our member, and the member that the host is configured for must be ours."""
+    """Check that both the desired and the currently configured data directory belong to this cluster."""
     name = str(host.value("cluster_name", ""))
     wanted = str(host.value("etcd_data_dir") or f"{DATA_PATHS['etcd']}/{name}")
     for item in probe.etcd_dirs:
         ours = item.path == wanted and item.configured and item.owner == name
         if name and item.populated and not ours and (item.path == wanted or item.configured):
-            owner = f"of the cluster {item.owner}" if item.owner else "that is not known to be this cluster's"
+            owner = f"of the cluster {item.owner}" if item.owner else "of an unknown cluster"
             yield _foreign(
-                "etcd_data_dir", host, item.path, f"an etcd member {owner}", f"a member of {name}, or nothing"
+                "etcd_data_dir", host, item.path, f"an etcd member {owner}", f"a member of {name} or an empty directory"
             )
 
 
@@ -345,18 +347,23 @@ def _valkey_directories(host: Host, probe: Probe) -> Iterator[Problem]:
                 "valkey_data_dir",
                 host,
                 item.path,
-                "data that no cluster instance on the host owns",
-                "data of our instance, or nothing",
+                "data that does not belong to any managed instance on this host",
+                "data from a managed instance or an empty directory",
             )
 
 
 def _foreign(rule: str, host: Host, path: str, found: str, allowed: str) -> Problem:
     return _problem(
-        rule, host, path, found, allowed, "find out what it is; move it away if nobody needs it, or choose another name"
+        rule,
+        host,
+        path,
+        found,
+        allowed,
+        "Inspect the data and move it elsewhere if it is unused, or choose a different name.",
     )
 
 
 def _problem(rule: str, host: Host, subject: str, *said: str) -> Problem:
-    """Build a problem of one host; said are found, allowed and remedy."""
+    """Build a problem for one host. The remaining arguments are found, allowed and remedy."""
     found, allowed, remedy = said
     return Problem(rule=rule, hosts=(host.name,), subject=subject, found=found, allowed=allowed, remedy=remedy)

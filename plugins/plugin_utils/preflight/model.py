@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""What the preflight knows of an inventory, and what it says about it. No I/O."""
+"""Data model for preflight checks: the inventory, probe results and problems. No I/O."""
 
 from __future__ import annotations
 
@@ -21,11 +21,11 @@ _SHOWN_HOSTS = 6
 
 @dataclass(frozen=True)
 class Problem:
-    """One thing that is wrong.
+    """A rule violation.
 
-    Parameters: rule, its name as `preflight_skip_rules` takes it; hosts, names, empty for the inventory as a whole;
-    subject, the variable, group, path or thing; found, allowed, remedy, sentences without a full stop;
-    warning, true if the run may continue.
+    rule: the name used in `preflight_skip_rules`. hosts: the affected hosts, empty for an inventory-wide problem.
+    subject: the affected variable, group, path or resource. found, allowed: lowercase phrases without a period.
+    remedy: one or two imperative sentences. warning: true if the run may continue.
     """
 
     rule: str
@@ -38,7 +38,7 @@ class Problem:
 
     @property
     def where(self) -> str:
-        """Host and variable in one short string."""
+        """A short label that combines the hosts and the subject."""
         separator = ":" if self.subject.startswith("/") else "/"
         return separator.join(part for part in (_host_list(self.hosts), self.subject) if part)
 
@@ -64,7 +64,7 @@ def _host_list(hosts: tuple[str, ...]) -> str:
 
 @dataclass(frozen=True)
 class Interface:
-    """An address of a host: interface name, address, prefix length in bits."""
+    """A host address with its interface name and prefix length in bits."""
 
     name: str
     address: str
@@ -73,7 +73,7 @@ class Interface:
 
 @dataclass(frozen=True)
 class Listener:
-    """A TCP port somebody listens on; process and directory are empty where they can't be read."""
+    """A listening TCP port. process and directory are empty if they cannot be read."""
 
     port: int
     address: str
@@ -83,7 +83,7 @@ class Listener:
 
 @dataclass(frozen=True)
 class Unreached:
-    """A TCP port of another host that a host does not reach, and what its system said."""
+    """An unreachable TCP port on another host, with the connection error."""
 
     host: str
     address: str
@@ -93,7 +93,7 @@ class Unreached:
 
 @dataclass(frozen=True)
 class Filesystem:
-    """Room under a path: path, its mount point, free and whole size in MiB, whether it is read-only."""
+    """The file system containing a path: mount point, free and total size in MiB, and read-only flag."""
 
     path: str
     mount: str
@@ -106,8 +106,8 @@ class Filesystem:
 class PostgresqlDir:
     """A directory that is or could be a PostgreSQL data directory; version is empty without PG_VERSION.
 
-    real is the place behind symbolic links, wal that of its pg_wal, empty where there is none; mount tells whether real is a file
-    system's own folder.
+    real is the path with symbolic links resolved. wal is the resolved path of pg_wal, or empty if it does not exist.
+    mount is true if real is a mount point.
     """
 
     path: str
@@ -121,9 +121,9 @@ class PostgresqlDir:
 
 @dataclass(frozen=True)
 class ServiceDir:
-    """A data directory of etcd or Valkey; populated means that it holds the service's own data.
+    """An etcd or Valkey data directory. populated is true if it contains the service's data.
 
-    configured tells whether a configuration of the service names the directory; owner is what it says about it:
+    configured is true if a service configuration refers to the directory. owner comes from that configuration:
     etcd's cluster token, or the valkey_mode of one of the collection's instances.
     """
 
@@ -135,7 +135,7 @@ class ServiceDir:
 
 @dataclass(frozen=True)
 class Probe:
-    """What `host_probe` saw on a host. clock is the offset to the controller's clock as an interval, in seconds."""
+    """The `host_probe` result for a host. clock is the offset from the controller's clock as an interval, in seconds."""
 
     os_id: str = ""
     os_codename: str = ""
@@ -170,7 +170,7 @@ class Probe:
 
     @classmethod
     def from_result(cls, result: Mapping[str, Any]) -> Probe:
-        """Build a probe from the result of the module `host_probe`. Raises KeyError where a field is missing."""
+        """Build a probe from a `host_probe` result. Raises KeyError if a field is missing."""
         clock = result.get("clock")
         return cls(
             os_id=result["os"]["id"],
@@ -208,13 +208,15 @@ class Probe:
 
 @dataclass(frozen=True)
 class Host:
-    """A host: its groups, the values of its variables (role defaults included) and what its probe saw.
+    """A host with its groups, variables (including role defaults) and probe result.
 
-    given holds the names of the variables that the operator set; failed maps variables that can't be evaluated
-    to the reason. authorities are the digests of the certificates in ca.crt of the controller's folder, client_authorities
-    those of clients-ca.crt; secrets are the names in its folder of secrets, exposed the paths there that others than the owner may
-    open, tracked those that git keeps; unavailable are the packages that the host needs and can't get; unwritable is
-    the path on the controller that keeps monitoring_export_dir from being written, if there is one.
+    given: the names of the variables set by the operator.
+    failed: the error for each variable that cannot be evaluated.
+    authorities, client_authorities: the certificate digests from ca.crt and clients-ca.crt on the controller.
+    secrets: the file names in the secrets directory.
+    exposed, tracked: the paths in that directory that are accessible to other users or tracked by Git, respectively.
+    unavailable: the required packages that cannot be installed.
+    unwritable: the controller path that prevents writing to monitoring_export_dir, if any.
     """
 
     name: str
@@ -232,12 +234,12 @@ class Host:
     unwritable: str = ""
 
     def value(self, name: str, default: Any = None) -> Any:
-        """Return a variable's value, or default where it is unset or could not be evaluated."""
+        """Return a variable's value, or default if it is unset or could not be evaluated."""
         return self.variables.get(name, default)
 
     @property
     def address(self) -> str:
-        """Address that the other hosts use, as the filter `addresses` finds it."""
+        """The address used by other hosts, resolved in the same way as in the `addresses` filter."""
         return str(self.value("cluster_address") or self.value("ansible_host") or self.name)
 
     @property
@@ -248,10 +250,10 @@ class Host:
 
 @dataclass(frozen=True)
 class Collection:
-    """What the collection itself fixes: platforms, ports and timings of the role `cluster`, and all argument specs.
+    """The collection's built-in definitions: platforms, ports and timings from the `cluster` role, and all argument specs.
 
-    options maps every role variable to its specification; roles are the role names; fixed are the names of variables
-    that roles set themselves.
+    options maps every role variable to its specification. roles contains the role names. fixed contains the names of
+    internal role variables.
     """
 
     platforms: Mapping[str, Any] = field(default_factory=dict)
@@ -264,7 +266,7 @@ class Collection:
 
 @dataclass(frozen=True)
 class Inventory:
-    """A whole inventory. groups maps each group to its hosts' names, in order."""
+    """A complete inventory. groups maps each group to its host names, in order."""
 
     hosts: tuple[Host, ...]
     groups: Mapping[str, tuple[str, ...]]
@@ -281,27 +283,27 @@ class Inventory:
 
     @property
     def stack(self) -> tuple[Host, ...]:
-        """The hosts on which the collection runs anything."""
+        """The hosts that run at least one cluster component."""
         return self.members(*KNOWN_GROUPS)
 
     @property
     def valkey_mode(self) -> str:
-        """The mode of the first Valkey host. The rule cluster_wide reports hosts that differ."""
+        """The mode of the first Valkey host. The cluster_wide rule reports hosts that differ."""
         return next((str(host.value("valkey_mode", "cluster")) for host in self.members("valkey")), "cluster")
 
     def probed(self) -> Iterator[tuple[Host, Probe]]:
-        """Yield the hosts of the stack that were looked at, with what was seen."""
+        """Yield each probed cluster host with its probe result."""
         for host in self.stack:
             if host.probe is not None:
                 yield host, host.probe
 
     def platform(self, host: Host) -> Mapping[str, Any] | None:
-        """Return what the host's release has, or None if the host was not probed or its release isn't known."""
+        """Return the platform definition for a host, or None if it was not probed or its release is unknown."""
         release = self.collection.platforms.get(host.probe.os_codename) if host.probe else None
         return release if host.probe and release and release["os"] == host.probe.os_id else None
 
     def postgresql_version(self, host: Host) -> str:
-        """Return the major version of PostgreSQL on a host, or nothing if its release is not known."""
+        """Return a host's PostgreSQL major version, or an empty string if its release is unknown."""
         platform = self.platform(host)
         if host.probe is None or platform is None:
             return ""
@@ -310,16 +312,16 @@ class Inventory:
         return postgresql_major(declared, recorded, str(platform["postgresql"]), installed=installed)
 
 
-# What the properties of a host read, for any rule.
+# Variables read by the Host properties, which any rule may use.
 HOST_READS = ("ansible_host", "cluster_address", "cluster_zone", "zone")
 
 
 @dataclass(frozen=True)
 class Rule:
-    """A rule over an inventory.
+    """A preflight rule.
 
-    Parameters: find yields its problems; names, those that its problems carry and `preflight_skip_rules` may list;
-    reads, the variables whose defaults in the roles it needs where the inventory does not set them.
+    find: the function that yields problems. names: the rule names it reports, which `preflight_skip_rules` accepts.
+    reads: the variables whose role defaults are needed if the inventory does not set them.
     """
 
     find: Callable[[Inventory], Iterator[Problem]]
@@ -327,17 +329,17 @@ class Rule:
     reads: frozenset[str]
 
     def __call__(self, inventory: Inventory) -> Iterator[Problem]:
-        """Yield the problems of an inventory."""
+        """Yield the problems found in an inventory."""
         return self.find(inventory)
 
 
 def rule(*names: str, reads: Iterable[str] = ()) -> Callable[[Callable[[Inventory], Iterator[Problem]]], Rule]:
-    """Make a function a rule: nothing else registers it. Parameters: see Rule."""
+    """Declare a function as a rule. No other registration is needed. See Rule for the parameters."""
     return lambda find: Rule(find, frozenset(names), frozenset(reads))
 
 
 def valkey_ports(host: Host) -> list[int]:
-    """Return the ports of a host's Valkey instances; entries that are malformed are left to the rule bad_value."""
+    """Return the ports of a host's Valkey instances. The bad_value rule reports malformed entries."""
     instances = host.value("valkey_instances", [])
     if not isinstance(instances, list):
         return []
@@ -354,7 +356,7 @@ def archives(inventory: Inventory, host: Host) -> bool:
 
 
 def as_float(value: Any) -> float:
-    """Return a number that may be written as a string, 0 for anything else."""
+    """Convert a value to a float, or return 0 if it is not numeric."""
     try:
         return float(value)
     except (TypeError, ValueError):
@@ -367,7 +369,7 @@ def count(number: int, noun: str, plural: str = "") -> str:
 
 
 def as_int(value: Any) -> int | None:
-    """Return an integer that may be written as a string, None for anything else."""
+    """Convert a value to an integer, or return None if that is not possible."""
     if isinstance(value, bool):
         return None
     try:

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Rules about monitoring hosts: who is told of alerts, what they reach, and whether metrics find room. No I/O.
+"""Rules for monitoring hosts: alert receivers, target reachability and disk space. No I/O.
 
-Source: Prometheus' documentation, "Alerting", "Configuration", <receiver>, of Alertmanager 0.25, which the oldest release has.
+Source: Prometheus documentation, "Alerting", "Configuration", <receiver>, for Alertmanager 0.25 (in the oldest supported release).
 """
 
 from __future__ import annotations
@@ -32,22 +32,24 @@ RECEIVERS = frozenset(
 
 @rule("monitoring_receiver")
 def receivers(inventory: Inventory) -> Iterator[Problem]:
-    """Refuse ways to tell people that Alertmanager does not know, and e-mail without a server."""
+    """Reject receiver types that Alertmanager does not support, and email recipients without an SMTP server."""
     for host in inventory.members("monitoring"):
         receiver = host.value("monitoring_receiver", {})
         unknown = sorted(set(receiver) - RECEIVERS) if isinstance(receiver, Mapping) else []
         if unknown:
             allowed = ", ".join(sorted(RECEIVERS))
-            yield _problem(host, "monitoring_receiver", ", ".join(unknown), allowed, "correct the name")
+            yield _problem(host, "monitoring_receiver", ", ".join(unknown), allowed, "Correct the name.")
         lacking = {"host", "from"} - set(host.value("monitoring_smtp") or {})
         if host.value("monitoring_email_to") and lacking:
-            found = f"addresses, and a monitoring_smtp without {' and '.join(sorted(lacking))}"
-            yield _problem(host, "monitoring_email_to", found, "both or none", "set monitoring_smtp")
+            found = f"recipients are set, but monitoring_smtp is missing {' and '.join(sorted(lacking))}"
+            yield _problem(
+                host, "monitoring_email_to", found, "an SMTP host and a sender address", "Set monitoring_smtp."
+            )
 
 
 @rule("monitoring_retention", reads=("monitoring_retention_gibibytes",))
 def retention(inventory: Inventory) -> Iterator[Problem]:
-    """Refuse to keep more metrics than the file system could ever hold."""
+    """Reject a retention size larger than the file system."""
     for host, probe in inventory.probed():
         if "monitoring" not in host.groups:
             continue
@@ -58,15 +60,15 @@ def retention(inventory: Inventory) -> Iterator[Problem]:
                     rule="monitoring_retention",
                     hosts=(host.name,),
                     subject="monitoring_retention_gibibytes",
-                    found=f"{wanted:g} GiB, and a file system of {item.size_mib / 1024:.1f} GiB ({item.mount})",
-                    allowed="less than the file system has",
-                    remedy="lower it, or mount a larger file system there",
+                    found=f"{wanted:g} GiB on a {item.size_mib / 1024:.1f} GiB file system ({item.mount})",
+                    allowed="less than the file system size",
+                    remedy="Lower the retention size, or mount a larger file system.",
                 )
 
 
 @rule("monitoring_target")
 def targets(inventory: Inventory) -> Iterator[Problem]:
-    """Warn of what a monitoring host does not reach. Not a refusal: the run itself may be what opens the collection's own firewall."""
+    """Warn about unreachable scrape targets. This is not an error, because the run itself may open the managed firewall."""
     for host, probe in inventory.probed():
         ports: dict[tuple[str, str, str], list[str]] = {}
         for target in probe.unreached:
@@ -76,24 +78,24 @@ def targets(inventory: Inventory) -> Iterator[Problem]:
                 rule="monitoring_target",
                 hosts=(host.name,),
                 subject="",
-                found=f"no way to {name} ({address}) on port {', '.join(closed)}: {reason}",
-                allowed="a monitoring host that reaches all that it scrapes",
-                remedy="open routes and firewalls between the two; site.yml opens the collection's own firewall by itself",
+                found=f"cannot reach {name} ({address}) on port {', '.join(closed)}: {reason}",
+                allowed="all scrape targets reachable from the monitoring host",
+                remedy="Check routing and external firewalls between the hosts. site.yml updates the managed firewall automatically.",
                 warning=True,
             )
 
 
 @rule("monitoring_export_dir")
 def export_folder(inventory: Inventory) -> Iterator[Problem]:
-    """Refuse a folder for a Prometheus elsewhere that the controller can't write: the run would fail in its last tier."""
+    """Reject an unwritable export directory for an external Prometheus, which would cause the run to fail at the very end."""
     for path in sorted({host.unwritable for host in inventory.stack if host.unwritable}):
         yield Problem(
             rule="monitoring_export_dir",
             hosts=(),
             subject="monitoring_export_dir",
-            found=f"{path} on the controller, where this user can't create files",
-            allowed="a folder that this user can create and write",
-            remedy="change the rights there, or name another folder",
+            found=f"the current user cannot create files in {path} on the controller",
+            allowed="a directory that the current user can create and write to",
+            remedy="Fix the permissions, or choose a different directory.",
         )
 
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Rules about addresses, ports and the virtual address. No I/O."""
+"""Rules for addresses, ports and the virtual IP. No I/O."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ Network: TypeAlias = "ipaddress.IPv4Network | ipaddress.IPv6Network"
 
 _OF_INSTANCE = " of Valkey instance "
 
-# Ports that an inventory may choose.
+# Configurable ports.
 PORT_VARIABLE = "cluster_port_"
 MEMBER_PORT_NAMES = ("etcd_client", "etcd_peer", "postgresql", "postgresql_copy", "patroni", "pgbackrest")
 MONITORING_PORT_NAMES = ("node_exporter", "postgresql_exporter", "prometheus", "alertmanager", "alertmanager_peers")
@@ -38,7 +38,7 @@ BALANCER_PORT_NAMES = (
     "haproxy_statistics",
     "haproxy_health",
 )
-# The ports of Valkey's replication mode, in the form of _GROUP_PORTS.
+# The ports for Valkey replication mode, in the same format as _GROUP_PORTS.
 _REPLICATION_PORTS = {"haproxy_valkey": ("balancer", "haproxy"), "valkey_sentinel": ("valkey", "valkey-sentinel")}
 PORT_NAMES = (*MEMBER_PORT_NAMES, *BALANCER_PORT_NAMES, *MONITORING_PORT_NAMES, *_REPLICATION_PORTS)
 _PORT_READS = (
@@ -51,7 +51,7 @@ _PORT_READS = (
 _LOWEST_PORT = 1024
 _HIGHEST_PORT = 65535
 
-# Which key of `cluster_ports` belongs to which group, and the processes that may own such a port already.
+# For each `cluster_ports` key, the group that uses the port and the process that may already be listening on it.
 _GROUP_PORTS = {
     "etcd_client": ("etcd", "etcd"),
     "etcd_peer": ("etcd", "etcd"),
@@ -70,7 +70,7 @@ _GROUP_PORTS = {
 
 
 def parse_address(text: str) -> Address | None:
-    """Return an IP address, or None if the text isn't one."""
+    """Parse an IP address, or return None if it is invalid."""
     try:
         return ipaddress.ip_address(text)
     except ValueError:
@@ -79,7 +79,7 @@ def parse_address(text: str) -> Address | None:
 
 @rule("address_duplicate", "address_loopback", "address_not_ip")
 def addresses(inventory: Inventory) -> Iterator[Problem]:
-    """Refuse addresses that aren't IP addresses, that loop back, or that two hosts share."""
+    """Reject invalid, loopback and duplicate IP addresses."""
     owners: dict[Address, list[str]] = defaultdict(list)
     for host in inventory.stack:
         address = parse_address(host.address)
@@ -89,17 +89,17 @@ def addresses(inventory: Inventory) -> Iterator[Problem]:
                 hosts=(host.name,),
                 subject="cluster_address",
                 found=repr(host.address),
-                allowed="an IPv4 or IPv6 address, which peers and certificates name",
-                remedy="set cluster_address to the host's address in the cluster's network",
+                allowed="an IPv4 or IPv6 address for use by peers and in certificates",
+                remedy="Set cluster_address to the host's address on the cluster network.",
             )
         elif (address.is_loopback or address.is_unspecified) and len(inventory.stack) > 1:
             yield Problem(
                 rule="address_loopback",
                 hosts=(host.name,),
                 subject="cluster_address",
-                found=f"{address}, which other hosts can't reach",
-                allowed="an address in the cluster's network",
-                remedy="set cluster_address to the host's address in the cluster's network",
+                found=f"{address}, which other hosts cannot reach",
+                allowed="an address on the cluster network",
+                remedy="Set cluster_address to the host's address on the cluster network.",
             )
         if address is not None:
             owners[address].append(host.name)
@@ -110,14 +110,14 @@ def addresses(inventory: Inventory) -> Iterator[Problem]:
                 hosts=tuple(names),
                 subject="cluster_address",
                 found=f"{address} on {len(names)} hosts",
-                allowed="one address for each host",
-                remedy="correct cluster_address or ansible_host of all but one of them",
+                allowed="a unique address for each host",
+                remedy="Correct cluster_address or ansible_host on the conflicting hosts.",
             )
 
 
 @rule("address_not_on_host")
 def address_on_host(inventory: Inventory) -> Iterator[Problem]:
-    """Refuse an address that no interface of the probed host has: no service could listen there."""
+    """Reject an address that is not assigned to any interface, because services could not bind to it."""
     for host, probe in inventory.probed():
         address = parse_address(host.address)
         present = [item.address for item in probe.interfaces]
@@ -128,15 +128,15 @@ def address_on_host(inventory: Inventory) -> Iterator[Problem]:
                 rule="address_not_on_host",
                 hosts=(host.name,),
                 subject="cluster_address",
-                found=f"{address}, while the host has {', '.join(present)}",
-                allowed="an address of one of the host's interfaces",
-                remedy="set cluster_address to the address at which the peers reach the host",
+                found=f"{address}, but the host has {', '.join(present)}",
+                allowed="an address assigned to one of the host's interfaces",
+                remedy="Set cluster_address to the address that peers use to reach the host.",
             )
 
 
 @rule("address_moved")
 def address_moved(inventory: Inventory) -> Iterator[Problem]:
-    """Refuse another address for a host that the cluster knows: its members would look for each other in the old place."""
+    """Reject an address change on an existing host, because its peers would keep using the old address."""
     for host, probe in inventory.probed():
         address, known = parse_address(host.address), parse_address(probe.address)
         if address is not None and known is not None and address != known:
@@ -144,14 +144,14 @@ def address_moved(inventory: Inventory) -> Iterator[Problem]:
                 rule="address_moved",
                 hosts=(host.name,),
                 subject="cluster_address",
-                found=f"{address}, while the cluster knows the host at {known}",
-                allowed="the address at which the cluster knows the host",
-                remedy="run renumber.yml, which carries the cluster to new addresses; or correct cluster_address",
+                found=f"{address}, but the host is registered as {known}",
+                allowed="the address registered in the cluster",
+                remedy="Run renumber.yml to move the cluster to new addresses, or correct cluster_address.",
             )
 
 
 def services(host: Host, inventory: Inventory) -> list[tuple[int, str, str]]:
-    """Return (port, service, process) for everything that the collection will listen on, on a host."""
+    """Return (port, service, process) for every listener that the collection configures on a host."""
     declared = ports_of(host, inventory)
     owners = _GROUP_PORTS | (_REPLICATION_PORTS if inventory.valkey_mode == "replication" else {})
     ports = [
@@ -179,27 +179,27 @@ def services(host: Host, inventory: Inventory) -> list[tuple[int, str, str]]:
 
 
 def _beside_valkey(inventory: Inventory) -> list[tuple[int, str, str]]:
-    """Return (distance from an instance's port, service, process) for what listens beside each Valkey instance, the farthest last."""
+    """Return (port offset, service, process) for each Valkey instance's additional listeners, ordered by offset."""
     exporter = [(VALKEY_EXPORTER_OFFSET, "exporter", "prometheus")] if inventory.members("monitoring") else []
     return [(VALKEY_BUS_OFFSET, "cluster bus", "valkey-server"), *exporter]
 
 
 def _reserved(host: Host, inventory: Inventory) -> list[tuple[int, str]]:
-    """Return (port, service) for all ports that the collection may ever take on a host."""
-    # The copy listens only during an upgrade, so its port has to differ from ours but need not be free now.
+    """Return (port, service) for every port that the collection may use on a host."""
+    # The logical copy listens only during an upgrade, so its port must be unique but need not be free now.
     copy = [(ports_of(host, inventory)["postgresql_copy"], "postgresql copy")] if "postgresql" in host.groups else []
     return [*((port, service) for port, service, _process in services(host, inventory)), *copy]
 
 
 def ports_of(host: Host, inventory: Inventory) -> dict[str, int]:
-    """Return the cluster's ports by name as a host has them; one that is not a number is left to the rule bad_value."""
+    """Return a host's configured ports by name. The bad_value rule reports non-numeric values."""
     chosen = {name: as_int(host.value(PORT_VARIABLE + name)) for name in PORT_NAMES}
     return {**inventory.collection.ports, **{name: port for name, port in chosen.items() if port is not None}}
 
 
 @rule("port_clash", "port_range", reads=_PORT_READS)
 def port_clashes(inventory: Inventory) -> Iterator[Problem]:
-    """Refuse two services on one port of a host, and ports that Valkey can't use."""
+    """Reject port conflicts on a host and out-of-range ports."""
     beside = _beside_valkey(inventory)
     taken = " and ".join(f"its port + {offset} for the {name}" for offset, name, _process in beside)
     highest = _HIGHEST_PORT - beside[-1][0]
@@ -208,15 +208,15 @@ def port_clashes(inventory: Inventory) -> Iterator[Problem]:
         for port, service in _reserved(host, inventory):
             users[port].append(service)
         for port, names in users.items():
-            twice_the_same = len(set(names)) == 1 and _OF_INSTANCE in names[0]  # said at the instance's own port
+            twice_the_same = len(set(names)) == 1 and _OF_INSTANCE in names[0]  # reported for the instance port
             if len(names) > 1 and not twice_the_same:
                 yield Problem(
                     rule="port_clash",
                     hosts=(host.name,),
                     subject=f"port {port}",
-                    found=" and ".join(names if len(set(names)) > 1 else [f"{len(names)} times {names[0]}"]),
-                    allowed=f"one service a port (a Valkey instance also takes {taken})",
-                    remedy="give each entry of valkey_instances and each cluster_port_... a port that nothing else on the host uses",
+                    found=" and ".join(names if len(set(names)) > 1 else [f"{names[0]} declared {len(names)} times"]),
+                    allowed=f"one service per port (a Valkey instance also uses {taken})",
+                    remedy="Assign a unique port to each valkey_instances entry and each cluster_port_* variable.",
                 )
         yield from _chosen_out_of_range(host, inventory)
         if "valkey" not in host.groups:
@@ -228,8 +228,8 @@ def port_clashes(inventory: Inventory) -> Iterator[Problem]:
                     hosts=(host.name,),
                     subject="valkey_instances",
                     found=f"port {port}",
-                    allowed=f"{_LOWEST_PORT} to {highest}; an instance also takes {taken}",
-                    remedy="choose a port in the range, such as 7001",
+                    allowed=f"{_LOWEST_PORT} to {highest}; an instance also uses {taken}",
+                    remedy="Choose a port in this range, such as 7001.",
                 )
 
 
@@ -245,13 +245,13 @@ def _chosen_out_of_range(host: Host, inventory: Inventory) -> Iterator[Problem]:
                 subject=PORT_VARIABLE + name,
                 found=f"port {port}",
                 allowed=f"{_LOWEST_PORT} to {_HIGHEST_PORT}",
-                remedy="choose a port in the range",
+                remedy="Choose a port in this range.",
             )
 
 
 @rule("port_taken", reads=_PORT_READS)
 def port_taken(inventory: Inventory) -> Iterator[Problem]:
-    """Refuse ports on which something that isn't ours already listens."""
+    """Reject ports that are already in use by an unrelated process."""
     for host, probe in inventory.probed():
         wanted = {port: (service, process) for port, service, process in services(host, inventory)}
         for listener in _foreign_listeners(host, probe, wanted):
@@ -259,21 +259,21 @@ def port_taken(inventory: Inventory) -> Iterator[Problem]:
                 rule="port_taken",
                 hosts=(host.name,),
                 subject=f"port {listener[0]}",
-                found=f"{listener[1]} listens on it",
+                found=f"in use by {listener[1]}",
                 allowed=f"free for {wanted[listener[0]][0]}",
-                remedy="stop and disable that service, or move it to another port"
+                remedy="Stop and disable that service, or move it to another port."
                 + _choice(listener[0], host, inventory),
             )
 
 
 @rule("port_moved", reads=_PORT_READS)
 def port_moved(inventory: Inventory) -> Iterator[Problem]:
-    """Refuse another port for what members of a running cluster know each other by: they would lose each other."""
+    """Reject changes to a running cluster's internal ports, which would disconnect the members from each other."""
     for host, probe in inventory.probed():
         declared = ports_of(host, inventory)
         for name, process in _standing(host, probe):
             own = [item for item in probe.listeners if item.process.startswith(process)]
-            # A host may run other servers of PostgreSQL.
+            # A host may run other PostgreSQL servers.
             ports = sorted(
                 {item.port for item in own if name != "postgresql" or item.directory == probe.patroni_real_dir}
             )
@@ -283,14 +283,14 @@ def port_moved(inventory: Inventory) -> Iterator[Problem]:
                     rule="port_moved",
                     hosts=(host.name,),
                     subject=PORT_VARIABLE + name,
-                    found=f"{port}, while {process} of the running cluster listens on {', '.join(map(str, ports))}",
-                    allowed="the port that the running cluster has",
-                    remedy=f"set {PORT_VARIABLE}{name} back; only a new cluster takes another port",
+                    found=f"{port}, but {process} is currently listening on {', '.join(map(str, ports))}",
+                    allowed="the port used by the running cluster",
+                    remedy=f"Revert {PORT_VARIABLE}{name}. This port cannot be changed on an existing cluster.",
                 )
 
 
 def _standing(host: Host, probe: Probe) -> Iterator[tuple[str, str]]:
-    """Return (name of the port, process) for the members of this cluster that the host has already."""
+    """Yield (port name, process) for the cluster services already deployed on the host."""
     name = str(host.value("cluster_name", ""))
     if any(item.populated and item.configured and item.owner == name for item in probe.etcd_dirs):
         yield from (("etcd_client", "etcd"), ("etcd_peer", "etcd"))
@@ -299,10 +299,10 @@ def _standing(host: Host, probe: Probe) -> Iterator[tuple[str, str]]:
 
 
 def _choice(port: int, host: Host, inventory: Inventory) -> str:
-    """Name the variable that moves our own service, where there is one."""
+    """Suggest the variable that changes the managed service's port, if there is one."""
     declared = ports_of(host, inventory)
     names = [name for name in PORT_NAMES if declared.get(name) == port]
-    return f"; or set {PORT_VARIABLE}{names[0]} to another port" if names else ""
+    return f" Alternatively, set {PORT_VARIABLE}{names[0]} to another port." if names else ""
 
 
 def _foreign_listeners(host: Host, probe: Probe, wanted: dict[int, tuple[str, str]]) -> Iterator[tuple[int, str]]:
@@ -319,7 +319,7 @@ def _foreign_listeners(host: Host, probe: Probe, wanted: dict[int, tuple[str, st
         ):
             continue
         expected = wanted[listener.port][1]
-        # Patroni is a Python program; the kernel may know it by either name.
+        # Patroni is written in Python, so its process name may be either patroni or python3.
         ours = listener.process.startswith(expected) or (
             expected == "patroni" and listener.process.startswith("python3")
         )
@@ -337,7 +337,7 @@ def _localhost(address: Address) -> Address | None:
 
 @rule("vip_is_host", "vip_network", "vip_not_ip", "vip_without_balancer", reads=("cluster_vip_prefix",))
 def virtual_address(inventory: Inventory) -> Iterator[Problem]:
-    """Refuse a virtual address that isn't one, that a host owns, or that lies outside the balancers' network."""
+    """Reject a virtual IP that is invalid, belongs to a host, or is outside the balancers' network."""
     for host in inventory.members("balancer") or inventory.stack[:1]:
         text = str(host.value("cluster_vip") or "")
         if text:
@@ -346,7 +346,7 @@ def virtual_address(inventory: Inventory) -> Iterator[Problem]:
 
 @rule("vip_peers", reads=("cluster_hosts_down",))
 def balancer_peers(inventory: Inventory) -> Iterator[Problem]:
-    """Reject a new balancer while --limit excludes others. They would send it no VRRP advertisements, so it would take the address too."""
+    """Reject a new balancer if --limit excludes its peers. Without their VRRP advertisements, it would also claim the virtual IP."""
     balancers = inventory.members("balancer")
     for host in balancers:
         if not host.probe or any(one.process in ("haproxy", "pgbouncer") for one in host.probe.listeners):
@@ -360,7 +360,7 @@ def balancer_peers(inventory: Inventory) -> Iterator[Problem]:
                 subject="--limit",
                 found=f"a balancer that is not running yet, in a run that excludes {excluded}",
                 allowed="a run that includes all running balancers, because otherwise two hosts can hold the virtual IP",
-                remedy=f"add {excluded} to --limit, or remove --limit",
+                remedy=f"Add {excluded} to --limit, or remove --limit.",
             )
 
 
@@ -371,13 +371,16 @@ def _evaluate_vip(text: str, host: Host, inventory: Inventory) -> Iterator[Probl
         return
     if "balancer" not in host.groups:
         yield _vip_problem(
-            "vip_without_balancer", host, f"{vip}, and no host in the group balancer", "balancers that hold it"
+            "vip_without_balancer",
+            host,
+            f"{vip}, but the balancer group is empty",
+            "at least one balancer to hold the virtual IP",
         )
         return
     owners = [other.name for other in inventory.stack if parse_address(other.address) == vip]
     if owners:
         yield _vip_problem(
-            "vip_is_host", host, f"{vip}, the address of {', '.join(owners)}", "an address that no host has"
+            "vip_is_host", host, f"{vip}, the address of {', '.join(owners)}", "an address not assigned to any host"
         )
         return
     network = _network_of(host)
@@ -386,7 +389,7 @@ def _evaluate_vip(text: str, host: Host, inventory: Inventory) -> Iterator[Probl
     if vip not in network:
         yield _vip_problem("vip_network", host, f"{vip} outside {network}", "an address inside the balancers' network")
     elif network.num_addresses > 2 and vip in (network.network_address, _broadcast(network)):
-        yield _vip_problem("vip_network", host, f"{vip}, reserved in {network}", "an ordinary address of the network")
+        yield _vip_problem("vip_network", host, f"{vip}, reserved in {network}", "a usable host address in the network")
 
 
 def _broadcast(network: Network) -> Address | None:
@@ -394,7 +397,7 @@ def _broadcast(network: Network) -> Address | None:
 
 
 def _network_of(host: Host) -> Network | None:
-    """Network of a host's address: by its interface where probed, else by the declared prefix length."""
+    """Return a host's network, using the probed interface's prefix length or, failing that, the declared one."""
     address = parse_address(host.address)
     if address is None:
         return None
@@ -415,5 +418,5 @@ def _vip_problem(rule: str, host: Host, found: str, allowed: str) -> Problem:
         subject="cluster_vip",
         found=found,
         allowed=allowed,
-        remedy="set cluster_vip to a free address in the balancers' network, or leave it empty for none",
+        remedy="Set cluster_vip to a free address in the balancers' network, or leave it empty to disable the virtual IP.",
     )

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Rules about the packages that hosts need. No I/O."""
+"""Rules for required packages. No I/O."""
 
 from __future__ import annotations
 
@@ -12,21 +12,21 @@ from .. import package_source
 from .model import Host, Inventory, Problem, archives, rule
 
 _COMPONENTS = {"postgresql": "patroni", "etcd": "etcd", "balancer": "pgbouncer", "valkey": "valkey"}
-# What an operator can leave out, by the platform's list that the package is in.
+# Instructions for disabling the optional feature behind each package list.
 _OPTIONAL = {
-    "offsite": "take backup_offsite out until the release has it",
-    "virtual_address": "leave cluster_vip out",
-    "time": "set host_time_sync to false where something else keeps the clock",
+    "offsite": "remove backup_offsite until the package is available",
+    "virtual_address": "unset cluster_vip",
+    "time": "set host_time_sync to false if another service synchronizes the clock",
     "firewall": "set host_internal_ports to open and host_firewall to false",
 }
 
 
 @rule("package_source", reads=("host_package_source",))
 def sources(inventory: Inventory) -> Iterator[Problem]:
-    """Reject a package source that is malformed, unreachable, or signed with another key."""
+    """Reject a package source that is malformed, unreachable, or signed with the wrong key."""
     for host, probe in inventory.probed():
         found, allowed = probe.source_error, "a source that the host can reach, signed with the declared key"
-        remedy = "correct its url, suite or key"
+        remedy = "Correct the source's url, suite or key."
         try:
             package_source.content(host.value("host_package_source", "distribution"), probe.os_codename)
         except Refusal as error:
@@ -55,12 +55,12 @@ def component_versions(inventory: Inventory) -> Iterator[Problem]:
         problems = {
             name: (
                 f"{first} or later" + ("" if first == versions.OLDEST[name] else f", for PostgreSQL {major}"),
-                "set host_package_source to a source with a newer version; update.yml updates installed packages",
+                "Set host_package_source to a source with a newer version. Run update.yml to update installed packages.",
             )
             for name, first in versions.too_old(found, major).items()
         }
         if installed and "pgbackrest" in found and found["pgbackrest"] not in installed:
-            remedy = "use the same package source on all hosts, and run update.yml before you add this one"
+            remedy = "Use the same package source on all hosts, and run update.yml before adding this host."
             problems["pgbackrest"] = (f"{' or '.join(sorted(installed))}, as on the other hosts", remedy)
         for name, (allowed, remedy) in problems.items():
             subject = f"package {versions.PACKAGES[name]}"
@@ -76,36 +76,36 @@ def component_versions(inventory: Inventory) -> Iterator[Problem]:
 
 @rule("package_unavailable", reads=("host_packages_extra",))
 def packages(inventory: Inventory) -> Iterator[Problem]:
-    """Refuse hosts that need packages which their package sources don't have, or can't deliver."""
+    """Reject hosts whose required packages are missing from their sources or cannot be installed."""
     for host, probe in inventory.probed():
         release = probe.os_name or probe.os_codename
         for item in host.unavailable:
             if item.package:
-                found = f"no such package in the package sources of {release}"
-                found += f" (apt-get update says: {item.reason})" if item.reason else ""
+                found = f"no such package in the package sources for {release}"
+                found += f" (apt-get update reported: {item.reason})" if item.reason else ""
             else:
-                found = f"packages that apt on {release} refuses to install together: {item.reason}"
+                found = f"packages that cannot be installed together on {release}: {item.reason}"
             yield Problem(
                 rule="package_unavailable",
                 hosts=(host.name,),
                 subject=f"package {item.package}" if item.package else "packages",
                 found=found,
-                allowed="every package that the host's groups and the declared features need",
+                allowed="all packages required by the host's groups and enabled features",
                 remedy=_remedy(inventory, host, item.package, item.reason),
             )
 
 
 def _remedy(inventory: Inventory, host: Host, package: str, reason: str) -> str:
     if reason:
-        return "look at the host with apt-get update and apt-get --simulate install, and repair its package sources"
+        return "Run apt-get update and apt-get --simulate install on the host, and fix its package sources."
     if host.probe and re.fullmatch(r"postgresql-[^-]+", package):
         offered = [one for one in versions.POSTGRESQL_MAJORS if f"postgresql-{one}" in host.probe.candidates]
-        return f"set host_package_source to a source that has it; the sources have PostgreSQL {', '.join(offered) or 'in no version'}"
+        return f"Set host_package_source to a source that provides it (available PostgreSQL versions: {', '.join(offered) or 'none'})."
     lists = (inventory.platform(host) or {}).get("packages", {})
     names = [name for name, listed in lists.items() if package in listed]
     if not names and package in (host.value("host_packages_extra") or []):
-        return "correct host_packages_extra, or add a package source that has it"
+        return "Correct host_packages_extra, or add a source that provides the package."
     if not names and re.match(r"postgresql-\d+-", package):
-        return "remove its extension from patroni_databases, or add a package source that has it"
+        return "Remove the extension from patroni_databases, or add a source that provides the package."
     first = [_OPTIONAL[name] for name in names if name in _OPTIONAL]
-    return ", or ".join([*first, "add a package source that has it, or use another release"])
+    return ", ".join(["Add a source that provides the package", *first, "or use a different release."])

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Rules about the shape of the Valkey cluster, and whether its replicas can be kept apart. No I/O."""
+"""Rules for Valkey topology and replica placement. No I/O."""
 
 from __future__ import annotations
 
@@ -33,45 +33,43 @@ _CLUSTER_KEYS = ("role", "slots", "state", "weight")
     reads=("valkey_instances",),
 )
 def valkey_shape(inventory: Inventory) -> Iterator[Problem]:
-    """Refuse too few primaries, replicas that must share their primary's host, and lonely instances."""
+    """Check the number of primaries, replica placement across hosts, and leftover instances."""
     hosts = inventory.members("valkey") if inventory.valkey_mode == "cluster" else ()
     replicas = as_int(hosts[0].value("valkey_replicas", 1)) if hosts else None
     if replicas is None or replicas < 0 or any("valkey_instances" not in host.variables for host in hosts):
-        return  # unset without a default, or not a number: other rules say so
+        return  # other rules report unset and non-numeric values
     instances = {host.name: len(valkey_ports(host)) for host in hosts}
     total = sum(instances.values())
     primaries = requested(instances, replicas)
     rest = (total - primaries) % max(primaries, 1)
-    shape = (
-        f"{count(total, 'instance')} on {count(len(hosts), 'host')} with {count(replicas, 'replica')} for each primary"
-    )
+    shape = f"{count(total, 'instance')} on {count(len(hosts), 'host')} with {count(replicas, 'replica')} per primary"
     if primaries < FEWEST:
         yield Problem(
             rule="valkey_primaries",
             hosts=(),
             subject="group valkey",
             found=f"{shape}: {count(primaries, 'primary', 'primaries')}",
-            allowed="3 primaries or more: a failover needs the votes of a majority of them",
-            remedy=f"declare {FEWEST * (replicas + 1)} instances or more (hosts x valkey_instances), "
-            "or lower valkey_replicas",
+            allowed="at least 3 primaries, because failover requires a majority vote",
+            remedy=f"Declare at least {FEWEST * (replicas + 1)} instances (hosts x valkey_instances), "
+            "or lower valkey_replicas.",
         )
     elif not separable(instances, primaries, replicas):
         yield Problem(
             rule="valkey_placement",
             hosts=(),
             subject="valkey_replicas",
-            found=f"{shape}: some replica must share the host of its primary or of a sister",
-            allowed=f"at most {primaries} instances a host, on {replicas + 1} hosts or more",
-            remedy="add hosts to the group valkey, spread valkey_instances evenly, or lower valkey_replicas",
+            found=f"{shape}: two nodes of the same shard would share a host",
+            allowed=f"at most {primaries} instances per host, on at least {replicas + 1} hosts",
+            remedy="Add hosts to the valkey group, spread valkey_instances evenly, or lower valkey_replicas.",
         )
     elif replicas > 0 and not majority_safe(instances, primaries):
         yield Problem(
             rule="valkey_majority",
             hosts=(),
             subject="group valkey",
-            found=f"{shape}: one host must hold half of the {primaries} primaries or more",
-            allowed="no host with half of the primaries: the others could not elect a replacement",
-            remedy="spread the instances over 3 hosts or more",
+            found=f"{shape}: one host would run at least half of the {primaries} primaries",
+            allowed="fewer than half of the primaries on each host, so that the rest can elect replacements",
+            remedy="Spread the instances across at least 3 hosts.",
         )
     yield from _zones(hosts, instances, primaries, replicas)
     if rest:
@@ -80,14 +78,14 @@ def valkey_shape(inventory: Inventory) -> Iterator[Problem]:
             hosts=(),
             subject="valkey_instances",
             found=f"{shape}: {count(rest, 'instance')} left over",
-            allowed="as many replicas for each primary",
-            remedy="add or remove instances so that every primary has the same number of replicas",
+            allowed="the same number of replicas for each primary",
+            remedy="Add or remove instances so that every primary has the same number of replicas.",
             warning=True,
         )
 
 
 def _zones(hosts: tuple[Host, ...], instances: Mapping[str, int], primaries: int, replicas: int) -> Iterator[Problem]:
-    """Warn where zones are declared but can't keep every replica apart from its primary."""
+    """Warn if the declared zones cannot separate every replica from its primary."""
     zones: dict[str, int] = {}
     for host in hosts:
         zones[host.zone] = zones.get(host.zone, 0) + instances[host.name]
@@ -98,9 +96,9 @@ def _zones(hosts: tuple[Host, ...], instances: Mapping[str, int], primaries: int
         rule="valkey_zones",
         hosts=(),
         subject="zone",
-        found=f"{listed}; some replica must share the zone of its primary",
-        allowed=f"at most {count(primaries, 'instance')} a zone, in {replicas + 1} zones or more",
-        remedy="spread the instances evenly over the zones, and declare zone on every Valkey host",
+        found=f"{listed}; at least one replica would share a zone with its primary",
+        allowed=f"at most {count(primaries, 'instance')} per zone, in at least {replicas + 1} zones",
+        remedy="Spread the instances evenly across the zones, and set zone on every Valkey host.",
         warning=True,
     )
 
@@ -122,7 +120,7 @@ def valkey_replication(inventory: Inventory) -> Iterator[Problem]:
             subject="group valkey",
             found=f"{count(len(hosts), 'host')}, each with a Sentinel",
             allowed="3 or 5 hosts; 4 tolerate no more failures than 3",
-            remedy="add or remove hosts",
+            remedy="Add or remove hosts.",
             warning=len(hosts) == 4,
         )
     for host in hosts:
@@ -133,7 +131,7 @@ def valkey_replication(inventory: Inventory) -> Iterator[Problem]:
                 subject="valkey_instances",
                 found=count(instances, "instance"),
                 allowed="one instance, so that no replica runs on its primary's host",
-                remedy="list one port, or remove the variable",
+                remedy="List a single port, or remove the variable.",
             )
         if str(parse_address(host.address)) != host.address:
             yield Problem(
@@ -142,7 +140,7 @@ def valkey_replication(inventory: Inventory) -> Iterator[Problem]:
                 subject="cluster_address",
                 found=host.address,
                 allowed="an IP address in its shortest form, which is how Sentinel identifies a server",
-                remedy="set cluster_address for the host",
+                remedy="Set cluster_address for the host.",
             )
         if settings := sorted(set(_cluster_settings(host))):
             yield Problem(
@@ -151,7 +149,7 @@ def valkey_replication(inventory: Inventory) -> Iterator[Problem]:
                 subject="valkey_mode",
                 found=f"replication, with {', '.join(settings)}",
                 allowed="no settings for slots or shards",
-                remedy="remove these settings",
+                remedy="Remove these settings.",
             )
 
 
@@ -169,7 +167,7 @@ def _cluster_settings(host: Host) -> Iterator[str]:
     reads=("cluster_port_valkey_sentinel", "valkey_instances", "valkey_mode"),
 )
 def valkey_installed(inventory: Inventory) -> Iterator[Problem]:
-    """Reject another mode for an existing installation, and other ports than its Sentinels know."""
+    """Reject changes to an existing installation's mode or to the ports registered with Sentinel."""
     for host, probe in ((host, probe) for host, probe in inventory.probed() if "valkey" in host.groups):
         modes = {item.owner for item in probe.valkey_dirs} & {"cluster", "replication"}
         if modes and inventory.valkey_mode not in modes:
@@ -179,7 +177,7 @@ def valkey_installed(inventory: Inventory) -> Iterator[Problem]:
                 subject="valkey_mode",
                 found=f"{inventory.valkey_mode}, but Valkey is installed in {min(modes)} mode",
                 allowed="the installed mode",
-                remedy=f"set it to {min(modes)}, or {MIGRATE}",
+                remedy=f"Set it to {min(modes)}, or {MIGRATE}.",
             )
         elif "replication" in modes:
             actual = {item.path.rpartition("/")[2] for item in probe.valkey_dirs if item.owner == "replication"}
@@ -190,6 +188,6 @@ def valkey_installed(inventory: Inventory) -> Iterator[Problem]:
                     hosts=(host.name,),
                     subject="valkey_instances or cluster_port_valkey_sentinel",
                     found=f"port {', '.join(sorted(moved))} is in use, but no longer declared",
-                    allowed="the ports that the Sentinels know",
-                    remedy=f"restore the previous value, or {MIGRATE}",
+                    allowed="the ports registered with Sentinel",
+                    remedy=f"Restore the previous value, or {MIGRATE}.",
                 )

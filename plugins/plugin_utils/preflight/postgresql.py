@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Rules about databases, pg_hba lines and pools. No I/O."""
+"""Rules for databases, pg_hba.conf lines and pools. No I/O."""
 
 from __future__ import annotations
 
@@ -11,7 +11,6 @@ from ...module_utils import own_users
 from ..applications.pool_names import READ_ONLY_SUFFIX, SESSION_SUFFIX
 from .model import Host, Inventory, Problem, as_int, count, rule
 
-# The left side of a line in PgBouncer's [databases]: its parser takes these (lib/usual/cfparser.c), or a quoted name.
 _POOL_READS = (
     "patroni_databases",
     "patroni_max_connections",
@@ -24,11 +23,12 @@ _POOL_READS = (
     "pgbouncer_session_max_connections",
     "pgbouncer_session_pool_size",
 )
+# The unquoted names that PgBouncer's parser accepts in [databases] (lib/usual/cfparser.c).
 _PLAIN_NAME = re.compile(r"[A-Za-z0-9_][A-Za-z0-9_.-]*\Z")
-# NAMEDATALEN of PostgreSQL, less the end.
+# PostgreSQL's NAMEDATALEN minus the terminating null byte.
 _LONGEST_NAME = 63
-_RESERVED_DATABASES = {"pgbouncer": "PgBouncer's own console", "postgres": "the database of administration"}
-# Of max_connections, for Patroni, the lookup of passwords, checks and backups; beside superuser_reserved_connections.
+_RESERVED_DATABASES = {"pgbouncer": "the PgBouncer admin console", "postgres": "the maintenance database"}
+# Connections reserved for Patroni, password lookups, checks and backups, in addition to superuser_reserved_connections.
 _OTHERS = 15
 _SUPERUSER_RESERVED = 3
 _HBA_METHODS = frozenset(
@@ -55,7 +55,7 @@ _HBA_TYPES = frozenset(("local", "host", "hostssl", "hostnossl", "hostgssenc", "
 
 @rule("database_name", reads=("patroni_databases",))
 def database_names(inventory: Inventory) -> Iterator[Problem]:
-    """Refuse names of databases that PgBouncer's file can't hold, that PostgreSQL would cut, or that mean something else."""
+    """Reject database names that are invalid in the PgBouncer configuration, too long for PostgreSQL, or reserved."""
     for host in inventory.members("postgresql", "balancer"):
         for path, name, alias in _names(host):
             fault = _name_fault(name, alias)
@@ -65,14 +65,14 @@ def database_names(inventory: Inventory) -> Iterator[Problem]:
                     hosts=(host.name,),
                     subject=path,
                     found=f"the name {name!r}, {fault}",
-                    allowed="letters, digits, underscores, dots and dashes, at most 63, not beginning with a dot or dash",
-                    remedy="choose another name",
+                    allowed="up to 63 letters, digits, underscores, dots and hyphens, not starting with a dot or hyphen",
+                    remedy="Choose a different name.",
                 )
 
 
 @rule("database_shadowed", reads=("patroni_databases", "pgbouncer_databases", "pgbouncer_read_only_databases"))
 def shadowed_databases(inventory: Inventory) -> Iterator[Problem]:
-    """Refuse a database whose name PgBouncer answers with another one, such as orderdb_ro beside orderdb."""
+    """Reject a database that is shadowed by a PgBouncer alias, such as orderdb_ro when orderdb also exists."""
     for host in inventory.members("postgresql", "balancer"):
         declared = _database_names(host)
         for alias, target in sorted(_aliases(host, declared).items()):
@@ -81,11 +81,10 @@ def shadowed_databases(inventory: Inventory) -> Iterator[Problem]:
                     rule="database_shadowed",
                     hosts=(host.name,),
                     subject="patroni_databases",
-                    found=f"the database {alias}, whose name the pools answer with {target}",
-                    allowed="a name that leads to its own database",
-                    remedy=f"rename it, or give the pools of {target} other names: take {target} out of pgbouncer_read_only_databases or "
-                    "pgbouncer_session_databases, "
-                    "or correct the entry of pgbouncer_databases",
+                    found=f"the database {alias} is shadowed by a PgBouncer alias for {target}",
+                    allowed="a database name that does not conflict with a pool alias",
+                    remedy=f"Rename the database, remove {target} from pgbouncer_read_only_databases or pgbouncer_session_databases, "
+                    "or correct the pgbouncer_databases entry.",
                 )
 
 
@@ -98,7 +97,7 @@ def _database_names(host: Host) -> list[str]:
 
 
 def _aliases(host: Host, declared: list[str]) -> dict[str, str]:
-    """Return which database each name in PgBouncer's file leads to, as plugin_utils/applications/pool_names.py makes them."""
+    """Map each PgBouncer alias to its target database, mirroring plugin_utils/applications/pool_names.py."""
     readable = host.value("pgbouncer_read_only_databases", declared)
     found = {f"{name}{READ_ONLY_SUFFIX}": str(name) for name in (readable if isinstance(readable, list) else declared)}
     found |= {f"{name}{SESSION_SUFFIX}": name for name in _session_databases(host)}
@@ -109,7 +108,7 @@ def _aliases(host: Host, declared: list[str]) -> dict[str, str]:
 
 
 def _names(host: Host) -> Iterator[tuple[str, str, bool]]:
-    """Yield (path, name, whether it is a name in PgBouncer's file alone)."""
+    """Yield (path, name, whether the name exists only in PgBouncer)."""
     for variable, alias in (("patroni_databases", False), ("pgbouncer_databases", True)):
         value = host.value(variable, [])
         for index, item in enumerate(value if isinstance(value, list) else []):
@@ -119,9 +118,9 @@ def _names(host: Host) -> Iterator[tuple[str, str, bool]]:
 
 def _name_fault(name: str, alias: bool) -> str:
     if len(name.encode()) > _LONGEST_NAME:
-        return f"which has {len(name.encode())} bytes"
+        return f"which is {len(name.encode())} bytes long"
     if not _PLAIN_NAME.match(name):
-        return "which a line of PgBouncer's file can't begin with"
+        return "which is not valid in the PgBouncer configuration"
     if name in _RESERVED_DATABASES and (alias or name == "pgbouncer"):
         return f"which is {_RESERVED_DATABASES[name]}"
     return ""
@@ -129,7 +128,7 @@ def _name_fault(name: str, alias: bool) -> str:
 
 @rule("hba_line", reads=("patroni_hba",))
 def hba_lines(inventory: Inventory) -> Iterator[Problem]:
-    """Refuse lines of patroni_hba that PostgreSQL can't read, or that would keep the cluster itself out."""
+    """Reject patroni_hba lines that are invalid or would block the cluster's internal connections."""
     for host in inventory.members("postgresql"):
         lines = host.value("patroni_hba", [])
         for index, line in enumerate(lines if isinstance(lines, list) else []):
@@ -140,50 +139,50 @@ def hba_lines(inventory: Inventory) -> Iterator[Problem]:
                     hosts=(host.name,),
                     subject=f"patroni_hba[{index}]",
                     found=f"{str(line)!r}: {fault}",
-                    allowed="TYPE DATABASE USER [ADDRESS] METHOD, for users of applications; the role writes the cluster's own lines",
-                    remedy="correct or remove the line",
+                    allowed="TYPE DATABASE USER [ADDRESS] METHOD for application users only; the role generates the internal rules",
+                    remedy="Correct or remove the line.",
                 )
 
 
 def hba_fault(line: str) -> str:
-    """Say what is wrong with one line of pg_hba.conf (https://www.postgresql.org/docs/17/auth-pg-hba-conf.html)."""
+    """Return the error in a pg_hba.conf line, if any (https://www.postgresql.org/docs/17/auth-pg-hba-conf.html)."""
     words = line.split()
     if not words or words[0].startswith("#"):
         return "no rule"
     if words[0].startswith("include"):
-        return "an include, whose lines nobody checks"
+        return "an include directive, which cannot be validated"
     if words[0] not in _HBA_TYPES:
-        return f"the type {words[0]} is none of {', '.join(sorted(_HBA_TYPES))}"
+        return f"the type {words[0]} is not one of {', '.join(sorted(_HBA_TYPES))}"
     method, fault = _hba_method(words)
     return fault or _hba_lockout(words, method)
 
 
 def _hba_method(words: list[str]) -> tuple[str, str]:
-    """Return (method, what is wrong)."""
+    """Return (method, error message)."""
     place = 3 if words[0] == "local" else 4
-    # An address may be two words: address and mask.
+    # An address may span two fields: address and mask.
     if place == 4 and len(words) > 5 and re.fullmatch(r"[0-9.]+|[0-9a-fA-F:]+", words[4]):
         place = 5
     if len(words) <= place:
-        return "", f"{count(len(words), 'word')}, at least {place + 1} are needed"
+        return "", f"{count(len(words), 'field')}, but at least {place + 1} are required"
     if words[place] not in _HBA_METHODS:
-        return "", f"the method {words[place]} is none of {', '.join(sorted(_HBA_METHODS))}"
+        return "", f"the method {words[place]} is not one of {', '.join(sorted(_HBA_METHODS))}"
     return words[place], ""
 
 
 def _hba_lockout(words: list[str], method: str) -> str:
     databases, users = set(words[1].split(",")), set(words[2].split(","))
     if "replication" in databases:
-        # The cluster's own lines stand before and decide for its own members; a line for others would let strangers copy it.
-        return "replication is the cluster's own: this line would lock it out or let others in"
+        # The generated rules come first and cover the members. Any other rule could let unauthorized clients copy the data.
+        return "replication rules are managed by the role, and this line could lock out members or admit other clients"
     if users & own_users.POSTGRESQL:
-        return f"{', '.join(sorted(users & own_users.POSTGRESQL))}: users of the cluster itself have lines of their own"
+        return f"rules for system users ({', '.join(sorted(users & own_users.POSTGRESQL))}) are managed by the role"
     if words[0] == "local" and "all" in users:
-        return "local connections of all users are decided by the cluster's own lines"
+        return "local connections for all users are managed by the role"
     if "all" in users and "all" in databases and method == "reject" and _is_everywhere(words):
-        return "it would lock out everybody, the pools of the balancers as well"
+        return "this line would lock out all clients, including PgBouncer"
     if "all" in users and method == "trust":
-        return "trust for all users lets everybody in as the superuser"
+        return "trust for all users allows anyone to connect as the superuser"
     return ""
 
 
@@ -193,7 +192,7 @@ def _is_everywhere(words: list[str]) -> bool:
 
 @rule("pool_size", "pool_sizes", reads=_POOL_READS)
 def pool_sizes(inventory: Inventory) -> Iterator[Problem]:
-    """Compare what all PgBouncers together may open with what PostgreSQL takes."""
+    """Compare the combined connection limits of all PgBouncer instances with max_connections."""
     balancers = inventory.members("balancer")
     servers = inventory.members("postgresql")
     if not balancers or not servers:
@@ -205,33 +204,33 @@ def pool_sizes(inventory: Inventory) -> Iterator[Problem]:
     pools = {host.name: _pools_of(host) for host in balancers}
     largest = sum(largest for largest, _all in pools.values())
     everything = sum(all_of for _largest, all_of in pools.values())
-    what = f"max_connections {taken} less {_SUPERUSER_RESERVED + _OTHERS} for Patroni, checks and administration"
+    what = f"max_connections {taken} minus {_SUPERUSER_RESERVED + _OTHERS} for Patroni, checks and administration"
     if largest > free:
         yield Problem(
             rule="pool_size",
             hosts=tuple(pools),
             subject="pgbouncer_max_database_connections",
-            found=f"{largest} connections that the pools of one database may open on {count(len(pools), 'balancer')}"
+            found=f"{largest} possible connections to a single database from {count(len(pools), 'balancer')}"
             + _sessions(balancers),
-            allowed=f"at most {free}: {what}",
-            remedy="lower it, pgbouncer_session_max_connections or pool sizes, or raise patroni_max_connections",
+            allowed=f"at most {free} ({what})",
+            remedy="Lower this limit, pgbouncer_session_max_connections or the pool sizes, or raise patroni_max_connections.",
         )
     elif everything > free:
         yield Problem(
             rule="pool_sizes",
             hosts=tuple(pools),
             subject="pgbouncer_max_database_connections",
-            found=f"{everything} connections that the pools of all declared databases may open together",
-            allowed=f"at most {free}, where all are busy at once: {what}",
-            remedy="lower it or pool sizes, or raise patroni_max_connections",
+            found=f"{everything} possible connections across the pools of all declared databases",
+            allowed=f"at most {free} if all pools are busy at the same time ({what})",
+            remedy="Lower this limit or the pool sizes, or raise patroni_max_connections.",
             warning=True,
         )
 
 
 def _pools_of(host: Host) -> tuple[int, int]:
-    """Return the connections to the primary that the pools of (one database, all declared databases) may take; 0 limits nothing.
+    """Return the maximum connections to the primary for (one database, all declared databases). A limit of 0 means unlimited.
 
-    A database's pools are all that lead to it: under its own name, as sessions, and under names of the operator.
+    A database's total includes its default pool, its session pool and any custom aliases.
     """
     limit = as_int(host.value("pgbouncer_max_database_connections")) or 0
     size = (as_int(host.value("pgbouncer_default_pool_size")) or 0) + (
@@ -254,7 +253,7 @@ def _pools_of(host: Host) -> tuple[int, int]:
 
 
 def _sessions(balancers: Sequence[Host]) -> str:
-    """Say how many of the connections are sessions', nothing where none is."""
+    """Describe the number of session pool connections, or return an empty string if there are none."""
     users = {host.name: max(1, len(_list(host.value("patroni_users")))) for host in balancers}
     found = sum(_session_connections(host, users[host.name]) for host in balancers if _session_databases(host))
     return f", {found} of them for sessions" if found else ""
@@ -265,13 +264,13 @@ def _real_databases(host: Host) -> list[str]:
 
 
 def _session_databases(host: Host) -> list[str]:
-    """Return the databases that have session pools. The role's default is a template, which stands for all declared ones."""
+    """Return the databases that have session pools. The role default is a template that selects all declared databases."""
     requested = host.value("pgbouncer_session_databases")
     return [str(name) for name in requested] if isinstance(requested, list) else _real_databases(host)
 
 
 def _session_connections(host: Host, users: int) -> int:
-    """Return how many sessions one database may have on a balancer."""
+    """Return the maximum number of session connections per database on a balancer."""
     size = (as_int(host.value("pgbouncer_session_pool_size")) or 0) * users
     limit = as_int(host.value("pgbouncer_session_max_connections")) or 0
     return min(size, limit) if limit else size

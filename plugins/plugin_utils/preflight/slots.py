@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Rules about logical replication slots. No I/O."""
+"""Rules for logical replication slots. No I/O."""
 
 from __future__ import annotations
 
@@ -33,18 +33,26 @@ def _problems(host: Host, member_slots: list[str]) -> Iterator[tuple[str, str, s
     for slot in slots:
         name = str(slot.get("name"))
         if not re.fullmatch(r"[a-z0-9_]{1,63}", name):
-            yield f"the name {name}", "up to 63 lowercase letters, digits and underscores", "rename the slot"
+            yield f"the name {name}", "up to 63 lowercase letters, digits and underscores", "Rename the slot."
         elif name in taken:
-            yield f"the name {name}, which a member or another slot has", "unique names", "rename the slot"
+            yield f"the name {name} is already used by a member or another slot", "unique names", "Rename the slot."
         taken.add(name)
         if slot in present and slot.get("database") not in databases:
             found = f"the slot {name} in the undeclared database {slot.get('database', '(none)')}"
-            yield found, ", ".join(databases) or "a declared database", "correct it, or add it to patroni_databases"
+            yield (
+                found,
+                ", ".join(databases) or "a declared database",
+                "Correct the database name, or add it to patroni_databases.",
+            )
     parameters = host.value("patroni_parameters")
     parameters = parameters if isinstance(parameters, Mapping) else {}
     if slots and str(level := parameters.get("wal_level", "logical")).lower() != "logical":
-        yield f"wal_level {level}", "logical", "remove wal_level from patroni_parameters"
+        yield f"wal_level {level}", "logical", "Remove wal_level from patroni_parameters."
     needed = len(present) + len(member_slots)
     for name in ("max_replication_slots", "max_wal_senders"):
         if present and needed > (limit := as_int(parameters.get(name)) or 10):
-            yield f"{needed} slots with those of the members", f"{limit} ({name})", "raise it in patroni_parameters"
+            yield (
+                f"{needed} slots, including member slots",
+                f"{limit} ({name})",
+                "Raise the limit in patroni_parameters.",
+            )

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Rules about Patroni's timings and the values that all hosts must share. No I/O."""
+"""Rules for Patroni timings and cluster-wide variables. No I/O."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from typing import Any
 from .model import Inventory, Problem, as_int, rule
 from .network import PORT_NAMES, PORT_VARIABLE
 
-# Patroni raises smaller values without a word (patroni/config.py, validators of the dynamic configuration).
+# Patroni silently raises lower values to these minimums (see the dynamic configuration validators in patroni/config.py).
 MINIMUM = {"ttl": 20, "loop_wait": 1, "retry_timeout": 3}
 
 # Variables that describe the cluster, not a host.
@@ -34,9 +34,9 @@ CLUSTER_WIDE = (
 
 
 def timing_faults(timing: Mapping[str, Any]) -> list[tuple[str, str, str]]:
-    """Judge ttl, loop_wait and retry_timeout, in seconds.
+    """Validate ttl, loop_wait and retry_timeout, given in seconds.
 
-    Returns (name, found, allowed) for each fault; an empty list means that Patroni uses the values as they are.
+    Returns (name, found, allowed) for each error. An empty list means that Patroni uses the values unchanged.
     """
     read = {name: as_int(timing.get(name)) for name in MINIMUM}
     values = {name: value for name, value in read.items() if value is not None}
@@ -54,7 +54,7 @@ def timing_faults(timing: Mapping[str, Any]) -> list[tuple[str, str, str]]:
                 "ttl",
                 f"loop_wait {loop_wait} + 2 x retry_timeout {retry_timeout} = {loop_wait + 2 * retry_timeout}"
                 f", more than ttl {ttl}",
-                "loop_wait + 2 x retry_timeout <= ttl, or a primary may lose its lock while it still retries",
+                "loop_wait + 2 x retry_timeout <= ttl, so that the leader lock cannot expire while the primary is retrying",
             )
         )
     return faults
@@ -62,7 +62,7 @@ def timing_faults(timing: Mapping[str, Any]) -> list[tuple[str, str, str]]:
 
 @rule("timing_profile", "timing_range")
 def timings(inventory: Inventory) -> Iterator[Problem]:
-    """Refuse unknown timing profiles, and values that Patroni would silently replace."""
+    """Reject unknown timing profiles and values that Patroni would silently override."""
     profiles = inventory.collection.timings
     for host in inventory.members("postgresql", "etcd", "balancer"):
         profile = host.value("patroni_timing", "fast")
@@ -73,7 +73,7 @@ def timings(inventory: Inventory) -> Iterator[Problem]:
                 subject="patroni_timing",
                 found=repr(profile),
                 allowed=", ".join(profiles),
-                remedy="choose one of the profiles; each sets Patroni, etcd and HAProxy together",
+                remedy="Choose one of these profiles, which set the Patroni, etcd and HAProxy timings together.",
             )
             continue
         timing = {**profiles[profile]["patroni"], **_overrides(host.variables)}
@@ -84,19 +84,19 @@ def timings(inventory: Inventory) -> Iterator[Problem]:
                 subject=f"{name} of patroni_timing {profile}",
                 found=found,
                 allowed=allowed,
-                remedy="correct the value, or use a profile as it is; otherwise Patroni replaces it silently",
+                remedy="Correct the value or use an unmodified profile. Otherwise, Patroni silently overrides the value.",
             )
 
 
 def _overrides(variables: Mapping[str, Any]) -> dict[str, Any]:
-    """Timings that the operator set one by one, which win over the profile."""
+    """Return the individually configured timings, which override the profile."""
     dynamic = variables.get("patroni_dynamic_config")
     return {name: dynamic[name] for name in MINIMUM if name in dynamic} if isinstance(dynamic, Mapping) else {}
 
 
 @rule("cluster_wide", reads=CLUSTER_WIDE)
 def cluster_wide(inventory: Inventory) -> Iterator[Problem]:
-    """Refuse values that differ between hosts although they describe the cluster as a whole."""
+    """Reject cluster-wide variables whose values differ between hosts."""
     for variable in CLUSTER_WIDE:
         holders: dict[str, list[str]] = {}
         for host in inventory.stack:
@@ -109,6 +109,6 @@ def cluster_wide(inventory: Inventory) -> Iterator[Problem]:
                 hosts=(),
                 subject=variable,
                 found=found,
-                allowed="one value in the whole inventory",
-                remedy="set it once, in group_vars/all",
+                allowed="the same value on all hosts",
+                remedy="Set the variable only in group_vars/all.",
             )

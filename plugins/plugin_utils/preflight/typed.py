@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Whether a variable of a role has the type that the role's specification declares. No I/O.
+"""Check role variables against their declared types. No I/O.
 
-ansible-core's validate_argument_spec accepts text for a number or a truth value, and hands the role the text unchanged
-(plugins/action/validate_argument_spec.py): "false" is then true in a template.
+ansible-core's validate_argument_spec accepts a string for a number or a boolean and passes it to the role unconverted
+(plugins/action/validate_argument_spec.py), so "false" evaluates to true in a template.
 """
 
 from __future__ import annotations
@@ -19,19 +19,19 @@ _TYPES: dict[str, tuple[type, ...]] = {
     "list": (list, tuple),
     "dict": (Mapping,),
 }
-_WORDS = {"int": "a whole number", "float": "a number", "bool": "true or false", "list": "a list", "dict": "a mapping"}
-# The preflight is an action with a specification of its own, which casts.
+_WORDS = {"int": "an integer", "float": "a number", "bool": "true or false", "list": "a list", "dict": "a mapping"}
+# The preflight action converts these variables through its own argument spec.
 _CAST = "preflight_"
 _REMEDIES = {
-    "int": "in a template end with | int",
-    "float": "in a template end with | float",
-    "bool": "in an INI inventory write True or False, in a template end with | bool",
+    "int": "In a template, append | int.",
+    "float": "In a template, append | float.",
+    "bool": "In an INI inventory, use True or False; in a template, append | bool.",
 }
 
 
 @dataclass(frozen=True)
 class Fault:
-    """A value, or a part of one (place, such as `patroni_users[0].superuser`), that has another type than declared."""
+    """A type mismatch. place is the path to the value, such as `patroni_users[0].superuser`."""
 
     place: str
     found: str
@@ -39,14 +39,13 @@ class Fault:
     remedy: str
 
     def __str__(self) -> str:
-        return f"{self.place} is {self.found}: allowed is {self.allowed}; {self.remedy}"
+        return f"{self.place} is {self.found}. Expected {self.allowed}. {self.remedy.removesuffix('.')}"
 
 
 def faults(name: str, value: Any, option: Mapping[str, Any], *, secret: bool = False) -> Iterator[Fault]:
-    """Yield what has another type than its option declares; no value is no fault.
+    """Yield the type mismatches in a variable. None is always accepted.
 
-    Parameters: name of the variable; value, templates evaluated; option, its argument specification;
-    secret, whether the value must not be shown.
+    value is the templated value and option is its argument specification. If secret is true, the value is never shown.
     """
     kind = option.get("type", "str")
     if value is None or kind not in _TYPES or name.startswith(_CAST):
@@ -69,10 +68,10 @@ def _parts(name: str, value: Any, option: Mapping[str, Any]) -> Iterator[tuple[s
 
 def _fault(place: str, value: Any, kind: str, secret: bool) -> Fault:
     if secret or not isinstance(value, (str, int, float)):
-        found = "of another type"
+        found = "a value of the wrong type"
     else:
-        found = f"the text {str(value)!r}" if isinstance(value, str) else repr(value)
+        found = f"the string {str(value)!r}" if isinstance(value, str) else repr(value)
     variable = re.split(r"[.[]", place)[0]
-    how = f"on the command line write -e '{{\"{variable}\": ...}}', which is JSON"
-    more = f"; {_REMEDIES[kind]}" if kind in _REMEDIES else ""
+    how = f"On the command line, use JSON: -e '{{\"{variable}\": ...}}'."
+    more = f" {_REMEDIES[kind]}" if kind in _REMEDIES else ""
     return Fault(place, found, _WORDS[kind], how + more)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Rules about users who have the name of one of the tier's own. No I/O."""
+"""Rules for reserved user names. No I/O."""
 
 from __future__ import annotations
 
@@ -9,16 +9,16 @@ from typing import Any
 from ...module_utils import own_users
 from .model import Host, Inventory, Problem, rule
 
-# Lists of names alone. PgBouncer's own user administrates it, and may be listed.
+# These are plain lists of names. The pgbouncer user is already an administrator and may be listed.
 _CONSOLE = ("pgbouncer_admin_users", "pgbouncer_stats_users")
-# PostgreSQL refuses to create these, quoted or not (its documentation: CREATE ROLE, "Predefined Roles").
+# PostgreSQL rejects these role names even when quoted (see CREATE ROLE and "Predefined Roles" in its documentation).
 _KEYWORDS = ("none", "public")
 _PREDEFINED = "pg_"
 
 
 @rule("postgresql_user_reserved", reads=("monitoring_enabled", "patroni_users", *_CONSOLE))
 def postgresql_users(inventory: Inventory) -> Iterator[Problem]:
-    """Refuse users who would take over, or lose, password and rights of a user of the tier's own."""
+    """Reject users whose password and privileges would conflict with those of a system user."""
     yield from _reserved("postgresql_user_reserved", "patroni_users", inventory.members("postgresql"), _of_postgresql)
     for variable in _CONSOLE:
         yield from _reserved("postgresql_user_reserved", variable, inventory.members("balancer"), _of_console)
@@ -26,7 +26,7 @@ def postgresql_users(inventory: Inventory) -> Iterator[Problem]:
 
 @rule("postgresql_user_impossible", reads=("patroni_users",))
 def impossible_users(inventory: Inventory) -> Iterator[Problem]:
-    """Refuse users whom PostgreSQL refuses to create, before the rest of the tier has been changed."""
+    """Reject role names reserved by PostgreSQL, which would otherwise fail partway through the deployment."""
     for user, places in _named("patroni_users", inventory.members("postgresql")):
         if user in _KEYWORDS or user.startswith(_PREDEFINED):
             yield Problem(
@@ -34,21 +34,21 @@ def impossible_users(inventory: Inventory) -> Iterator[Problem]:
                 hosts=tuple(host.name for host in places),
                 subject="patroni_users",
                 found=f"a user named {user}",
-                allowed=f"any name but {', '.join(_KEYWORDS)} and those that begin with {_PREDEFINED}, which PostgreSQL keeps for itself",
-                remedy="choose another name; a user gets the rights of a predefined role by `member_of`",
+                allowed=f"a name not reserved by PostgreSQL ({', '.join(_KEYWORDS)} and names starting with {_PREDEFINED})",
+                remedy="Choose a different name. To grant a predefined role, use `member_of`.",
             )
 
 
 @rule("valkey_user_reserved", reads=("valkey_users",))
 def valkey_users(inventory: Inventory) -> Iterator[Problem]:
-    """Refuse application users that have the name of a user of the collection's own."""
+    """Reject application users that have the same name as a system user."""
     yield from _reserved(
         "valkey_user_reserved", "valkey_users", inventory.members("valkey"), lambda _host: own_users.VALKEY
     )
 
 
 def _of_postgresql(host: Host) -> Collection[str]:
-    """Return the tier's own users of PostgreSQL. Without the collection's metrics the exporters' name is free."""
+    """Return the PostgreSQL system users. The exporter's user name is reserved only if monitoring is enabled."""
     return own_users.POSTGRESQL - (set() if host.value("monitoring_enabled") else {own_users.MONITOR})
 
 
@@ -66,13 +66,13 @@ def _reserved(rule: str, variable: str, hosts: Iterable[Host], own: Any) -> Iter
                 hosts=tuple(host.name for host in taken),
                 subject=variable,
                 found=f"a user named {user}",
-                allowed=f"any name but {', '.join(sorted(own(taken[0])))}, which the tier itself uses",
-                remedy="choose another name",
+                allowed=f"a name not reserved for a system user ({', '.join(sorted(own(taken[0])))})",
+                remedy="Choose a different name.",
             )
 
 
 def _named(variable: str, hosts: Iterable[Host]) -> list[tuple[str, list[Host]]]:
-    """Return the names in a list of users, or of names alone, in order, each with the hosts that have it."""
+    """Return the sorted names from a list of users or plain names, each with the hosts that declare it."""
     named: dict[str, list[Host]] = {}
     for host in hosts:
         users = host.value(variable)

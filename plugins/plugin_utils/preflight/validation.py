@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""All rules over one inventory, and the text of what they found. No I/O."""
+"""Apply all rules to an inventory and format the results. No I/O."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ from . import (
 )
 from .model import HOST_READS, Inventory, Problem, Rule
 
-# In the order in which an operator repairs an inventory: groups, names, values, network, tiers, machines.
+# Listed in the order in which an operator would fix an inventory: groups, names, values, network, components, hosts.
 _ROOMS = (
     groups,
     variables,
@@ -52,7 +52,7 @@ _ROOMS = (
 )
 RULES: tuple[Rule, ...] = tuple(value for room in _ROOMS for value in vars(room).values() if isinstance(value, Rule))
 
-# What a host that leaves may break: these look at groups and declared values, not at machines.
+# Rules that removing a host may violate. They check groups and declared values rather than the machines.
 SHAPE: tuple[Rule, ...] = (
     groups.group_needs,
     groups.etcd_members,
@@ -66,13 +66,13 @@ SHAPE: tuple[Rule, ...] = (
 # Variables whose defaults rules need, and the files that belong to the controller.
 NEEDED = frozenset(HOST_READS).union(*(rule.reads for rule in RULES))
 
-# Every name that a problem may carry and `preflight_skip_rules` may list; the first is of a host that did not answer the probe.
+# All rule names accepted by `preflight_skip_rules`. host_unreachable is reported for hosts that could not be probed.
 RULE_NAMES = tuple(sorted(frozenset({"host_unreachable"}).union(*(rule.names for rule in RULES))))
 
 
 @dataclass(frozen=True)
 class Verdict:
-    """Problems stop a run, warnings don't, accepted are what the operator chose to live with."""
+    """The preflight result. Problems stop the run and warnings do not. accepted contains the violations of skipped rules."""
 
     problems: tuple[Problem, ...]
     warnings: tuple[Problem, ...]
@@ -82,8 +82,8 @@ class Verdict:
 def evaluate(inventory: Inventory, skip: Iterable[str] = (), more: Iterable[Problem] = ()) -> Verdict:
     """Apply all rules.
 
-    Parameters: skip, names of rules whose problems become `accepted`; more, problems found elsewhere.
-    An unknown name in skip is a problem itself, so that a misspelt one doesn't look accepted.
+    skip lists the rules whose problems are moved to `accepted`. more contains problems detected elsewhere.
+    An unknown name in skip is itself reported, so that a misspelling does not go unnoticed.
     """
     skipped = frozenset(skip)
     found = [*more, *_unknown_skips(skipped), *(problem for rule in RULES for problem in rule(inventory))]
@@ -97,10 +97,10 @@ def evaluate(inventory: Inventory, skip: Iterable[str] = (), more: Iterable[Prob
 
 
 def evaluate_without(inventory: Inventory, leaving: str, tiers: Iterable[str], skip: Iterable[str] = ()) -> Verdict:
-    """Judge the inventory that is left once a host has left groups.
+    """Validate the inventory as it would be after removing a host from some groups.
 
-    Parameters: leaving, the host's name; tiers, the groups that it leaves; skip, as of `judge`. A rule that the inventory breaks
-    with the host, too, is not broken by its leaving and stops nothing.
+    leaving is the host name and tiers lists the groups. See evaluate() for skip. Rules that the inventory already violates
+    do not block the removal.
     """
     before = {problem.rule for rule in SHAPE for problem in rule(inventory) if not problem.warning}
     after = without(inventory, leaving, frozenset(tiers))
@@ -115,7 +115,7 @@ def evaluate_without(inventory: Inventory, leaving: str, tiers: Iterable[str], s
 
 
 def without(inventory: Inventory, leaving: str, tiers: frozenset[str]) -> Inventory:
-    """Return the inventory with a host taken out of groups."""
+    """Return the inventory with a host removed from the given groups."""
     hosts = tuple(
         replace(host, groups=host.groups - tiers) if host.name == leaving else host for host in inventory.hosts
     )
@@ -127,7 +127,7 @@ def without(inventory: Inventory, leaving: str, tiers: frozenset[str]) -> Invent
 
 
 def merge(problems: Iterable[Problem]) -> list[Problem]:
-    """Join problems that differ only in their hosts, in the order of first appearance."""
+    """Merge problems that differ only in their hosts, in order of first appearance."""
     joined: dict[Problem, list[str]] = {}
     for problem in problems:
         hosts = joined.setdefault(replace(problem, hosts=()), [])
@@ -144,16 +144,27 @@ def _unknown_skips(skipped: frozenset[str]) -> Iterator[Problem]:
             subject="preflight_skip_rules",
             found=f"the unknown rule {name}",
             allowed=", ".join(RULE_NAMES),
-            remedy=f"write {close[0]}" if close else "remove it",
+            remedy=f"Change it to {close[0]}." if close else "Remove it.",
         )
 
 
 def render(problems: Iterable[Problem]) -> str:
-    """Return problems as a numbered list for people, one line each."""
-    return "\n".join(f"{number:>3}. {sentence(problem)}" for number, problem in enumerate(problems, start=1))
+    """Format problems as a numbered list, each with a heading and three labeled lines."""
+    lines = []
+    for number, problem in enumerate(problems, start=1):
+        lines += [
+            f"{number:>3}. {_heading(problem)}",
+            f"     Found:    {problem.found}",
+            f"     Expected: {problem.allowed}",
+            f"     Remedy:   {problem.remedy}",
+        ]
+    return "\n".join(lines)
 
 
 def sentence(problem: Problem) -> str:
-    """Return a problem as one line."""
-    where = f"{problem.where}: " if problem.where else ""
-    return f"{where}found {problem.found}; allowed {problem.allowed}; do: {problem.remedy}. [{problem.rule}]"
+    """Format a problem as a single line, for use in an Ansible warning."""
+    return f"{_heading(problem)} Found: {problem.found}. Expected: {problem.allowed}. Remedy: {problem.remedy}"
+
+
+def _heading(problem: Problem) -> str:
+    return f"{problem.where} [{problem.rule}]".lstrip()

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Rules about the variables themselves: names, types, secrets. Argument specifications are the measure. No I/O."""
+"""Rules that validate variable names, types and secrets against the argument specifications. No I/O."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from .model import Host, Inventory, Problem, rule
 
 SHORTEST_SECRET = 12
 
-# The first guesses of anyone who tries; compared in lower case.
+# Commonly guessed passwords, compared in lowercase.
 _DEFAULT_SECRETS = frozenset(
     {
         "12345678",
@@ -48,12 +48,12 @@ _DEFAULT_SECRETS = frozenset(
 
 _SECRET_NAME = re.compile(r"(^|_)(password|passphrase|secret|token)$")
 
-# Names of earlier releases, with those that took their place.
+# Variables from earlier releases and their replacements.
 FORMER = {
     "cluster_client_certificates": "patroni_client_certificates, pgbouncer_client_certificates and valkey_client_certificates",
 }
 
-# What the validator of argument specifications understands; the rest of a role's specification is for readers.
+# The keys that ArgumentSpecValidator supports. All other keys are documentation.
 _VALIDATOR_KEYS = (
     "type",
     "elements",
@@ -68,14 +68,14 @@ _VALIDATOR_KEYS = (
 
 
 def nearest(name: str, known: Any, cutoff: float = 0.6) -> str:
-    """Return the known name that is most like a name, or an empty string."""
+    """Return the closest matching known name, or an empty string."""
     close = difflib.get_close_matches(name, list(known), n=1, cutoff=cutoff)
     return close[0] if close else ""
 
 
 @rule("fixed_variable", "misspelt_variable", "unknown_variable")
 def unknown_variables(inventory: Inventory) -> Iterator[Problem]:
-    """Refuse variables with a role's prefix that no role knows, and unknown keys inside those that are known."""
+    """Reject unknown variables that have a role prefix, and unknown keys in known variables."""
     collection = inventory.collection
     prefixes = tuple(f"{role}_" for role in sorted(collection.roles))
     for host in inventory.hosts:
@@ -88,18 +88,18 @@ def unknown_variables(inventory: Inventory) -> Iterator[Problem]:
                     rule="unknown_variable",
                     hosts=(host.name,),
                     subject=name,
-                    found="a name of an earlier release",
+                    found="an obsolete variable from an earlier release",
                     allowed=FORMER[name],
-                    remedy="set those that shall differ from their defaults, and remove the old name",
+                    remedy="Remove the old variable, and set its replacements if you need non-default values.",
                 )
             elif name in collection.fixed:
                 yield Problem(
                     rule="fixed_variable",
                     hosts=(host.name,),
                     subject=name,
-                    found="a value in the inventory, where it has no effect",
-                    allowed="only the collection's own value",
-                    remedy="remove the variable",
+                    found="an internal variable, which has no effect in the inventory",
+                    allowed="no override of the built-in value",
+                    remedy="Remove the variable.",
                 )
             elif name.startswith(prefixes) if prefixes else False:
                 yield _unknown(host, name, nearest(name, collection.options), "preflight_extra_variables")
@@ -108,19 +108,19 @@ def unknown_variables(inventory: Inventory) -> Iterator[Problem]:
 
 
 def _unknown(host: Host, name: str, meant: str, escape: str = "") -> Problem:
-    way_out = f", or list it in {escape} if it is yours" if escape else ""
+    way_out = f", or list it in {escape} if it is a custom variable." if escape else "."
     return Problem(
         rule="unknown_variable",
         hosts=(host.name,),
         subject=name,
-        found="a name that no role knows",
-        allowed=f"names in the roles' argument specifications{f'; the nearest is {meant}' if meant else ''}",
-        remedy=(f"rename it to {meant}" if meant else "remove it") + way_out,
+        found="an unknown name",
+        allowed=f"a name from the role argument specifications{f' (closest match: {meant})' if meant else ''}",
+        remedy=(f"Rename it to {meant}" if meant else "Remove it") + way_out,
     )
 
 
 def _misspelt_prefix(host: Host, name: str, inventory: Inventory) -> Iterator[Problem]:
-    """Warn of a name that is a letter or two away from one of ours, the prefix included."""
+    """Warn about a name that differs from a role variable by only a letter or two, including in the prefix."""
     if "_" not in name or name.startswith(("ansible_", "_")):
         return
     meant = nearest(name, inventory.collection.options, cutoff=0.9)
@@ -129,9 +129,9 @@ def _misspelt_prefix(host: Host, name: str, inventory: Inventory) -> Iterator[Pr
             rule="misspelt_variable",
             hosts=(host.name,),
             subject=name,
-            found=f"a name almost like {meant}",
-            allowed="names that can't be mistaken",
-            remedy=f"rename it to {meant}, or list it in preflight_extra_variables if it is yours",
+            found=f"a possible misspelling of {meant}",
+            allowed="a role variable or a clearly distinct name",
+            remedy=f"Rename it to {meant}, or list it in preflight_extra_variables if it is a custom variable.",
             warning=True,
         )
 
@@ -160,7 +160,7 @@ def _items(path: str, value: Any) -> Iterator[tuple[str, Mapping[str, Any]]]:
 
 @rule("bad_value")
 def bad_values(inventory: Inventory) -> Iterator[Problem]:
-    """Refuse values that the roles' argument specifications would refuse later, when hosts have changed already."""
+    """Reject values that would otherwise fail role argument validation after hosts have already been changed."""
     for host in inventory.hosts:
         for name in sorted(host.given & inventory.collection.options.keys() & host.variables.keys()):
             option = inventory.collection.options[name]
@@ -172,14 +172,14 @@ def bad_values(inventory: Inventory) -> Iterator[Problem]:
                     subject=place,
                     found=found,
                     allowed=allowed,
-                    remedy=f"correct {name}",
+                    remedy=f"Correct {name}.",
                 )
             if not wrong:
                 yield from _of_another_type(host, name, option)
 
 
 def _of_another_type(host: Host, name: str, option: Mapping[str, Any]) -> Iterator[Problem]:
-    """Refuse text that a specification takes for a number or a truth value: a role gets the text."""
+    """Reject strings that pass validation as numbers or booleans, because the role would receive them unconverted."""
     for fault in typed.faults(name, host.value(name), option, secret=holds_secrets(option)):
         yield Problem(
             rule="bad_value",
@@ -192,10 +192,9 @@ def _of_another_type(host: Host, name: str, option: Mapping[str, Any]) -> Iterat
 
 
 def wrong_places(name: str, value: Any, option: Mapping[str, Any]) -> list[tuple[str, str, str]]:
-    """Return (place, found, allowed) for what an argument specification refuses in a value.
+    """Return (place, found, allowed) for each part of an inventory value that violates its specification (option).
 
-    A variable that may hold secrets shows no value, whichever key that stands under: people put passwords in the wrong place, too.
-    Parameters: name, of the variable; value, as the inventory has it; option, its specification.
+    If the variable may contain secrets, no values are shown, because a password could have been put under the wrong key.
     """
     errors = spec_errors(name, value, option)
     if not errors:
@@ -209,16 +208,16 @@ def wrong_places(name: str, value: Any, option: Mapping[str, Any]) -> list[tuple
         for key, inner in item.items()
         if key in known and spec_errors(str(key), inner, known[key])
     ]
-    # Names of what is missing are no secret.
+    # The names of missing keys are safe to show.
     missing = [message for message in errors if message.startswith("missing required arguments")]
     return [
-        *((place, "a value that is not shown beside secrets", _allowed(inner)) for place, inner in places),
+        *((place, "an invalid value (hidden because it may be a secret)", _allowed(inner)) for place, inner in places),
         *((name, message, _allowed(option)) for message in missing),
     ] or [(name, "a secret of the wrong type", _allowed(option))]
 
 
 def spec_errors(name: str, value: Any, option: Mapping[str, Any]) -> list[str]:
-    """Return what the argument specification of one variable finds wrong with a value, unknown keys apart."""
+    """Return the argument validation errors for a variable, ignoring unknown keys."""
     result = ArgumentSpecValidator({name: _for_validator(option)}).validate({name: value})
     return [error.msg for error in result.errors if not isinstance(error, UnsupportedError)]
 
@@ -240,7 +239,7 @@ def _allowed(option: Mapping[str, Any]) -> str:
 
 
 def holds_secrets(option: Mapping[str, Any]) -> bool:
-    """Return whether a value of a variable may have a secret in it, at any depth."""
+    """Return whether a variable may contain a secret at any depth."""
     inner = option.get("options") or {}
     return bool(option.get("no_log")) or any(_SECRET_NAME.search(key) or holds_secrets(inner[key]) for key in inner)
 
@@ -251,7 +250,7 @@ def _is_secret(name: str, option: Mapping[str, Any]) -> bool:
 
 @rule("weak_secret")
 def secrets(inventory: Inventory) -> Iterator[Problem]:
-    """Refuse secrets that are empty, guessable or short. A value never appears in what is said about it."""
+    """Reject empty, guessable or short secrets. Messages never include the value."""
     for host in inventory.stack:
         for name in sorted(host.given & inventory.collection.options.keys() & host.variables.keys()):
             option = inventory.collection.options[name]
@@ -263,8 +262,8 @@ def secrets(inventory: Inventory) -> Iterator[Problem]:
                         hosts=(host.name,),
                         subject=path,
                         found=fault,
-                        allowed=f"{SHORTEST_SECRET} characters or more that nobody can guess",
-                        remedy="leave it out where the role generates one, or set a long random value (ansible-vault)",
+                        allowed=f"a hard-to-guess value of at least {SHORTEST_SECRET} characters",
+                        remedy="Omit the value if the role can generate one, or set a long random value with ansible-vault.",
                     )
 
 
@@ -284,10 +283,9 @@ def _secret_values(
 
 
 def secret_fault(value: Any, names: list[str], may_be_empty: bool = False) -> str:
-    """Say what is wrong with a secret without showing it; an empty string means nothing is.
+    """Describe a secret's weakness without revealing it, or return an empty string if it is acceptable.
 
-    Parameters: value; names, of users and variables, that must not be the secret; may_be_empty, true if the
-    specification's own default is empty.
+    names lists the user and variable names that the secret must not equal. may_be_empty is true if the default is empty.
     """
     text = "" if value is None else str(value).strip()
     lowered = text.lower()
@@ -301,13 +299,13 @@ def secret_fault(value: Any, names: list[str], may_be_empty: bool = False) -> st
     if len(text) < SHORTEST_SECRET:
         return f"a secret of {len(text)} characters"
     if len(set(text)) < 4:
-        return "a secret of hardly any different characters"
+        return "a secret with too few distinct characters"
     return ""
 
 
 @rule("template_error")
 def failed_variables(inventory: Inventory) -> Iterator[Problem]:
-    """Refuse variables that can't be evaluated."""
+    """Reject variables that cannot be evaluated."""
     for host in inventory.hosts:
         for name, reason in sorted(host.failed.items()):
             yield Problem(
@@ -316,5 +314,5 @@ def failed_variables(inventory: Inventory) -> Iterator[Problem]:
                 subject=name,
                 found=reason,
                 allowed="a value, or a template that can be evaluated",
-                remedy=f"correct {name} where the inventory sets it",
+                remedy=f"Correct {name} in the inventory.",
             )

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Which of the collection's code a program needs: what it imports, and what that imports. No I/O.
+"""Find the collection code that an agent or helper command imports, directly or transitively. No I/O.
 
 The code is parsed, never run: https://docs.python.org/3/library/ast.html .
 """
@@ -14,22 +14,22 @@ from functools import cache
 
 from ...module_utils.refusal import Refusal
 
-# How the code names the collection; where that name's files stand in it.
+# The collection's import prefix and the location of its shared code.
 NAMESPACE = ("ansible_collections", "holdfast", "persistence")
 SHARED = "plugins/module_utils/"
 PACKAGE = "__init__.py"
-# Names by which code imports what stands in no import statement.
+# Calls that import modules dynamically.
 BY_NAME = re.compile(r"\bimport_module\(|\b__import__\(")
 
 
 def refusal(path: str, found: str, remedy: str) -> Refusal:
-    """Return that a program imports what it can't have on a host. Parameters: path of the file; what is wrong; remedy."""
+    """Build the error for code that cannot be deployed to a host. found describes the problem with the file at path."""
     return Refusal(f"{path} {found}", f"{remedy}. Nothing was changed.")
 
 
 @dataclass(frozen=True)
 class Closure:
-    """files: the collection's code by its path in the collection; outside: top names of all other modules that are imported."""
+    """A set of dependencies. files maps collection paths to source code; outside contains the top-level external module names."""
 
     files: dict[str, str]
     outside: frozenset[str]
@@ -37,7 +37,7 @@ class Closure:
 
 @dataclass(frozen=True)
 class Import:
-    """One name that code imports: module, and the name out of it, empty for the module itself."""
+    """A single import. name is empty if the module itself is imported."""
 
     module: str
     name: str = ""
@@ -45,12 +45,12 @@ class Import:
 
 @cache
 def imports_of(path: str, text: str) -> list[Import]:
-    """Return what code imports when it runs, wherever the statement stands; not what only a type checker reads.
+    """Return all runtime imports at any nesting level, excluding those used only for type checking.
 
-    Raises Refusal for an import by a name that is known at run time only.
+    Raises Refusal for a dynamic import.
     """
     if BY_NAME.search(text):
-        raise refusal(path, "imports by a name that only a run knows", "Write an import statement")
+        raise refusal(path, "uses a dynamic import", "Use an import statement")
     found = []
     waiting: list[ast.stmt] = list(reversed(ast.parse(text, path).body))
     while waiting:
@@ -65,7 +65,7 @@ def imports_of(path: str, text: str) -> list[Import]:
 
 
 def _statements_in(node: ast.stmt) -> Iterator[ast.stmt]:
-    """The statements inside one, without those under `if TYPE_CHECKING`."""
+    """Yield the nested statements, except those under `if TYPE_CHECKING`."""
     checking = isinstance(node, ast.If) and _last_name(node.test) == "TYPE_CHECKING"
     yield from () if checking else getattr(node, "body", ())
     for part in (*getattr(node, "handlers", ()), *getattr(node, "cases", ())):
@@ -79,7 +79,7 @@ def _last_name(node: ast.expr) -> str:
 
 
 def _absolute(node: ast.ImportFrom, path: str) -> str:
-    """The module of `from MODULE import ...`, also where it is relative to the file's own package."""
+    """Return the absolute module name in `from MODULE import ...`, resolving relative imports."""
     if not node.level:
         return node.module or ""
     package = [*NAMESPACE, *path.split("/")[:-1]]
@@ -87,14 +87,14 @@ def _absolute(node: ast.ImportFrom, path: str) -> str:
 
 
 def closure_of(path: str, read: Callable[[str], str | None]) -> Closure:
-    """Return the closure of a program, without its own file.
+    """Return a script's transitive dependencies, excluding the script itself.
 
-    Parameters: path, of the program's file in the collection; read, returns the content of a file of the collection by its path,
-    None where there is none. Raises Refusal.
+    path is relative to the collection root. read returns the content of a collection file, or None if it does not exist.
+    Raises Refusal.
     """
     text = read(path)
     if text is None:
-        raise refusal(path, "is not there", "Correct the program's name, or add the file")
+        raise refusal(path, "does not exist", "Correct the name, or add the file")
     files: dict[str, str] = {}
     outside: set[str] = set()
     waiting = [(path, text)]
@@ -113,8 +113,8 @@ def closure_of(path: str, read: Callable[[str], str | None]) -> Closure:
         users = [each for each, content in {**files, path: text}.items() if _uses_ansible(each, content)]
         raise refusal(
             ", ".join(users),
-            f"imports Ansible, which hosts do not have, for {path}",
-            "Move what the program needs to a file of its own",
+            f"imports Ansible, which is not available to {path} on managed hosts",
+            "Move the required code to a separate file",
         )
     return Closure(dict(sorted(files.items())), frozenset(outside))
 
@@ -124,13 +124,15 @@ def _uses_ansible(path: str, text: str) -> bool:
 
 
 def _files_of(wanted: Import, source: str, read: Callable[[str], str | None]) -> list[str]:
-    """The files that an import loads: the module or package, what it is in, and the module that the name may be."""
+    """Return the files loaded by an import: the module or package, its parent packages, and any imported submodule."""
     parts = tuple(wanted.module.split("."))
     inside = "/".join(parts[len(NAMESPACE) :])
     if parts[: len(NAMESPACE)] != NAMESPACE or not f"{inside}/".startswith(SHARED):
-        raise refusal(source, f"imports {wanted.module}, which is no code for hosts", f"Import from {SHARED}")
+        raise refusal(
+            source, f"imports {wanted.module}, which cannot be deployed to managed hosts", f"Import from {SHARED}"
+        )
     found = _file_of(inside, read)
-    # A name of a package is a module of it, or stands in its __init__.py.
+    # A name imported from a package is either a submodule or defined in its __init__.py.
     below = (
         _file_of(f"{inside}/{wanted.name}", read)
         if wanted.name and not (found or "").endswith(f"{inside}.py")
@@ -138,7 +140,7 @@ def _files_of(wanted: Import, source: str, read: Callable[[str], str | None]) ->
     )
     if found is None and below is None:
         name = ".".join(filter(None, (wanted.module, wanted.name)))
-        raise refusal(source, f"imports {name}, which the collection does not have", "Correct the import")
+        raise refusal(source, f"imports {name}, which does not exist in the collection", "Correct the import")
     folders = inside.split("/")
     above = ["/".join([*folders[:count], PACKAGE]) for count in range(1, len(folders) + 1)]
     return [file for file in (*above, found, below) if file is not None and read(file) is not None]

@@ -1,2 +1,2 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""The cluster on one page: pictures by geometry, findings with remedies, and the HTML that holds them."""
+"""Render cluster status, charts and findings for the HTML report and the terminal."""

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""A calendar of backups and of the drills that proved them. No I/O."""
+"""Draw a calendar of backups and restore drills. No I/O."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ ROW, HEAD = 26.0, 20.0
 
 @dataclass(frozen=True)
 class Cell:
-    """What is known of one day and engine: good backups that ended then, how many of them a drill proved, and what is wrong."""
+    """Counts of good, verified and failed backups for one engine and day."""
 
     good: int = 0
     proved: int = 0
@@ -24,7 +24,7 @@ class Cell:
 
 
 def cells(answers: Iterable[Mapping[str, Any]]) -> dict[tuple[str, int], Cell]:
-    """Return a cell for each engine and day (days since 1970, UTC) that has backups. Several hosts may tell of the same one."""
+    """Return cells by engine and day (days since the epoch, UTC), deduplicating backups reported by multiple hosts."""
     known = {
         (entry["engine"], entry["label"], entry["repository"]): entry
         for answer in answers
@@ -43,7 +43,7 @@ def cells(answers: Iterable[Mapping[str, Any]]) -> dict[tuple[str, int], Cell]:
 
 
 def draw(model: Mapping[str, Any], width: float) -> Drawing | None:
-    """Return a row for each engine and a column for each of the last days; None where no host keeps backups."""
+    """Draw one row per engine and one column per day. Return None if no host stores backups."""
     found = cells(model["backup"])
     engines = list(dict.fromkeys(item["engine"] for answer in model["backup"] for item in answer["summary"]))
     engines += [engine for engine, _day in found if engine not in engines]
@@ -82,12 +82,15 @@ def draw(model: Mapping[str, Any], width: float) -> Drawing | None:
     good = sum(cell.good for cell in found.values())
     proved = sum(cell.proved for cell in found.values())
     return Drawing(
-        width, HEAD + len(engines) * ROW, f"Backups of {days} days: {good} good, {proved} proved.", tuple(shapes)
+        width,
+        HEAD + len(engines) * ROW,
+        f"Backups in the last {days} days: {good} good, {proved} verified.",
+        tuple(shapes),
     )
 
 
 def _reported(cell: Cell) -> str:
     if cell == Cell():
         return "no backup"
-    wrong = f", {cell.bad} broken or failed in a drill" if cell.bad else ""
-    return f"{cell.good} good, {cell.proved} proved by a drill{wrong}"
+    wrong = f", {cell.bad} damaged or failed verification" if cell.bad else ""
+    return f"{cell.good} good, {cell.proved} verified{wrong}"

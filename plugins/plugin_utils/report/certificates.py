@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""How long certificates last, soon in more detail than late. No I/O."""
+"""Draw certificate expiration dates on a logarithmic scale. No I/O."""
 
 from __future__ import annotations
 
@@ -11,16 +11,16 @@ from .drawing import Drawing, box, cross, dot, path, words
 
 LANE, AXIS = 24.0, 26.0
 LAST = 3660
-MARKS = ((0, "over"), (7, "7 days"), (30, "30 days"), (90, "90 days"), (365, "1 year"), (3650, "10 years"))
+MARKS = ((0, "expired"), (7, "7 days"), (30, "30 days"), (90, "90 days"), (365, "1 year"), (3650, "10 years"))
 
 
 def place(days: float) -> float:
-    """Return where a number of days is on the scale, from 0 to 1. The scale is logarithmic: the next month has half of it."""
+    """Map days to a logarithmic scale from 0 to 1, on which the first month covers about half the range."""
     return math.log1p(min(max(days, 0), LAST)) / math.log1p(LAST)
 
 
 def draw(model: Mapping[str, Any], width: float, warning: int = 30) -> Drawing | None:
-    """Return a lane for each host with a disc where certificates end; None where no host has told of any."""
+    """Draw one lane per host with a marker at each expiration. Return None if no certificates were reported."""
     hosts = [host for host in model["hosts"] if host["certificates"]]
     if not hosts:
         return None
@@ -43,7 +43,9 @@ def draw(model: Mapping[str, Any], width: float, warning: int = 30) -> Drawing |
             ends.setdefault(certificate["days_left"], []).append(certificate["file"])
         for days, files in sorted(ends.items()):
             reported = (
-                f"{', '.join(files)}: {days} days left" if days >= 0 else f"{', '.join(files)}: over for {-days} days"
+                f"{', '.join(files)}: {days} days left"
+                if days >= 0
+                else f"{', '.join(files)}: expired {-days} days ago"
             )
             x = across(days)
             shapes.append(
@@ -54,5 +56,5 @@ def draw(model: Mapping[str, Any], width: float, warning: int = 30) -> Drawing |
         for host in hosts
         for certificate in host["certificates"]
     )
-    label = f"The first certificate to end is {file} on {name}, in {days} days."
+    label = f"The first certificate to expire is {file} on {name}, in {days} days."
     return Drawing(width, bottom + AXIS, label, tuple(shapes))

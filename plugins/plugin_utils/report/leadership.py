@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Who led PostgreSQL when, from Patroni's history. No I/O."""
+"""Draw the PostgreSQL leader history recorded by Patroni. No I/O."""
 
 from __future__ import annotations
 
@@ -11,13 +11,13 @@ from ...module_utils.figures import DAY, HOUR, span
 from .drawing import Drawing, box, clock, moment, path, ticks, words
 
 LANE, AXIS = 26.0, 26.0
-# The picture begins with the first of so many changes, and no longer ago than this.
+# Maximum number and age of the leader changes shown.
 MOST_CHANGES, LONGEST = 12, 90 * DAY
 
 
 @dataclass(frozen=True)
 class Reign:
-    """A time in which one member led. member is empty where nobody wrote it down; end is None while it lasts."""
+    """One member's term as leader. `member` is empty if it was not recorded, and `end` is None for the current term."""
 
     member: str
     timeline: int
@@ -26,9 +26,9 @@ class Reign:
 
 
 def reigns(patroni: Mapping[str, Any] | None) -> list[Reign]:
-    """Return who led since the first promotion that Patroni remembers, the oldest first.
+    """Return the leader terms since the first recorded promotion, oldest first.
 
-    Each line of the history tells when a timeline ended and who led the next one (Patroni's `/history`).
+    Each entry in Patroni's `/history` records the end of a timeline and the leader of the next.
     """
     lines = [(line, at) for line in (patroni or {}).get("history", []) if (at := moment(line["timestamp"])) is not None]
     found = []
@@ -41,10 +41,10 @@ def reigns(patroni: Mapping[str, Any] | None) -> list[Reign]:
 
 
 def changes(found: Sequence[Reign], most: int = 5) -> list[str]:
-    """Return the last changes in words, the newest first."""
+    """Describe the most recent leader changes, newest first."""
     pairs = list(zip([None, *found], found, strict=False))[-most:]
     return [
-        f"{clock(reign.begin)} {reign.member or 'somebody'} took over"
+        f"{clock(reign.begin)} {reign.member or 'an unknown member'} took over"
         + (f" from {before.member} after {span(reign.begin - before.begin)}" if before and before.member else "")
         + f", timeline {reign.timeline}"
         for before, reign in reversed(pairs)
@@ -52,7 +52,7 @@ def changes(found: Sequence[Reign], most: int = 5) -> list[str]:
 
 
 def draw(model: Mapping[str, Any], width: float) -> Drawing | None:
-    """Return a lane for each member with the times in which it led; None where Patroni remembers no change."""
+    """Draw one lane per member showing its terms as leader. Return None if no changes were recorded."""
     now = moment(model["time"]) or 0.0
     found = reigns(model["patroni"])
     shown = [reign for reign in found[-MOST_CHANGES:] if (reign.end or now) > now - LONGEST]
@@ -60,7 +60,7 @@ def draw(model: Mapping[str, Any], width: float) -> Drawing | None:
         return None
     members = [member["name"] for member in model["patroni"]["members"]]
     lanes = list(dict.fromkeys([*members, *(reign.member for reign in shown if reign.member)]))
-    # A little of the time before the first change shows that something was there.
+    # Add a margin to show that the cluster existed before the first change.
     first = max(shown[0].begin, now - LONGEST)
     begin = first - max(HOUR / 12, (now - first) * 0.03)
     left, right = min(110.0, width * 0.24), width - 6
@@ -81,12 +81,10 @@ def draw(model: Mapping[str, Any], width: float) -> Drawing | None:
     for reign in shown:
         if reign.member:
             end = now if reign.end is None else reign.end
-            reported = (
-                f"{reign.member} led {span(end - reign.begin)} from {clock(reign.begin)} UTC, timeline {reign.timeline}"
-            )
+            reported = f"{reign.member} was leader for {span(end - reign.begin)} from {clock(reign.begin)} UTC, timeline {reign.timeline}"
             x = across(reign.begin)
             wide = max(2.0, across(end) - x - 1)
             inspect = "bar" if reign.end is None else "bar past"
             shapes.append(box(x, lanes.index(reign.member) * LANE + 5, wide, 16, inspect, title=reported, corner=3))
-    label = f"Who led PostgreSQL since {clock(shown[0].begin)} UTC: {len(shown)} changes, now {shown[-1].member or 'nobody'}."
+    label = f"PostgreSQL leader history since {clock(shown[0].begin)} UTC: {len(shown)} changes, currently {shown[-1].member or 'none'}."
     return Drawing(width, bottom + AXIS, label, tuple(shapes))

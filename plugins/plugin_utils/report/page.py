@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""The report as one file of HTML that needs no other and runs no script."""
+"""Render the report as a self-contained HTML file without scripts."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from .runbooks import page as runbook
 from .terminal import job
 
 FOLDER = os.path.dirname(__file__)
-# Each picture is drawn for a desk and for a telephone; the style sheet shows one of them. Paper has the first.
+# Each chart is drawn at desktop and mobile widths, and the style sheet selects one. Print uses the desktop width.
 WIDE, NARROW = 928.0, 340.0
 Draw = Callable[[Mapping[str, Any], float], "Drawing | None"]
 PICTURES: dict[str, Draw] = {
@@ -33,9 +33,9 @@ PICTURES: dict[str, Draw] = {
 
 
 def render(model: Mapping[str, Any], findings: Sequence[Finding]) -> str:
-    """Return the page for a model of status.model.build and the findings of status.verdict.judge.
+    """Render the page from the results of status.model.build and status.verdict.evaluate.
 
-    Whatever a server said is text there, never markup: the template escapes all of it.
+    The template escapes all server-supplied values.
     """
     environment = templates(FOLDER)
     environment.filters.update(size=size, runbook=runbook)
@@ -58,7 +58,7 @@ def render(model: Mapping[str, Any], findings: Sequence[Finding]) -> str:
 
 
 def templates(folder: str) -> jinja2.Environment:
-    """Return the engine for the pages of a folder. It escapes all values, and refuses those that are missing."""
+    """Return a Jinja environment for a directory, with autoescaping and errors on undefined variables."""
     return jinja2.Environment(
         autoescape=True,
         undefined=jinja2.StrictUndefined,
@@ -69,7 +69,7 @@ def templates(folder: str) -> jinja2.Environment:
 
 
 def read_style(path: str) -> str:
-    """Return a style sheet after the colours that all pages share."""
+    """Return a style sheet with the shared color definitions prepended."""
     texts = []
     for file in (os.path.join(FOLDER, "colours.css"), path):
         with open(file, encoding="utf-8") as stream:
@@ -78,11 +78,11 @@ def read_style(path: str) -> str:
 
 
 def _both(draw: Draw, model: Mapping[str, Any]) -> dict[str, Drawing]:
-    """Return a picture in both widths, nothing where there is nothing to show."""
+    """Draw a chart at both widths. Return an empty dict if there is no data."""
     drawn = {"wide": draw(model, WIDE), "narrow": draw(model, NARROW)}
     return {name: drawing for name, drawing in drawn.items() if drawing is not None}
 
 
 def _mark(state: str) -> Shape:
-    """Return a sign of the topology for the legend."""
+    """Return a topology marker for the legend."""
     return topology.mark(7, 7, state)

@@ -24,7 +24,7 @@ class Table:
 
 
 def tables(model: Row) -> list[Table]:
-    """Return the tables for what has been queried, given a model of status.model.build."""
+    """Return the available performance tables from a status.model.build result."""
     found = _queries(model["queries"]) if model.get("queries") else []
     if answers := model.get("tuning"):
         header = ("member", "parameter", "value", "reason")
@@ -42,7 +42,7 @@ def _queries(answers: Mapping[str, Row]) -> list[Table]:
     statement = ("member", "database", "user", "calls", "total", "mean", "query ID", "statement")
     session = ("member", "PID", "blocked by", "database", "user", "state", "transaction", "statement")
     bloat = ("member", "database", "table", "size", "bloat", "dead rows")
-    wraparound = ("member", "database", "XID age", "multixact age", "of the limit")
+    wraparound = ("member", "database", "XID age", "multixact age", "% of limit")
     # Replicas have the same ages as their primary.
     first = dict([item for item in answers.items() if item[1].get("wraparound")][:1])
     return [

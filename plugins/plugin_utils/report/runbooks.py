@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Which runbook helps with which finding: the table of docs/runbooks/index.md, held equal by a test. No I/O."""
+"""Map check rules to runbooks. A test keeps this table in sync with docs/runbooks/index.md. No I/O."""
 
 from __future__ import annotations
 
@@ -87,5 +87,5 @@ RULES = {
 
 
 def page(rule: str) -> str:
-    """Return the path in the collection of the first runbook that names a rule, empty where none does."""
+    """Return the collection-relative path of the first runbook that covers a rule, or an empty string."""
     return next((f"{FOLDER}/{name}.md" for name, rules in RULES.items() if rule in rules), "")

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Valkey's 16,384 slots as one bar. No I/O."""
+"""Draw Valkey's 16,384 slots as a single bar. No I/O."""
 
 from __future__ import annotations
 
@@ -12,13 +12,13 @@ from ...module_utils.valkey.ranges import SLOT_COUNT, parse_ranges
 from .drawing import Drawing, box, path, text_width, words
 
 BAR, AXIS = 44.0, 24.0
-# How many shades owners have: neighbours differ, and each segment has its name.
+# Segments are labeled, so shades only need to distinguish neighbors.
 SHADES = 4
 
 
 @dataclass(frozen=True)
 class Segment:
-    """Slots from first to last, both among them. owners: one where all is well, none for a hole, several in a dispute."""
+    """An inclusive slot range. `owners` normally has one entry; it is empty for uncovered slots and has several in a conflict."""
 
     first: int
     last: int
@@ -31,7 +31,7 @@ class Segment:
 
 
 def segments(valkey: Mapping[str, Any]) -> list[Segment]:
-    """Return all slots in order, each in one segment."""
+    """Partition all slots into ordered segments."""
     owned = [
         (found.first, found.last, f"{node['host']}:{node['port']}")
         for node in valkey["nodes"]
@@ -48,7 +48,7 @@ def segments(valkey: Mapping[str, Any]) -> list[Segment]:
 
 
 def draw(model: Mapping[str, Any], width: float) -> Drawing | None:
-    """Return the bar with the name of each owner; None without a Valkey cluster."""
+    """Draw the slot bar labeled with owners. Return None if there is no Valkey cluster."""
     if not model["valkey"] or not model["valkey"]["nodes"] or "sentinels" in model["valkey"]:
         return None
     found = segments(model["valkey"])
@@ -57,7 +57,7 @@ def draw(model: Mapping[str, Any], width: float) -> Drawing | None:
     shapes = []
     for segment in found:
         x, wide = segment.first * each, segment.count * each
-        name = " and ".join(segment.owners) or "nobody"
+        name = " and ".join(segment.owners) or "unassigned"
         inspect = f"shade{owners.index(segment.owners[0]) % SHADES}" if len(segment.owners) == 1 else "hole"
         reported = f"{segment.first}-{segment.last} ({segment.count} slots): {name}"
         shapes.append(
@@ -83,5 +83,5 @@ def draw(model: Mapping[str, Any], width: float) -> Drawing | None:
             words(slot * each, BAR + 18, f"{slot:,}", "small muted", anchor=anchor, size=11),
         ]
     missing = sum(segment.count for segment in found if not segment.owners)
-    label = f"Slots of Valkey: {len(owners)} owners, {missing} slots without one."
+    label = f"Valkey slots: {len(owners)} owners, {missing} slots unassigned."
     return Drawing(width, BAR + AXIS, label, tuple(shapes))

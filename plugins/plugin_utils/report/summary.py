@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""What a tired reader wants to know first, and the tables under the pictures. No I/O."""
+"""Build the report's summary and detail tables. No I/O."""
 
 from __future__ import annotations
 
@@ -17,20 +17,20 @@ PORTS = {
     "read_write": "read-write",
     "read_only": "read-only",
     "synchronous": "synchronous",
-    "pools": "through the pool",
+    "pools": "via PgBouncer",
 }
 
 
 def headline(findings: Sequence[Finding]) -> str:
-    """Return in a few words how the cluster is."""
+    """Summarize cluster health in a few words."""
     words = {"critical": "critical finding", "warning": "warning", "info": "hint"}
     counts = {severity: sum(finding.severity == severity for finding in findings) for severity in words}
     reported = [f"{count} {words[name]}{'s' if count > 1 else ''}" for name, count in counts.items() if count]
-    return ", ".join(reported) or "Every rule holds"
+    return ", ".join(reported) or "All checks passed"
 
 
 def grouped(findings: Sequence[Finding]) -> list[Finding]:
-    """Return the findings with one entry for those that differ in nothing but their place, at the place of the gravest."""
+    """Merge findings that differ only in location, keeping the position of the most severe."""
     groups: dict[tuple[str, str, str, str], list[Finding]] = {}
     for finding in findings:
         groups.setdefault((finding.rule, finding.found, finding.allowed, finding.remedy), []).append(finding)
@@ -39,7 +39,7 @@ def grouped(findings: Sequence[Finding]) -> list[Finding]:
 
 @dataclass(frozen=True)
 class Fact:
-    """One engine in two lines. good: whether the first line is what everybody hopes for."""
+    """A two-line engine summary. `good` indicates whether `value` is a healthy state."""
 
     name: str
     value: str
@@ -48,7 +48,7 @@ class Fact:
 
 
 def facts(model: Model) -> list[Fact]:
-    """Return a fact for each engine that the inventory has."""
+    """Return a summary for each engine in the inventory."""
     return [*_postgresql(model), *_valkey(model), *_etcd(model), *_backup(model)]
 
 
@@ -57,10 +57,12 @@ def _postgresql(model: Model) -> Iterator[Fact]:
     if patroni is None:
         return
     if not patroni["leader"]:
-        yield Fact("PostgreSQL", "nobody leads", "no member takes writes" if patroni["members"] else "no answer", False)
+        yield Fact(
+            "PostgreSQL", "no leader", "no member accepts writes" if patroni["members"] else "no response", False
+        )
         return
     last = reigns(patroni)[-1:]
-    since = f", for {span((moment(model['time']) or 0) - last[0].begin)}" if last else ""
+    since = f" for {span((moment(model['time']) or 0) - last[0].begin)}" if last else ""
     followers = [member for member in patroni["members"] if member["name"] != patroni["leader"]]
     lags = [member["lag"] for member in followers]
     known = [lag for lag in lags if lag is not None]
@@ -68,7 +70,7 @@ def _postgresql(model: Model) -> Iterator[Fact]:
         f"{size(max(known))} behind" if known and len(known) == len(lags) else "lag unknown" if lags else "no replica"
     )
     count = f"{len(followers)} replica{'s' if len(followers) != 1 else ''}, " if followers else ""
-    yield Fact("PostgreSQL", f"{patroni['leader']} leads{since}", f"{count}{behind}")
+    yield Fact("PostgreSQL", f"{patroni['leader']}, leader{since}", f"{count}{behind}")
 
 
 def _valkey(model: Model) -> Iterator[Fact]:
@@ -76,7 +78,7 @@ def _valkey(model: Model) -> Iterator[Fact]:
     if valkey is None:
         return
     if not valkey["nodes"]:
-        yield Fact("Valkey", "no answer", "", False)
+        yield Fact("Valkey", "no response", "", False)
         return
     if "sentinels" in valkey:
         available = valkey["state"] == "ok"
@@ -94,13 +96,13 @@ def _etcd(model: Model) -> Iterator[Fact]:
         return
     healthy, count = sum(not member["error"] for member in etcd["members"]), len(etcd["members"])
     if not count:
-        yield Fact("etcd", "no answer", "", False)
+        yield Fact("etcd", "no response", "", False)
         return
-    yield Fact("etcd", f"{healthy} of {count} members answer", f"{etcd['leader'] or 'nobody'} leads", healthy == count)
+    yield Fact("etcd", f"{healthy} of {count} members healthy", f"leader: {etcd['leader'] or 'none'}", healthy == count)
 
 
 def _backup(model: Model) -> Iterator[Fact]:
-    """The newest good backup of the engine that has waited longest for one."""
+    """Report the backup age of the least recently backed up engine."""
     newest: dict[str, Model | None] = {}
     for answer in model["backup"]:
         for item in answer["summary"]:
@@ -111,17 +113,17 @@ def _backup(model: Model) -> Iterator[Fact]:
         return
     missing = sorted(engine for engine, entry in newest.items() if entry is None)
     if missing:
-        yield Fact("Backups", f"none of {', '.join(missing)}", "", False)
+        yield Fact("Backups", f"none for {', '.join(missing)}", "", False)
         return
     oldest = min(moment(entry["end"]) or 0 for entry in newest.values() if entry)
     proved = {item["engine"] for answer in model["backup"] for item in answer["summary"] if item["proved"]}
     age = span((moment(model["time"]) or 0) - oldest)
-    yield Fact("Backups", f"at most {age} old", f"{len(proved)} of {len(newest)} engines proved by a drill")
+    yield Fact("Backups", f"at most {age} old", f"{len(proved)} of {len(newest)} engines verified by a drill")
 
 
 @dataclass(frozen=True)
 class Route:
-    """Who answered behind a port of a balancer. share: of the slowest route's time, from 0 to 1."""
+    """The probe result for a balancer port. `share` is its latency relative to the slowest route, from 0 to 1."""
 
     member: str
     error: str
@@ -130,7 +132,7 @@ class Route:
 
 
 def routes(asked: Model | None) -> tuple[list[str], list[tuple[str, list[Route | None]]]]:
-    """Return the names of the ports, and for each balancer its routes in that order."""
+    """Return the port names and each balancer's routes in the same order."""
     answers: Sequence[Model] = (asked or {}).get("answers", [])
     ports = [port for port in PORTS if any(answer["port"] == port for answer in answers)]
     slowest = max((answer.get("seconds") or 0 for answer in answers), default=0) or 1
@@ -146,7 +148,7 @@ def routes(asked: Model | None) -> tuple[list[str], list[tuple[str, list[Route |
 
 
 def shards(valkey: Model | None) -> list[tuple[Model, list[Model]]]:
-    """Return each primary of Valkey with its replicas."""
+    """Return each Valkey primary with its replicas."""
     nodes = (valkey or {}).get("nodes", [])
     return [
         (node, [other for other in nodes if other["role"] == "replica" and other["primary"] == node["id"]])

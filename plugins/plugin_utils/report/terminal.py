@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""The model of a cluster as one screen of text. No I/O."""
+"""Render cluster status for the terminal. No I/O."""
 
 from __future__ import annotations
 
@@ -15,13 +15,13 @@ from . import performance
 Model = Mapping[str, Any]
 # 12, 0.2 s, 1.5 KiB
 NUMBER = re.compile(r"\d+(\.\d+)?( [A-Za-z]+)?$")
-# Of the past ones, the last are shown.
+# Number of recent promotions to show.
 PROMOTIONS = 3
 NUMBER_OR_NONE = re.compile(rf"{NUMBER.pattern}|-?$")
 
 
 def render(model: Model) -> list[str]:
-    """Return the lines of the screen for a model that model.build made."""
+    """Return the output lines for a model.build result."""
     sections = [
         _head(model),
         _work(model["hosts"]),
@@ -43,7 +43,7 @@ def render(model: Model) -> list[str]:
 
 
 def table(header: Sequence[str], rows: Iterable[Sequence[object]]) -> list[str]:
-    """Return a table, indented by two: columns of numbers to the right, others to the left; `-` where nobody knows."""
+    """Format a table indented by two spaces, with numeric columns right-aligned and `-` for unknown values."""
     cells = [list(header), *(["-" if value is None else str(value) for value in row] for row in rows)]
     columns = list(zip(*cells, strict=True))
     widths = [max(map(len, column)) for column in columns]
@@ -64,14 +64,14 @@ def _head(model: Model) -> list[str]:
     vip = model["vip"]
     address = ""
     if vip["address"]:
-        address = f", address {vip['address']} on {' and '.join(vip['holders']) or 'NO HOST'}"
+        address = f", virtual IP {vip['address']} on {' and '.join(vip['holders']) or 'NO HOST'}"
     return [f"{model['cluster']}: {len(model['hosts'])} hosts, timing {model['timing']}{address}  ({model['time']})"]
 
 
 def _work(hosts: Sequence[Model]) -> list[str]:
-    """What is under way, also what nobody watches any more."""
+    """List running operations, including those whose playbook has exited."""
     lines = [f"  {host['name']}: {work['text']}" for host in hosts for work in host["work"]]
-    return ["AT WORK", *lines] if lines else []
+    return ["IN PROGRESS", *lines] if lines else []
 
 
 def _hosts(hosts: Sequence[Model]) -> list[str]:
@@ -104,9 +104,11 @@ def _patroni(patroni: Model | None) -> list[str]:
     if patroni is None:
         return []
     if not patroni["members"]:
-        return ["POSTGRESQL  NO ANSWER", *_errors(patroni)]
+        return ["POSTGRESQL  NO RESPONSE", *_errors(patroni)]
     mode = {"off": "asynchronous", "on": "synchronous", "quorum": "quorum commit"}[patroni["synchronous_mode"]]
-    followers = f" with {', '.join(patroni['synchronous']) or 'NOBODY'}" if patroni["synchronous_mode"] != "off" else ""
+    followers = (
+        f" with {', '.join(patroni['synchronous']) or 'NO STANDBY'}" if patroni["synchronous_mode"] != "off" else ""
+    )
     timing = ", ".join(f"{name} {value} s" for name, value in patroni["timing"].items() if value is not None)
     paused = "  PAUSED" if patroni["paused"] else ""
     title = f"POSTGRESQL  leader {patroni['leader'] or 'NONE'}, {mode}{followers}, {timing}{paused}"
@@ -126,7 +128,7 @@ def _patroni(patroni: Model | None) -> list[str]:
 
 
 def _note(member: Model, copied: Model | None) -> str:
-    """What a reader wants to know beyond the state: a restart that waits, and how far a new replica's copy is."""
+    """Describe a pending restart or the progress of a new replica's base backup."""
     if copied:
         return f"copied {size(copied['bytes'])}" + (f" of {size(copied['total'])}" if copied["total"] else "")
     return "restart pending" if member["pending_restart"] else ""
@@ -134,12 +136,12 @@ def _note(member: Model, copied: Model | None) -> str:
 
 def _promotion(line: Model) -> str:
     when = line["timestamp"].partition(".")[0].replace("T", " ")
-    leader = f", then led {line['new_leader']}" if line["new_leader"] else ""
+    leader = f", new leader {line['new_leader']}" if line["new_leader"] else ""
     return f"timeline {line['timeline']} ended {when}".rstrip() + leader
 
 
 def _settings(asked: Model | None) -> list[str]:
-    """The settings of the primary that are computed or that clients feel, a few a line."""
+    """List the primary's computed and client-visible settings, four per line."""
     if asked is None or not asked["settings"]:
         return []
     cells = [f"{name} {value}" for name, value in asked["settings"].items()]
@@ -150,14 +152,14 @@ def _etcd(etcd: Model | None) -> list[str]:
     if etcd is None:
         return []
     if not etcd["members"]:
-        return ["ETCD  NO ANSWER", *_errors(etcd), *_findings(etcd["findings"])]
+        return ["ETCD  NO RESPONSE", *_errors(etcd), *_findings(etcd["findings"])]
     healthy = sum(not member["error"] for member in etcd["members"])
-    title = f"ETCD  leader {etcd['leader'] or 'NONE'}, {healthy} of {len(etcd['members'])} answer"
+    title = f"ETCD  leader {etcd['leader'] or 'NONE'}, {healthy} of {len(etcd['members'])} healthy"
     rows = [
         (
             member["name"],
             _etcd_role(member, etcd["leader"]),
-            "NO ANSWER" if member["error"] else "healthy",
+            "NO RESPONSE" if member["error"] else "healthy",
             member["version"],
             size(member["db_size"]),
         )
@@ -192,27 +194,27 @@ def _routing(routing: Sequence[Model], asked: Model | None) -> list[str]:
         [
             line["balancer"],
             *(
-                ["NO ANSWER", "", ""]
+                ["NO RESPONSE", "", ""]
                 if line["error"]
-                else [", ".join(names) or "NOBODY" for names in line["routes"].values()]
+                else [", ".join(names) or "NONE" for names in line["routes"].values()]
             ),
         ]
         for line in routing
     ]
     if asked is not None:
-        header.append("who answers there")
+        header.append("probe result")
         rows = [[*row, _behind(asked, row[0])] for row in rows]
     errors = _errors(asked) if asked is not None else []
-    return ["ROUTING  HAProxy sends to", *table(header, rows), *_silent(routing, "balancer"), *errors]
+    return ["ROUTING  HAProxy backends", *table(header, rows), *_silent(routing, "balancer"), *errors]
 
 
 def _behind(asked: Model, balancer: str) -> str:
-    """Who answered on the read-write port, and on the pools."""
+    """Name the members reached through the read-write port and through PgBouncer."""
     cells = []
     for line in asked["answers"]:
         if line["balancer"] == balancer and line["port"] in ("read_write", "pools"):
-            found = "NO ANSWER" if line["error"] else line["member"] + (" A REPLICA" if line["replica"] else "")
-            cells.append(f"{found}{' through the pool' if line['port'] == 'pools' else ''}")
+            found = "NO RESPONSE" if line["error"] else line["member"] + (" (REPLICA)" if line["replica"] else "")
+            cells.append(f"{found}{' via PgBouncer' if line['port'] == 'pools' else ''}")
     return ", ".join(cells)
 
 
@@ -221,7 +223,7 @@ def _pools(pools: Sequence[Model]) -> list[str]:
         return []
     rows: list[tuple[object, ...]] = []
     for line in pools:
-        state = "NO ANSWER" if line["error"] else "no connections" if not line["pools"] else ""
+        state = "NO RESPONSE" if line["error"] else "no connections" if not line["pools"] else ""
         if state:
             rows.append((line["balancer"], state, "", "", "", ""))
         rows += [
@@ -229,7 +231,7 @@ def _pools(pools: Sequence[Model]) -> list[str]:
                 line["balancer"],
                 pool["database"] + (" PAUSED" if pool["database"] in line["paused"] else ""),
                 pool["user"],
-                f"{pool['clients_active']} ({pool['clients_waiting']} wait)",
+                f"{pool['clients_active']} ({pool['clients_waiting']} waiting)",
                 f"{pool['servers_active'] + pool['servers_idle']} ({pool['servers_idle']} idle)",
                 f"{pool['longest_wait']:.1f} s",
             )
@@ -242,10 +244,10 @@ def _pools(pools: Sequence[Model]) -> list[str]:
 def _backup(answers: Sequence[Model]) -> list[str]:
     lines: list[str] = []
     for answer in answers:
-        lines += [f"BACKUPS  {answer['host']}" + ("  NO ANSWER" if answer["errors"] else "")]
+        lines += [f"BACKUPS  {answer['host']}" + ("  NO RESPONSE" if answer["errors"] else "")]
         lines += _errors(answer)
         if answer["summary"]:
-            header = ("engine", "good", "last good", "size", "where", "last proved", "restore time")
+            header = ("engine", "good", "last good", "size", "repository", "last verified", "restore time")
             lines += table(header, map(_engine, answer["summary"]))
         windows = [summary["window"] for summary in answer["summary"] if summary.get("window")]
         lines += [f"  PostgreSQL can be restored to any time from {start} to {end}" for start, end in windows]
@@ -272,7 +274,7 @@ def _engine(summary: Model) -> tuple[object, ...]:
 
 
 def job(declared: Model) -> tuple[str, str, str, str]:
-    """Return name, last run, its result and the next run of a backup job, as people read them."""
+    """Format a backup job's name, last run, result and next run."""
     last = declared["last"] or {}
     following = datetime.datetime.fromtimestamp(declared["next"], datetime.UTC).isoformat() if declared["next"] else ""
     state = last.get("state", "")
@@ -288,7 +290,7 @@ def job(declared: Model) -> tuple[str, str, str, str]:
 
 
 def _minute(text: str) -> str:
-    """Return a time of the catalogue to the minute, in UTC."""
+    """Truncate a UTC catalog timestamp to the minute."""
     return text[:16].replace("T", " ")
 
 
@@ -296,7 +298,7 @@ def _valkey(valkey: Model | None) -> list[str]:
     if valkey is None:
         return []
     if not valkey["nodes"]:
-        return ["VALKEY  NO ANSWER", *_errors(valkey)]
+        return ["VALKEY  NO RESPONSE", *_errors(valkey)]
     agree = "" if valkey["agree"] else ", NODES DISAGREE"
     title = (
         f"VALKEY  {valkey['state']}, {valkey['slots_ok']} of 16384 slots, "
@@ -320,13 +322,13 @@ def _node(node: Model, names: Mapping[str, str]) -> tuple[object, ...]:
     limited = node["max_memory"] and node["used_memory"] is not None
     memory = size(node["used_memory"]) + (f" of {size(node['max_memory'])}" if limited else "")
     notes = [
-        "BUSY" if "BUSY " in node["error"] else "NO ANSWER" if node["error"] else "",
+        "BUSY" if "BUSY " in node["error"] else "NO RESPONSE" if node["error"] else "",
         "LINK DOWN" if replica and node["link_up"] is False else "",
-        f"slots {node['open_slots']} on the move" if node["open_slots"] else "",
+        f"slots {node['open_slots']} migrating" if node["open_slots"] else "",
     ]
     return (
         names[node["id"]],
-        f"of {names.get(node['primary'], '?')}" if replica else "primary",
+        f"replica of {names.get(node['primary'], '?')}" if replica else "primary",
         "" if replica else node["slots"] or "none",
         size(node["lag_bytes"]) if replica else "",
         node["keys"],

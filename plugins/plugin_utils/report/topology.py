@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Hosts in their zones, what runs on each, and who streams to whom. No I/O."""
+"""Draw hosts by zone, with their services and replication links. No I/O."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ CARD, PAD, ROW, TITLE, ZONE, BUS = 214.0, 12.0, 20.0, 34.0, 24.0, 30.0
 
 @dataclass(frozen=True)
 class Line:
-    """What a host does in one tier. state: LEADS, FOLLOWS, RUNS or BROKEN; text says the same in words."""
+    """A host's role in one component. `state` is LEADS, FOLLOWS, RUNS or BROKEN, and `text` is the label."""
 
     tier: str
     state: str
@@ -26,7 +26,7 @@ class Line:
 
 @dataclass(frozen=True)
 class Machine:
-    """A host with its lines. stream: how far its PostgreSQL is behind, empty where it does not follow; leads: whether others follow it."""
+    """A host card. `stream` is the PostgreSQL replication lag (empty unless it is a replica), and `leads` marks the leader."""
 
     name: str
     address: str
@@ -39,7 +39,7 @@ class Machine:
 
 
 def machines(model: Model) -> list[Machine]:
-    """Return the hosts of a model of status.model.build, those of a zone side by side."""
+    """Return the hosts from a status.model.build result, grouped by zone."""
     zones = list(dict.fromkeys(host["zone"] for host in model["hosts"]))
     hosts = sorted(model["hosts"], key=lambda host: zones.index(host["zone"]))
     return [_machine(model, host) for host in hosts]
@@ -52,7 +52,7 @@ def _machine(model: Model, host: Model) -> Machine:
     leads = member is not None and _leads(member)
     follows = member is not None and not leads
     working = member is not None and member["state"] in ("streaming", "running", "in archive recovery")
-    lag = size(member["lag"]) if member and member["lag"] is not None else "lag unknown"
+    lag = size(member["lag"]) if member and member["lag"] is not None else "? bytes"
     return Machine(
         name=name,
         address=host["address"],
@@ -77,7 +77,7 @@ def _lines(model: Model, host: Model, member: Model | None) -> Iterator[Line]:
     for one in etcd["members"]:
         if one["name"] == name:
             state = BROKEN if one["error"] else LEADS if name == etcd["leader"] else FOLLOWS
-            yield Line("etcd", state, {BROKEN: "etcd: no answer", LEADS: "etcd leader"}.get(state, "etcd member"))
+            yield Line("etcd", state, {BROKEN: "etcd: no response", LEADS: "etcd leader"}.get(state, "etcd member"))
     valkey = (model["valkey"] or {"nodes": []})["nodes"]
     hosts = {node["id"]: node["host"] for node in valkey}
     for node in sorted(valkey, key=lambda node: node["port"]):
@@ -86,14 +86,12 @@ def _lines(model: Model, host: Model, member: Model | None) -> Iterator[Line]:
     for route in model["routing"]:
         if route["balancer"] == name:
             to = ", ".join(route["routes"]["read_write"]) if not route["error"] else ""
-            yield Line(
-                "routing", RUNS if to else BROKEN, f"writes go to {to}" if to else "HAProxy sends writes nowhere"
-            )
+            yield Line("routing", RUNS if to else BROKEN, f"writes go to {to}" if to else "HAProxy: no write backend")
     for answer in model["backup"]:
         if answer["host"] == name:
             yield Line("backup", BROKEN if answer["errors"] else RUNS, "backups")
     if name in model["vip"]["holders"]:
-        yield Line("address", RUNS, f"holds {model['vip']['address']}")
+        yield Line("address", RUNS, f"VIP {model['vip']['address']}")
     for unit in host["units"]:
         if unit["state"] != "active":
             yield Line("unit", BROKEN, f"{unit['name'].removesuffix('.service')} {unit['state']}")
@@ -115,17 +113,21 @@ def _postgresql(member: Model) -> Line:
 
 def _valkey(node: Model, hosts: Mapping[str, str]) -> Line:
     if node["error"]:
-        return Line("valkey", BROKEN, f"Valkey {node['port']}: no answer")
+        return Line("valkey", BROKEN, f"Valkey {node['port']}: no response")
     if node["role"] == "replica":
         down = node["link_up"] is False
         of = hosts.get(node["primary"], "?")
-        return Line("valkey", BROKEN if down else FOLLOWS, f"Valkey {node['port']} {'lost' if down else 'copies'} {of}")
+        return Line(
+            "valkey",
+            BROKEN if down else FOLLOWS,
+            f"Valkey {node['port']} {'no link to' if down else 'replica of'} {of}",
+        )
     return Line("valkey", LEADS, f"Valkey {node['port']} primary")
 
 
 @dataclass(frozen=True)
 class Place:
-    """Where a host stands in the grid."""
+    """A host's position in the grid."""
 
     machine: Machine
     band: int
@@ -133,7 +135,7 @@ class Place:
 
 
 def places(found: Sequence[Machine], columns: int) -> list[Place]:
-    """Return the hosts in rows of as many columns; a zone begins a new row where it would be torn apart and fits into one."""
+    """Lay out hosts in a grid, starting a new row if that avoids splitting a zone."""
     result: list[Place] = []
     band = column = 0
     for index, machine in enumerate(found):
@@ -147,17 +149,17 @@ def places(found: Sequence[Machine], columns: int) -> list[Place]:
 
 
 def draw(model: Model, width: float) -> Drawing:
-    """Return the picture of a model of status.model.build."""
+    """Draw the topology from a status.model.build result."""
     return arranged(machines(model), width)
 
 
 def arranged(found: Sequence[Machine], width: float) -> Drawing:
-    """Return zones as frames, hosts as cards, and arrows from the primary to those that follow it."""
+    """Draw zones as frames and hosts as cards, with arrows from the primary to its replicas."""
     columns = max(1, min(len(found), int(width // CARD)))
     grid = places(found, columns)
     bands = max((place.band for place in grid), default=-1) + 1
     streams = any(machine.stream for machine in found)
-    # Where there are several rows, a line beside them carries the stream from one to the next.
+    # With multiple rows, reserve a gutter for the replication line that connects them.
     gutter = 14.0 if bands > 1 and streams else 0.0
     column = (width - gutter) / columns
     tops, top = [], 0.0
@@ -190,7 +192,7 @@ def _band_height(row: Sequence[Machine], streams: bool) -> float:
 
 
 def _frames(row: Sequence[Place], gutter: float, column: float, top: float, height: float) -> Iterator[Shape]:
-    """A frame around the hosts of each zone."""
+    """Draw a frame around each zone's hosts."""
     for zone in dict.fromkeys(place.machine.zone for place in row):
         columns = [place.column for place in row if place.machine.zone == zone]
         x, wide = gutter + min(columns) * column + PAD / 4, len(columns) * column - PAD / 2
@@ -204,7 +206,7 @@ def _card(machine: Machine, x: float, y: float, width: float, height: float) -> 
     yield words(x + 12, y + 22, machine.name, "name", room=width - 24, size=14)
     if text_width(machine.name, 15) + text_width(machine.address, 11) + 32 < width:
         yield words(x + width - 12, y + 22, machine.address, "small muted", anchor="end", size=11)
-    lines = [*([Line("host", BROKEN, "no answer")] if machine.error else []), *machine.lines]
+    lines = [*([Line("host", BROKEN, "no response")] if machine.error else []), *machine.lines]
     for number, line in enumerate(lines):
         middle = y + TITLE + number * ROW + 8
         yield mark(x + 17, middle, line.state)
@@ -212,14 +214,14 @@ def _card(machine: Machine, x: float, y: float, width: float, height: float) -> 
 
 
 def mark(x: float, y: float, state: str) -> Shape:
-    """Return the sign of a state, which is told by its form: a full disc leads, a ring follows, a small dot runs, a cross is broken."""
+    """Return a state marker: a filled circle for a leader, a ring for a replica, a dot for running, or a cross for failed."""
     if state == BROKEN:
         return cross(x, y, 4, "cross")
     return dot(x, y, 2 if state == RUNS else 4.5, {LEADS: "disc", FOLLOWS: "ring", RUNS: "disc"}[state])
 
 
 def _streams(grid: Sequence[Place], tops: Sequence[float], gutter: float, column: float) -> Iterator[Shape]:
-    """Lines from the primary up, along its row and the others, and down into each replica, with its lag beside the arrow."""
+    """Draw an arrow from the primary to each replica, labeled with its lag."""
     leaders = [place for place in grid if place.machine.leads]
     followers = [place for place in grid if place.machine.stream]
     if not leaders:
@@ -254,6 +256,6 @@ def _streams(grid: Sequence[Place], tops: Sequence[float], gutter: float, column
 
 
 def _label(found: Sequence[Machine]) -> str:
-    leader = next((machine.name for machine in found if machine.leads), "nobody")
+    leader = next((machine.name for machine in found if machine.leads), "none")
     followers = [f"{machine.name} ({machine.stream})" for machine in found if machine.stream]
-    return f"{len(found)} hosts. PostgreSQL: {leader} leads, {', '.join(followers) or 'nobody'} follows."
+    return f"{len(found)} hosts. PostgreSQL leader: {leader}. Replicas: {', '.join(followers) or 'none'}."

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""What Prometheus measured in the last day: a lane for each series, over one axis of time. No I/O."""
+"""Draw the last 24 hours of Prometheus data, with one lane per series and a shared time axis. No I/O."""
 
 from __future__ import annotations
 
@@ -10,13 +10,13 @@ from ...module_utils.figures import size
 from .drawing import Drawing, dot, path, ticks, words
 
 LANE, CURVE, AXIS = 70.0, 40.0, 18.0
-# Room for half of a tick's text at each end.
+# Margin for half a tick label at each end.
 EDGE = 40.0
 Point = Sequence[float]
 
 
 def stretches(points: Sequence[Point], step: float) -> list[list[Point]]:
-    """Return the points in runs without a gap: no line crosses a time of which nothing is known."""
+    """Split points into contiguous runs so that lines are not drawn across gaps in the data."""
     found: list[list[Point]] = []
     for point in points:
         if not found or point[0] - found[-1][-1][0] > step:
@@ -26,7 +26,7 @@ def stretches(points: Sequence[Point], step: float) -> list[list[Point]]:
 
 
 def draw(model: Mapping[str, Any], width: float) -> Drawing | None:
-    """Return the lanes, each from 0 to its own peak; None without series."""
+    """Draw the lanes, each scaled from 0 to its peak. Return None if there are no series."""
     series, step = model["trends"]["series"], model["trends"]["step"]
     if not series:
         return None

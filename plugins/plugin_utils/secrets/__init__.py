@@ -1,2 +1,2 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""The cluster's secrets, as services on the hosts have them in their own settings."""
+"""Recovery of the cluster's secrets from service configuration files."""

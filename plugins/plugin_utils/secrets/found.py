@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Which secrets the settings of a host's services hold, by their names in the controller's folder. No I/O.
+"""Extract secrets from a host's configuration files, keyed by their file names on the controller. No I/O.
 
-A service that only checks a password has a verifier in place of it. A verifier is taken as the secret: the password stays valid,
-and nobody but its owner knows it.
+A service that only checks a password stores a verifier instead. The verifier is then used as the secret, so the password stays valid
+and remains known only to its owner.
 """
 
 from __future__ import annotations
@@ -31,22 +31,22 @@ EXPORTER = "/etc/holdfast/valkey-exporter.json"
 VALKEY_USERS = "/etc/valkey/users.acl"
 VALKEY = re.compile(r"/etc/valkey/valkey-\d+\.conf")
 
-# A name becomes a file on the controller, and a host says it.
+# Names come from the host and become file names on the controller, so they must be validated.
 _NAME = re.compile(r"\w[\w.@-]*")
 _WORDS = re.compile(r'"((?:[^"]|"")*)"')
 _PASSPHRASE = re.compile(r"^# (\S+)$(?:\n(?!#).*)*?\nrepo\d+-cipher-pass=(.+)$", re.MULTILINE)
 
 
 def is_same(kept: str, found: str) -> bool:
-    """Return whether a host has the folder's secret: as it is, as Valkey's hash of it, or as PostgreSQL's verifier."""
+    """Return whether a host's value matches the stored secret as plain text, a Valkey hash or a PostgreSQL verifier."""
     return found in (kept, f"#{hashlib.sha256(kept.encode()).hexdigest()}") or scram.matches(found, kept)
 
 
 def secrets(files: Mapping[str, str], valkey_users: Iterable[str] = ()) -> dict[str, str]:
-    """Return the secrets in the files of a host.
+    """Return the secrets found in a host's files.
 
-    Parameters: files, content by path; valkey_users, names of users whose passwords the controller's folder keeps.
-    Raises Refusal where one has a name that no file of the folder can have.
+    files maps paths to contents. valkey_users lists the users whose passwords are stored on the controller.
+    Raises Refusal if a secret's name is not a valid file name.
     """
     users = frozenset(valkey_users)
     readers: dict[str, Callable[[str], Pairs]] = {
@@ -57,7 +57,7 @@ def secrets(files: Mapping[str, str], valkey_users: Iterable[str] = ()) -> dict[
         BACKUP: _backup,
         RESPREAD: lambda text: iter([("valkey_respread", json.loads(text).get("password"))]),
         METRICS: lambda text: iter([("valkey_watcher", json.loads(text).get("valkey", {}).get("password"))]),
-        # One password, by the address of each instance.
+        # The same password is listed under each instance's address.
         EXPORTER: lambda text: (("valkey_monitor", password) for password in json.loads(text).values()),
         VALKEY_USERS: lambda text: _valkey_users(text, users),
     }
@@ -68,7 +68,8 @@ def secrets(files: Mapping[str, str], valkey_users: Iterable[str] = ()) -> dict[
     strange = [name for name in found if not _NAME.fullmatch(name)]
     if strange:
         raise Refusal(
-            f"the host names a secret {strange[0]!r}, which can't be a file's name", "Look at the host's settings first"
+            f"The host has a secret named {strange[0]!r}, which is not a valid file name",
+            "Check the host's configuration.",
         )
     return found
 
@@ -76,7 +77,7 @@ def secrets(files: Mapping[str, str], valkey_users: Iterable[str] = ()) -> dict[
 def _patroni(text: str) -> Pairs:
     settings = safe_load(text)
     yield "etcd_patroni", settings["etcd3"].get("password")
-    # Releases before 0.2 have none.
+    # Releases before 0.2 have no REST API password.
     yield "patroni", settings.get("restapi", {}).get("authentication", {}).get("password")
     logins = settings["postgresql"]["authentication"]
     for section in ("superuser", "replication", "rewind"):

@@ -1,2 +1,2 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Certificates and authorities on the controller: issued, stored, rotated."""
+"""Issue, store and rotate certificates and CAs on the controller."""

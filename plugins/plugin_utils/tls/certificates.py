@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Certificates of the cluster: which must be issued and why, and the issuing itself. No files, no clock.
+"""Determine which certificates must be issued and why, and issue them. No file or clock access.
 
 Everything is ECDSA P-256 (RFC 5480) with SHA-256. Leaf PEMs carry the private key (PKCS #8) and the certificate, in
 this order, so that one file serves as both and can be replaced in one step.
@@ -30,7 +30,7 @@ else:
 if TYPE_CHECKING:
     from cryptography.hazmat.primitives.asymmetric.types import CertificateIssuerPrivateKeyTypes
 
-# Certificates are valid a little before they are made: clocks differ.
+# Certificates are backdated to tolerate clock skew.
 BACKDATE = datetime.timedelta(hours=1)
 # RFC 5280, ub-common-name.
 COMMON_NAME_LIMIT = 64
@@ -38,7 +38,7 @@ COMMON_NAME_LIMIT = 64
 
 @dataclass(frozen=True)
 class DesiredState:
-    """One leaf certificate. common_name may be empty; names are DNS names and IP addresses mixed."""
+    """The desired state of a leaf certificate. common_name may be empty. names contains both DNS names and IP addresses."""
 
     organization: str
     common_name: str = ""
@@ -48,7 +48,7 @@ class DesiredState:
 
 @dataclass(frozen=True)
 class Leaf:
-    """A private key with its certificate and the intermediate certificates below the trusted ones."""
+    """A private key with its certificate and intermediate chain."""
 
     key: CertificateIssuerPrivateKeyTypes
     certificate: x509.Certificate
@@ -57,27 +57,27 @@ class Leaf:
 
 @dataclass(frozen=True)
 class Authority:
-    """One of the cluster's own CAs. key is None where it is kept elsewhere; certificates are all trusted ones."""
+    """A cluster CA with all of its trusted certificates. key is None if it is stored elsewhere."""
 
     certificates: tuple[x509.Certificate, ...]
     key: CertificateIssuerPrivateKeyTypes | None = None
 
     @property
     def signing(self) -> x509.Certificate:
-        """The certificate of the key, else the first one."""
+        """The certificate that matches the key, or the first certificate if there is no key."""
         if self.key is None:
             return self.certificates[0]
         public = _public_bytes(self.key.public_key())
         for certificate in self.certificates:
             if _public_bytes(certificate.public_key()) == public:
                 return certificate
-        raise Refusal("the key of the authority belongs to none of its certificates")
+        raise Refusal("the CA key does not match any of the CA certificates")
 
 
 def split_names(names: Iterable[str]) -> tuple[frozenset[str], frozenset[str]]:
-    """Return (DNS names, IP addresses in their normal form).
+    """Return (DNS names, normalized IP addresses).
 
-    `dns:` before a name makes it a DNS name whatever it looks like: some clients look for addresses only there.
+    The `dns:` prefix forces a DNS name, because some clients match IP addresses only against DNS names.
     """
     hosts, addresses = set(), set()
     for name in names:
@@ -92,31 +92,31 @@ def split_names(names: Iterable[str]) -> tuple[frozenset[str], frozenset[str]]:
 
 
 def parse_leaf(pem: bytes) -> Leaf:
-    """Read a PEM of key and certificates. Raises Refusal."""
+    """Parse a PEM file containing a key and certificates. Raises Refusal."""
     key = parse_key(pem)
     try:
         first, *chain = x509.load_pem_x509_certificates(pem)
     except (ValueError, TypeError) as error:
-        raise Refusal(f"it holds no readable certificate ({error})") from error
+        raise Refusal(f"the file contains no readable certificate ({error})") from error
     if _public_bytes(key.public_key()) != _public_bytes(first.public_key()):
-        raise Refusal("its private key does not belong to its first certificate")
+        raise Refusal("the private key does not match the first certificate")
     return Leaf(key, first, tuple(chain))
 
 
 def ends_of(pem: bytes) -> list[datetime.datetime]:
-    """Return when each certificate in a PEM ends. Raises ValueError."""
+    """Return the expiration time of each certificate in a PEM file. Raises ValueError."""
     return [certificate.not_valid_after_utc for certificate in x509.load_pem_x509_certificates(pem)]
 
 
 def parse_authority(certificates: bytes, key: bytes | None) -> Authority:
-    """Read the PEM of the trusted certificates and, if given, the one of the key. Raises Refusal."""
+    """Parse PEM-encoded CA certificates and an optional key. Raises Refusal."""
     try:
         loaded = tuple(x509.load_pem_x509_certificates(certificates))
         private = parse_key(key) if key is not None else None
     except (ValueError, Refusal) as error:
-        raise Refusal(f"the authority cannot be read ({error})") from error
+        raise Refusal(f"the CA cannot be read ({error})") from error
     authority = Authority(loaded, private)
-    _signing = authority.signing  # raises where the key belongs to none of them
+    _signing = authority.signing  # raises if the key matches none of the certificates
     return authority
 
 
@@ -129,17 +129,17 @@ def reason_to_issue(
     *,
     since: datetime.datetime | None = None,
 ) -> str:
-    """Return why the leaf must be issued anew, or an empty text where it is as wished.
+    """Return the reason for reissuing a leaf certificate, or an empty string if it is up to date.
 
-    Parameters: since, when a rotation of all leaves began. A leaf that ends with its authority is not renewed for its age.
+    since is the start time of the current rotation. A certificate that expires together with its CA is not renewed early.
     """
     certificate = leaf.certificate
     if not _is_trusted(leaf, authority):
-        return "issued by another authority"
+        return "issued by a different CA"
     if since is not None and authority.key is not None and not _issued(authority.signing, certificate):
-        return "issued by the authority that is being replaced"
+        return "issued by the CA that is being replaced"
     if since is not None and certificate.not_valid_before_utc + BACKDATE < since:
-        return f"older than the rotation of {since:%Y-%m-%d %H:%M:%S} UTC"
+        return f"older than the rotation started at {since:%Y-%m-%d %H:%M:%S} UTC"
     expires = certificate.not_valid_after_utc
     if expires - renew_before <= now and (expires <= now or expires < authority.signing.not_valid_after_utc):
         return f"expires at {expires:%Y-%m-%d %H:%M} UTC"
@@ -149,49 +149,49 @@ def reason_to_issue(
 
 
 def difference_of_use(leaf: Leaf, desired: DesiredState, exact: bool) -> str:
-    """Return what the certificate lacks of names and usages; with exact also what it has too much."""
+    """Describe any names or key usages missing from a certificate. If exact is true, also report extra ones."""
     found_names, found_addresses = _names_of(leaf.certificate)
     names, addresses = split_names(desired.names)
     missing = sorted((names - found_names) | (addresses - found_addresses))
     if missing:
-        return f"lacks the names {', '.join(missing)}"
+        return f"is missing the names {', '.join(missing)}"
     extra = sorted((found_names - names) | (found_addresses - addresses))
     if exact and extra:
-        return f"has the names {', '.join(extra)} too much"
+        return f"has the unexpected names {', '.join(extra)}"
     found_usages = _usages_of(leaf.certificate)
     lacking = [usage for usage in desired.usages if _usage(usage) not in found_usages]
     if lacking:
-        return f"is not for use as {' and '.join(lacking)}"
+        return f"is not valid for {' and '.join(lacking)} authentication"
     if exact and len(found_usages) > len(desired.usages):
-        return "has more usages than wished"
+        return "has unexpected key usages"
     return ""
 
 
 def problems_of_foreign(leaf: Leaf, desired: DesiredState, authority: Authority, now: datetime.datetime) -> list[str]:
-    """Return all that makes a certificate from somebody else's authority unusable."""
+    """Return all problems that make a certificate from an external CA unusable."""
     certificate = leaf.certificate
     problems = []
     if not _is_trusted(leaf, authority):
-        problems.append("does not lead to a certificate in ca.crt")
+        problems.append("does not chain to a certificate in ca.crt")
     if not certificate.not_valid_before_utc <= now < certificate.not_valid_after_utc:
         problems.append(
-            f"is valid from {certificate.not_valid_before_utc:%Y-%m-%d %H:%M} "
-            f"to {certificate.not_valid_after_utc:%Y-%m-%d %H:%M} UTC only"
+            f"is only valid from {certificate.not_valid_before_utc:%Y-%m-%d %H:%M} "
+            f"to {certificate.not_valid_after_utc:%Y-%m-%d %H:%M} UTC"
         )
     if not desired.common_name and certificate.subject.get_attributes_for_oid(NameOID.COMMON_NAME):
-        problems.append("has a common name (etcd refuses client certificates with one at its JSON gateway)")
+        problems.append("has a common name, which etcd's JSON gateway does not accept in client certificates")
     use = difference_of_use(leaf, desired, exact=False)
     return [*problems, use] if use else problems
 
 
 def parse_key(pem: bytes, passphrase: bytes | None = None) -> CertificateIssuerPrivateKeyTypes:
-    """Read the PEM of a private key. Raises Refusal."""
+    """Parse a PEM-encoded private key. Raises Refusal."""
     try:
         key = serialization.load_pem_private_key(pem, password=passphrase)
     except (ValueError, TypeError) as error:
-        raise Refusal(f"it holds no readable private key ({error})") from error
+        raise Refusal(f"the file contains no readable private key ({error})") from error
     if not hasattr(key, "sign"):
-        raise Refusal("its private key is for key exchange and cannot sign")
+        raise Refusal("the private key is for key exchange and cannot sign")
     return cast("CertificateIssuerPrivateKeyTypes", key)
 
 
@@ -203,9 +203,9 @@ def make_key() -> ec.EllipticCurvePrivateKey:
 def make_authority(
     organization: str, key, now: datetime.datetime, days: int, kind: str = "persistence CA"
 ) -> x509.Certificate:
-    """Return a self-signed CA certificate for the key, valid for `days`, that issues leaves only.
+    """Return a self-signed CA certificate that is valid for `days` and can issue only leaf certificates.
 
-    Parameters: kind, the end of its name, so that people can tell authorities apart.
+    kind is appended to the common name to distinguish the CAs.
     """
     title = f" {kind}"
     name = x509.Name(
@@ -235,12 +235,12 @@ def make_authority(
 
 
 def issue(desired: DesiredState, authority: Authority, now: datetime.datetime, days: int) -> Leaf:
-    """Return a new key with its certificate, which never outlives the authority.
+    """Return a new key and certificate. The certificate never outlives the CA.
 
-    Raises Refusal where the authority's key is not there.
+    Raises Refusal if the CA key is not available.
     """
     if authority.key is None:
-        raise Refusal("the key of the authority is not there")
+        raise Refusal("the CA key is not available")
     issuer = authority.signing
     key = make_key()
     end = min(now + datetime.timedelta(days=days), issuer.not_valid_after_utc)
@@ -275,12 +275,12 @@ def issue(desired: DesiredState, authority: Authority, now: datetime.datetime, d
 
 
 def united(*authorities: Authority) -> tuple[x509.Certificate, ...]:
-    """Return the certificates that any of the authorities trusts, each once."""
+    """Return the trusted certificates of all given CAs, without duplicates."""
     return tuple(dict.fromkeys(certificate for one in authorities for certificate in one.certificates))
 
 
 def belongs(certificate: x509.Certificate, key) -> bool:
-    """Return whether the certificate is of this private key."""
+    """Return whether a certificate matches a private key."""
     return _public_bytes(certificate.public_key()) == _public_bytes(key.public_key())
 
 
@@ -291,14 +291,14 @@ def key_pem(key, passphrase: bytes | None = None) -> bytes:
 
 
 def key_der(key) -> bytes:
-    """Return the key as PKCS #8 DER, not encrypted, which pgjdbc reads."""
+    """Return the key as unencrypted PKCS #8 DER, for pgjdbc."""
     return key.private_bytes(
         serialization.Encoding.DER, serialization.PrivateFormat.PKCS8, serialization.NoEncryption()
     )
 
 
 def pkcs12_file(leaf: Leaf, authority: Authority, password: str) -> bytes:
-    """Return key, certificate and trusted certificates as PKCS #12. Java's key stores want a password."""
+    """Return the key, certificate and CA certificates as PKCS #12. Java keystores require a password."""
     protection = serialization.BestAvailableEncryption(password.encode())
     return pkcs12.serialize_key_and_certificates(
         b"client",
@@ -310,7 +310,7 @@ def pkcs12_file(leaf: Leaf, authority: Authority, password: str) -> bytes:
 
 
 def holds(content: bytes, leaf: Leaf, authority: Authority, password: str) -> bool:
-    """Return whether a PKCS #12 file has that key and certificate, and trusts that authority."""
+    """Return whether a PKCS #12 file contains the given key, certificate and CA certificates."""
     try:
         found = pkcs12.load_pkcs12(content, password.encode())
     except ValueError:
@@ -331,7 +331,7 @@ def certificate_pem(certificates: Sequence[x509.Certificate]) -> bytes:
 
 
 def leaf_pem(leaf: Leaf) -> bytes:
-    """Return key, certificate and chain as one PEM."""
+    """Return the key, certificate and chain as a single PEM file."""
     return key_pem(leaf.key) + certificate_pem([leaf.certificate, *leaf.chain])
 
 
@@ -379,7 +379,7 @@ def _usages_of(certificate: x509.Certificate) -> list[x509.ObjectIdentifier]:
 
 
 def _is_trusted(leaf: Leaf, authority: Authority) -> bool:
-    """Whether leaf, chain and a trusted certificate sign each other (dates are judged elsewhere)."""
+    """Return whether the leaf chains to a trusted certificate. Validity dates are checked elsewhere."""
     current = leaf.certificate
     for intermediate in leaf.chain:
         if any(_issued(trusted, current) for trusted in authority.certificates):

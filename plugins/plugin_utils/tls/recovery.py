@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Makes the certificates' folder of the controller again from what hosts have, after it was lost.
+"""Rebuild a lost TLS directory on the controller from the files on the hosts.
 
-Certificates of hosts are there, the authorities' keys are not. So the folder begins the rotation to new authorities, in the state in which
-every server is to trust old and new ones; what is there remains in use until the next step.
+Host certificates can be recovered, but CA keys cannot. The directory therefore starts in the first step of a CA rotation, in which
+every server trusts both the old and the new CAs. Existing certificates remain in use until the next step.
 """
 
 from __future__ import annotations
@@ -16,15 +16,15 @@ from .certificates import Authority, certificate_pem, make_authority, make_key
 from .steps import STATE_FILE, State
 from .store import CLIENTS, KINDS, MEMBERS, Terms, locked, read_authority, read_if_there, read_key, write_whole
 
-# No certificate is older than this, so none has to be issued by the key that is lost.
+# No certificate predates this, so none has to be reissued with the lost key.
 LONG_AGO = datetime.datetime(1970, 1, 1, tzinfo=datetime.UTC)
 
 
 def recover(folder: str, host: str, pems: Mapping[str, str], terms: Terms) -> list[str]:
-    """Bring a host's certificates into the folder, and the authorities that the host trusts beside new ones.
+    """Copy a host's certificates and trusted CAs into the directory, and create new CAs alongside them.
 
-    Parameters: pems, content by file name, ca.crt among them; terms, those of the new authorities.
-    What the folder has already remains. Returns the names of the files that were missing. Raises Refusals and OSError.
+    pems maps file names, including ca.crt, to contents. terms applies to the new CAs.
+    Existing files are preserved. Returns the names of the files that were missing. Raises Refusals and OSError.
     """
     leaves = {f"hosts/{host}/{name}": pem.encode() for name, pem in pems.items() if name.endswith(".pem")}
     with locked(folder, False):
@@ -34,14 +34,14 @@ def recover(folder: str, host: str, pems: Mapping[str, str], terms: Terms) -> li
         members = read_authority(f"{host}:ca.crt", pems["ca.crt"].encode(), None)
         both = read_authority(f"{host}:both-ca.crt", pems.get("both-ca.crt", pems["ca.crt"]).encode(), None)
         others = tuple(certificate for certificate in both.certificates if certificate not in members.certificates)
-        # Where one authority signed for members and clients, it is the old one of both.
+        # If a single CA signed for both members and clients, it is the previous CA for both.
         clients = Authority(others) if others else members
-        # The members' last, as store.py has it, so that a killed run is completed by the next one.
+        # Write the internal CA last, as store.py does, so that an interrupted run can be resumed.
         return [*missing, *_trust(folder, CLIENTS, clients, terms), *_trust(folder, MEMBERS, members, terms)]
 
 
 def _trust(folder: str, name: str, old: Authority, terms: Terms) -> list[str]:
-    """Begin a rotation from an authority without a key."""
+    """Start a rotation away from a CA whose key is lost."""
     path = os.path.join(folder, name)
     if read_if_there(path + ".crt") is not None:
         return []

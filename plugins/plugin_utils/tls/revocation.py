@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Lists of revoked certificates (RFC 5280, section 5). No I/O.
+"""Certificate revocation lists (RFC 5280, section 5). No I/O.
 
-Once a server has one list, OpenSSL refuses every certificate whose authority has none, or has one that ran out.
-So each trusted authority gets a list, which is valid for as long as the authority.
+Once a server loads any CRL, OpenSSL rejects every certificate whose CA has a missing or expired CRL.
+Each trusted CA therefore gets a CRL with the same validity period as the CA.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from typing import Any
 from ...module_utils.refusal import Refusals
 from .certificates import BACKDATE, belongs
 
-# certificates.IMPORT_ERROR tells the user.
+# Import failures are reported through certificates.IMPORT_ERROR.
 with contextlib.suppress(ImportError):
     from cryptography import x509
     from cryptography.hazmat.primitives import hashes, serialization
@@ -27,11 +27,11 @@ _SERIAL = re.compile(r"0*[1-9a-f][0-9a-f]{0,38}|[1-7][0-9a-f]{39}", re.IGNORECAS
 
 
 def serial_numbers(texts: Sequence[str]) -> frozenset[int]:
-    """Return the numbers of tls_revoked, which are hexadecimal, with or without colons. Raises Refusals."""
+    """Parse the hexadecimal serial numbers in tls_revoked, with or without colons. Raises Refusals."""
     wrong = [text for text in texts if not _SERIAL.fullmatch(text.replace(":", ""))]
     if wrong:
-        allowed = "allowed are serial numbers: take what `openssl x509 -noout -serial -in FILE` prints after the ="
-        raise Refusals([f"tls_revoked has {text!r}; {allowed}" for text in wrong])
+        allowed = "Use the value that `openssl x509 -noout -serial -in FILE` prints after the equals sign."
+        raise Refusals([f"Invalid serial number {text!r} in tls_revoked. {allowed}" for text in wrong])
     return frozenset(int(text.replace(":", ""), 16) for text in texts)
 
 
@@ -42,10 +42,10 @@ def lists(
     keys: Callable[[], Iterable[Any]],
     now: datetime.datetime,
 ) -> bytes:
-    """Return the PEM of one list for each authority.
+    """Return a PEM file with one CRL per CA.
 
-    Parameters: found, the PEM so far, whose lists stay if they are right; keys, gives the private keys at hand, if one is needed.
-    Raises Refusals if an authority's key is needed and missing.
+    found is the existing file, whose up-to-date CRLs are reused. keys returns the available private keys and is called only if needed.
+    Raises Refusals if a required CA key is missing.
     """
     right = [one for one in _read(found) if {entry.serial_number for entry in one} == revoked]
     made = [_of(authority, right) or _sign(authority, revoked, keys(), now) for authority in authorities]
@@ -53,7 +53,7 @@ def lists(
 
 
 def _read(pem: bytes) -> list[x509.CertificateRevocationList]:
-    """Return the lists of a PEM; none if it is damaged, as all can be signed anew."""
+    """Return the CRLs in a PEM file. A corrupt file counts as empty, because the CRLs can be regenerated."""
     try:
         return [x509.load_pem_x509_crl(block) for block in _LIST.findall(pem)]
     except ValueError:
@@ -70,8 +70,8 @@ def _sign(
     key = next((key for key in keys if belongs(authority, key)), None)
     if key is None:
         name = authority.subject.rfc4514_string()
-        remedy = "bring the key for this run; if it is lost, empty tls_revoked until the authority is replaced"
-        raise Refusals([f"tls_revoked needs a list that {name} has signed, and its key is not there: {remedy}"])
+        remedy = "Provide the key for this run. If it is lost, clear tls_revoked until the CA has been replaced."
+        raise Refusals([f"tls_revoked requires a CRL signed by {name}, but the CA key is not available. {remedy}"])
     builder = (
         x509.CertificateRevocationListBuilder()
         .issuer_name(authority.subject)

@@ -1,12 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Carries the steps of a rotation out on the certificates' folder of the controller.
+"""Apply certificate rotation steps to the TLS directory on the controller.
 
-Beside the layout of store.py: rotation.json, the step; ca.key.next, the key of the authority to come, whose certificate stands in
-ca.crt already; ca.key.previous and ca.crt.previous, those of the one before, until nobody trusts it any more; and the same of clients-ca.
-Every change is a file that is written whole or renamed; a killed run is completed by taking the same step again.
+A rotation adds these files to the layout in store.py: rotation.json (the current step), ca.key.next (the key of the new CA, whose
+certificate is already in ca.crt), ca.key.previous and ca.crt.previous (the old CA, kept while it is still trusted), and the equivalents
+for clients-ca. Every change is an atomic write or rename, so an interrupted run is completed by repeating the step.
 
-In a folder of an earlier release one authority signed for members and clients. It remains the clients', so that their certificates
-stay good; the members get a new one.
+Earlier releases used a single CA for members and clients. That CA becomes the client CA, so client certificates stay valid, and a new
+internal CA is created.
 """
 
 from __future__ import annotations
@@ -33,27 +33,27 @@ from .certificates import (
 from .steps import STATE_FILE, State, prove, refusal, take
 from .store import CLIENTS, KINDS, MEMBERS, locked, read_authority, read_if_there, read_key, read_rotation, write_whole
 
-# Certificates that only show what a server trusts are good for this long.
+# Lifetime of the probe certificates used to test which CAs a server trusts.
 PROOF_DAYS = 1
-# pgBackRest hangs up on a client without a name, as if it did not trust it.
+# pgBackRest disconnects a client without a common name, which would look like a trust failure.
 PROOF_NAME = "rotation-proof"
-# Certificate and key of the authority that servers must take already, or no more.
+# Certificate and key suffixes for the CA that servers must accept (begin) or reject (finish).
 PROOF_FILES = {"begin": (".crt", ".key.next"), "finish": (".crt.previous", ".key.previous")}
-# Members of etcd talk only to certificates with this name among their own (role etcd).
+# etcd members accept only peer certificates that include this name (see the etcd role).
 PEER_NAME = "etcd-peer"
 OWNERS = {MEMBERS: "members", CLIENTS: "clients"}
 
 
 @dataclass(frozen=True)
 class Taken:
-    """What came of it. texts: what was done, or in check mode would be."""
+    """The result of a step. texts lists the actions that were performed, or would be in check mode."""
 
     state: State
     texts: tuple[str, ...] = ()
 
 
 class Rotation:
-    """The rotation in one folder."""
+    """A certificate rotation in one TLS directory."""
 
     def __init__(self, folder: str, organization: str, now: datetime.datetime, ca_days: int, check_mode: bool) -> None:
         self._folder = folder
@@ -64,20 +64,22 @@ class Rotation:
         self._texts: list[str] = []
 
     def take(self, step: str) -> Taken:
-        """Begin the step, or continue with it. Raises Refusals where another one is due, and OSError."""
+        """Start or resume a step. Raises Refusals if the step is out of order, and OSError."""
         with locked(self._folder, self._check_mode):
             state = read_rotation(self._folder)
             refused = refusal(state, step)
             if refused:
-                raise Refusals([f"Nothing was changed: {refused}"])
+                raise Refusals([f"Nothing was changed. {refused}"])
             authorities = self._authorities()
             keyless = [self._path(name + ".key") for name, authority in authorities.items() if authority.key is None]
-            # A recovered folder has begun already (recovery.py).
+            # A recovered directory is already in the begin step (recovery.py).
             if step == "begin" and keyless and state.step != "begin":
-                raise Refusals([f"Nothing was changed: {keyless[0]} is missing: put it back for the rotation"])
+                raise Refusals(
+                    [f"Nothing was changed. {keyless[0]} is missing. Restore it before starting the rotation."]
+                )
             taken = take(state, step, self._now)
             if taken != state:
-                self._do(f"take the step {step}", STATE_FILE, taken.to_json().encode())
+                self._do(f"start the {step} step", STATE_FILE, taken.to_json().encode())
             if step == "begin":
                 authorities = self._separate(authorities)
             acts = {"leaves": lambda *_: None, "begin": self._begin, "switch": self._switch, "finish": self._finish}
@@ -86,22 +88,20 @@ class Rotation:
             return Taken(taken, tuple(self._texts))
 
     def prove(self, step: str) -> Taken:
-        """Note that every host is as the step wants it. Raises Refusals where another step is under way, and OSError."""
+        """Record that a step was verified on every host. Raises Refusals if a different step is in progress, and OSError."""
         with locked(self._folder, self._check_mode):
             state = read_rotation(self._folder)
             if self._check_mode:
                 return Taken(state)
             if state.step != step:
-                raise Refusals(
-                    [f"the step under way is {state.step or 'none'} now, not {step}: another run was faster"]
-                )
+                raise Refusals([f"A concurrent run changed the rotation step from {step} to {state.step or 'none'}."])
             proven = prove(state)
             if proven == state:
                 return Taken(state)
             if proven.step:
-                self._do(f"note that {step} is proven", STATE_FILE, proven.to_json().encode())
+                self._do(f"mark the {step} step as verified", STATE_FILE, proven.to_json().encode())
             else:
-                # The state last: as long as it is there, the step can be repeated.
+                # Delete the state file last, because the step can be repeated as long as it exists.
                 for name in (MEMBERS, CLIENTS):
                     self._delete(name + ".key.previous")
                     self._delete(name + ".crt.previous")
@@ -109,13 +109,15 @@ class Rotation:
             return Taken(proven, tuple(self._texts))
 
     def _separate(self, authorities: dict[str, Authority]) -> dict[str, Authority]:
-        """Return the authorities to replace: not the clients' where it is, or becomes, the one that members had."""
+        """Return the CAs to replace. A previously shared CA is kept as the client CA."""
         members, clients = authorities[MEMBERS], authorities.get(CLIENTS)
         if members.key is None:
             return authorities
         if clients is None:
-            self._do("keep the authority for clients", CLIENTS + ".key", passphrase.stored(members.key))
-            self._do("trust it where clients come in", CLIENTS + ".crt", certificate_pem([members.signing]))
+            self._do("keep the existing CA as the client CA", CLIENTS + ".key", passphrase.stored(members.key))
+            self._do(
+                "trust the existing CA for client connections", CLIENTS + ".crt", certificate_pem([members.signing])
+            )
         if clients is None or belongs(clients.signing, members.key):
             return {MEMBERS: members}
         return authorities
@@ -125,21 +127,21 @@ class Rotation:
         found = read_if_there(path)
         key = make_key() if found is None else read_key(path, found)
         if found is None:
-            self._do(f"make the key of a new authority for {OWNERS[name]}", name + ".key.next", passphrase.stored(key))
+            self._do(f"generate a new CA key for {OWNERS[name]}", name + ".key.next", passphrase.stored(key))
         if any(belongs(certificate, key) for certificate in authority.certificates):
             return
         kind = f"{KINDS[name]} {self._now:%Y-%m-%d %H:%M:%S}"
         made = make_authority(self._organization, key, self._now, self._ca_days, kind)
-        text = f"trust the new authority for {OWNERS[name]}, too"
+        text = f"trust the new CA for {OWNERS[name]}"
         self._do(text, name + ".crt", certificate_pem([*authority.certificates, made]))
 
     def _switch(self, name: str, authority: Authority) -> None:
         if read_if_there(self._path(name + ".key.next")) is None:
             return
         if authority.key is not None and read_if_there(self._path(name + ".key.previous")) is None:
-            self._do("keep the old authority", name + ".crt.previous", certificate_pem([authority.signing]))
-            self._do("keep its key", name + ".key.previous", passphrase.stored(authority.key))
-        self._texts.append(f"issue by the new authority for {OWNERS[name]}")
+            self._do("save the old CA certificate", name + ".crt.previous", certificate_pem([authority.signing]))
+            self._do("save the old CA key", name + ".key.previous", passphrase.stored(authority.key))
+        self._texts.append(f"switch to the new CA for {OWNERS[name]}")
         if not self._check_mode:
             os.replace(self._path(name + ".key.next"), self._path(name + ".key"))
             sync(self._folder)
@@ -152,10 +154,10 @@ class Rotation:
         old = read_authority(path, found, None).certificates
         kept = [certificate for certificate in authority.certificates if certificate not in old]
         if len(kept) < len(authority.certificates):
-            self._do(f"end the trust in the old authority for {OWNERS[name]}", name + ".crt", certificate_pem(kept))
+            self._do(f"stop trusting the old CA for {OWNERS[name]}", name + ".crt", certificate_pem(kept))
 
     def _authorities(self) -> dict[str, Authority]:
-        """Return the authorities by name; the clients' is not there in a folder of an earlier release."""
+        """Return the CAs by name. A directory from an earlier release has no client CA."""
         found = {}
         for name in (MEMBERS, CLIENTS):
             path = self._path(name + ".crt")
@@ -163,7 +165,7 @@ class Rotation:
             if certificate is not None:
                 found[name] = read_authority(path, certificate, read_if_there(self._path(name + ".key")))
         if MEMBERS not in found:
-            raise Refusals([f"{self._path('ca.crt')} is missing: there is nothing to rotate, run site.yml first"])
+            raise Refusals([f"{self._path('ca.crt')} is missing, so there is nothing to rotate. Run site.yml first."])
         return found
 
     def _path(self, name: str) -> str:
@@ -184,12 +186,12 @@ class Rotation:
 def strangers(
     folder: str, organization: str, now: datetime.datetime, addresses: Iterable[str] = ()
 ) -> tuple[State, dict[str, str]]:
-    """Return (the rotation under way, client PEMs that show what servers trust).
+    """Return the rotation state and the probe certificates (PEM) for testing which CAs the servers trust.
 
-    `trusted` is by the members' authority to come, which servers must accept already, `distrusted` by the one that was removed;
-    `clients_trusted` and `clients_distrusted` are the same for servers that clients reach.
+    `trusted` is issued by the new internal CA, which servers must already accept, and `distrusted` by the removed CA.
+    `clients_trusted` and `clients_distrusted` are the equivalents for client-facing servers.
 
-    Parameters: addresses, from which the certificates are shown: etcd compares them with the names.
+    addresses lists the probes' source addresses, which etcd compares with the names in the certificate.
     Raises Refusals and OSError.
     """
     with locked(folder, True):
@@ -206,7 +208,7 @@ def strangers(
 
         members, clients = proof(MEMBERS), proof(CLIENTS)
         if state.step == "begin":
-            # They trust members as well, so where the clients' authority stays the members' new one is the proof.
+            # Client-facing servers also trust the internal CA, so probe with that if the client CA is unchanged.
             pems = {"trusted": members, "clients_trusted": clients or members}
         else:
             pems = {"distrusted": members, "clients_distrusted": clients}

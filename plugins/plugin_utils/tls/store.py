@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""The certificates' folder on the controller: reading, issuing what is missing, writing whole files only.
+"""Manage the TLS directory on the controller: read certificates, issue missing ones, and write files atomically.
 
-Layout: ca.key and ca.crt, the members' authority, which issues hosts/<host>/<service>.pem; clients-ca.key and clients-ca.crt, the clients',
-which issues clients/<name>.key and clients/<name>.crt, and what else drivers take. A folder of an earlier release lacks the clients'
-authority: the one that is there issues everything until a rotation. What a rotation adds is in rotation.py.
+The internal CA (ca.key, ca.crt) issues hosts/<host>/<service>.pem. The client CA (clients-ca.key, clients-ca.crt) issues
+clients/<name>.key and clients/<name>.crt, plus any driver-specific formats. A directory from an earlier release has no client CA, so
+its single CA issues everything until the next rotation. See rotation.py for the files added during a rotation.
 """
 
 from __future__ import annotations
@@ -43,7 +43,7 @@ from .certificates import (
 )
 from .steps import STATE_FILE, State
 
-# The authorities, by the names of their files.
+# The base file names of the CAs.
 MEMBERS = "ca"
 CLIENTS = "clients-ca"
 KINDS = {MEMBERS: "persistence CA", CLIENTS: "clients CA"}
@@ -52,9 +52,9 @@ KEYS = tuple(f"{name}.key{end}" for name in KINDS for end in ("", ".next", ".pre
 
 @dataclass(frozen=True)
 class Terms:
-    """How certificates are issued. Times in days; now is aware, UTC.
+    """Settings for issuing certificates. Durations are in days, and now is a timezone-aware UTC time.
 
-    client_days: of clients' certificates, 0 for `days`; revoked: serial numbers; keys: folder of the authorities' keys, if it is another.
+    client_days: the client certificate lifetime, or 0 to use `days`. revoked: serial numbers. keys: the CA key directory, if separate.
     """
 
     organization: str
@@ -69,10 +69,10 @@ class Terms:
 
 @dataclass
 class Outcome:
-    """What the folder gave. A PEM is None where check mode would issue it; issued: why, by name.
+    """The certificates for a host. A PEM is None if issuing was skipped in check mode. issued maps names to the reason for issuing.
 
-    ca: whom members trust; both: whom servers trust that clients reach, the members' authority and the clients'.
-    encrypted: files of authorities' keys that got the passphrase now; revoked: the authorities' lists, if anything is revoked.
+    ca: the CA bundle trusted by members. both: the internal and client CAs, trusted by client-facing servers.
+    encrypted: the CA key files encrypted in this run. revoked: the CRLs, if any certificate is revoked.
     """
 
     ca: str | None = None
@@ -84,7 +84,7 @@ class Outcome:
 
 
 class Store:
-    """The folder of the cluster's own authority."""
+    """The TLS directory for CAs managed by the collection."""
 
     def __init__(self, folder: str, terms: Terms, check_mode: bool) -> None:
         self._folder = folder
@@ -100,10 +100,10 @@ class Store:
         clients: Mapping[str, DesiredState],
         forms: Mapping[str, Sequence[str]] | None = None,
     ) -> Outcome:
-        """Return the host's PEMs by service, after issuing what is missing, changed or about to expire.
+        """Return the host's PEMs by service, after issuing any missing, changed or expiring certificates.
 
-        Parameters: wishes by service; clients by name; forms, those of FORMS that a client gets beside its PEM pair, by its name.
-        One process at a time works in the folder. Raises Refusals and OSError.
+        desired_items is keyed by service and clients by name. forms lists each client's additional formats from FORMS.
+        The directory is locked for the duration of the call. Raises Refusals and OSError.
         """
         refuse_short_terms(self._terms)
         refuse_other_authorities(self._folder, self._keys)
@@ -124,9 +124,9 @@ class Store:
         return outcome
 
     def _authorities(self, outcome: Outcome) -> tuple[Authority | None, Authority | None]:
-        """Return the members' authority and the clients', which are one in a folder of an earlier release."""
+        """Return the internal CA and the client CA, which are identical in a directory from an earlier release."""
         new = not os.path.exists(os.path.join(self._folder, MEMBERS + ".crt"))
-        # The members' last: a folder that has it and not the clients' is one of an earlier release, not one of a killed run.
+        # Create the internal CA last, so that an interrupted run cannot be mistaken for the single-CA layout of an earlier release.
         separate = new or os.path.exists(os.path.join(self._folder, CLIENTS + ".crt"))
         clients = self._authority(CLIENTS, outcome) if separate else None
         members = self._authority(MEMBERS, outcome)
@@ -142,14 +142,14 @@ class Store:
             outcome.issued[name] = "is missing"
             if self._check_mode:
                 return None
-            # A run that was killed between the two files continues with the key it made.
+            # Reuse the key if a previous run was interrupted between writing the two files.
             private = make_key() if key is None else read_key(key_path, key)
             key = passphrase.stored(private)
             write_whole(key_path, key)
             made = make_authority(self._terms.organization, private, self._terms.now, self._terms.ca_days, KINDS[name])
             certificate = certificate_pem([made])
             write_whole(path, certificate)
-        # A run that issues nothing needs no passphrase. In a rotation only the key tells which authority signs.
+        # A run that issues nothing needs no passphrase. During a rotation, however, the key is needed to identify the signing CA.
         closed = passphrase.is_encrypted(key) and not passphrase.given() and not self._rotation.step
         authority = read_authority(path, certificate, None if closed else key)
         if not self._rotation.replaces_authority:
@@ -162,7 +162,7 @@ class Store:
         requested = revocation.lists(found, trusted.certificates, terms.revoked, lambda: keys_in(self._keys), terms.now)
         outcome.revoked = requested.decode()
         if requested != found:
-            outcome.issued[revocation.FILE] = "differs from tls_revoked or the authorities"
+            outcome.issued[revocation.FILE] = "does not match tls_revoked or the CAs"
             if not self._check_mode:
                 write_whole(path, requested)
 
@@ -185,19 +185,19 @@ class Store:
         key, certificate = read_if_there(base + ".key"), read_if_there(base + ".crt")
         found = None if key is None or certificate is None else key + certificate
         reason = self._reason(found, desired, authority)
-        # In a recovered folder (recovery.py) only the step switch brings a key that issues.
+        # A recovered directory (recovery.py) has no signing key until the switch step.
         recovered = authority is not None and authority.key is None and self._rotation.step == "begin"
         if not reason or recovered:
             return
         outcome.issued["clients/" + name] = reason
         if self._check_mode or authority is None:
             return
-        # Killed between the two: the key doesn't match its certificate, and the next run issues both anew.
+        # An interruption between the two writes leaves a mismatched pair, which the next run reissues.
         leaf = self._issue(base + ".crt", desired, authority, self._terms.client_days or self._terms.days)
         write_together({base + ".key": key_pem(leaf.key), base + ".crt": certificate_pem([leaf.certificate])})
 
     def _forms(self, name: str, forms: Sequence[str], authority: Authority, outcome: Outcome) -> None:
-        """Write the client's key and certificate in other forms, where a file has not the current ones."""
+        """Write the client's key and certificate in additional formats if those files are out of date."""
         base = os.path.join(self._folder, "clients", name)
         key, certificate = read_if_there(base + ".key"), read_if_there(base + ".crt")
         if key is None or certificate is None:
@@ -206,7 +206,7 @@ class Store:
         for form in forms:
             for end, content in FORMS[form](base, leaf, authority).items():
                 if content is not None:
-                    outcome.issued[f"clients/{name}{end}"] = "has not the current key and certificate"
+                    outcome.issued[f"clients/{name}{end}"] = "does not contain the current key and certificate"
                     if not self._check_mode:
                         write_whole(base + end, content)
 
@@ -214,7 +214,7 @@ class Store:
         if found is None:
             return "is missing"
         if authority is None:
-            return "the authority is missing"
+            return "the CA is missing"
         try:
             leaf = parse_leaf(found)
         except Refusal as error:
@@ -228,13 +228,13 @@ class Store:
         try:
             return issue(desired, authority, self._terms.now, days)
         except Refusal as error:
-            place = f"put it back into {self._folder} for this run, or name its folder by tls_keys_folder"
+            place = f"Restore it to {self._folder} for this run, set tls_keys_folder to its directory"
             remedy = f"{place}, or set {passphrase.VARIABLE} if it is encrypted"
-            raise Refusals([f"{path} must be issued, but {error}: {remedy}"]) from error
+            raise Refusals([f"{path} must be issued, but {error}. {remedy}."]) from error
 
 
 def encrypt_keys(folder: str, check_mode: bool) -> list[str]:
-    """Encrypt the keys of authorities that were made before there was a passphrase; return their files. Raises Refusals."""
+    """Encrypt CA keys created before the passphrase was set, and return their file names. Raises Refusals."""
     done = []
     for name in KEYS if passphrase.given() else ():
         path = os.path.join(folder, name)
@@ -247,22 +247,24 @@ def encrypt_keys(folder: str, check_mode: bool) -> list[str]:
 
 
 def keys_in(folder: str) -> list:
-    """Return the private keys of all authorities in a folder, those of a rotation too. Raises Refusals."""
+    """Return all CA private keys in a directory, including rotation keys. Raises Refusals."""
     paths = [os.path.join(folder, name) for name in KEYS]
     return [read_key(path, found) for path in paths if (found := read_if_there(path)) is not None]
 
 
 def refuse_other_authorities(folder: str, keys: str) -> None:
-    """Raise Refusals unless a folder trusts just the authorities of the folder whose keys it borrows."""
+    """Raise Refusals unless the TLS directory and the key directory contain the same CA certificates."""
     if keys == folder:
         return
     here, there = ([read_if_there(os.path.join(one, f"{name}.crt")) for name in KINDS] for one in (folder, keys))
     if not any(there):
         raise Refusals(
-            [f"tls_keys_folder is {keys}, which has no ca.crt: name tls_folder of the site that has the keys"]
+            [
+                f"tls_keys_folder is {keys}, which has no ca.crt. Set it to the tls_folder of the site that stores the CA keys."
+            ]
         )
     if here != there:
-        raise Refusals([f"{folder} has not the authorities of tls_keys_folder: copy {keys}/*ca.crt there"])
+        raise Refusals([f"The CAs in {folder} do not match those in tls_keys_folder. Copy {keys}/*ca.crt there."])
 
 
 def _der(base: str, leaf: Leaf, _authority: Authority) -> dict[str, bytes | None]:
@@ -282,16 +284,16 @@ def _pkcs12(base: str, leaf: Leaf, authority: Authority) -> dict[str, bytes | No
     }
 
 
-# What drivers take beside PEM: by name, files by their ending, without content where they are right.
+# Driver-specific formats. Each function returns file contents by extension, with None for files that are up to date.
 FORMS: dict[str, Callable[[str, Leaf, Authority], dict[str, bytes | None]]] = {"der": _der, "pkcs12": _pkcs12}
 
 
 def foreign(folder: str, host: str, desired_items: Mapping[str, DesiredState], now: datetime.datetime) -> Outcome:
-    """Return the PEMs of a folder that somebody else's authorities filled. Raises Refusals with all problems."""
+    """Return the PEMs from a directory of externally issued certificates. Raises Refusals listing all problems."""
     path, clients_path = (os.path.join(folder, name + ".crt") for name in (MEMBERS, CLIENTS))
     certificate, clients = read_if_there(path), read_if_there(clients_path)
     if certificate is None:
-        raise Refusals([f"{path} is missing: put the trusted certificates there"])
+        raise Refusals([f"{path} is missing. Create it with the trusted CA certificates."])
     authority = read_authority(path, certificate, None)
     others = authority if clients is None else read_authority(clients_path, clients, None)
     outcome = Outcome(ca=certificate.decode(), both=certificate_pem(united(authority, others)).decode())
@@ -300,20 +302,20 @@ def foreign(folder: str, host: str, desired_items: Mapping[str, DesiredState], n
         path = os.path.join(folder, "hosts", host, service + ".pem")
         pem, found = read_foreign(path, desired, authority, now)
         outcome.pems[service] = pem
-        problems += [f"{path} {problem}" for problem in found]
+        problems += [f"{path} {problem}." for problem in found]
     if problems:
         raise Refusals(problems)
     return outcome
 
 
 def files_for(folder: str, host: str) -> list[str]:
-    """Return the files of the folder that matter to a host: its certificates, those of clients, and the authorities."""
+    """Return the files relevant to a host: its own certificates, the client certificates and the CAs."""
     places = (folder, os.path.join(folder, "clients"), os.path.join(folder, "hosts", host))
     return [entry.path for place in places if os.path.isdir(place) for entry in os.scandir(place) if entry.is_file()]
 
 
 def next_renewal(folder: str, host: str, renew_days: int) -> float:
-    """Return when the first certificate of files_for() is due for renewal, in seconds since the epoch; 0 without any. Raises ValueError."""
+    """Return the earliest renewal time in files_for() as a Unix timestamp, or 0 if there are no certificates. Raises ValueError."""
     pems = [path for path in files_for(folder, host) if path.endswith((".crt", ".pem"))]
     ends = [end for path in pems for end in ends_of(read_if_there(path) or b"")]
     return (min(ends) - datetime.timedelta(days=renew_days)).timestamp() if ends else 0
@@ -322,10 +324,10 @@ def next_renewal(folder: str, host: str, renew_days: int) -> float:
 def read_foreign(
     path: str, desired: DesiredState, authority: Authority, now: datetime.datetime
 ) -> tuple[str | None, list[str]]:
-    """Return (content of a foreign PEM, what is wrong with it)."""
+    """Return the content of an externally issued PEM file and a list of its problems."""
     found = read_if_there(path)
     if found is None:
-        return None, ["is missing: put private key and certificate there"]
+        return None, ["is missing. Create it with the private key and certificate"]
     try:
         leaf = parse_leaf(found)
     except Refusal as error:
@@ -334,49 +336,49 @@ def read_foreign(
 
 
 def read_authority(path: str, certificate: bytes, key: bytes | None) -> Authority:
-    """Return the authority whose certificates are in the file of that path. Raises Refusals."""
+    """Parse the CA whose certificates were read from path. Raises Refusals."""
     key = key and passphrase.opened(path.removesuffix(".crt") + ".key", key)
     try:
         return parse_authority(certificate, key)
     except Refusal as error:
-        raise Refusals([f"{path}: {error}: restore ca.crt and ca.key from their backup"]) from error
+        raise Refusals([f"{path}: {error}. Restore ca.crt and ca.key from a backup."]) from error
 
 
 def read_key(path: str, pem: bytes):
-    """Return an authority's private key. Raises Refusals."""
+    """Return a CA's private key. Raises Refusals."""
     pem = passphrase.opened(path, pem)
     try:
         return parse_key(pem)
     except Refusal as error:
-        raise Refusals([f"{path} cannot be used: {error}: restore it from its backup"]) from error
+        raise Refusals([f"{path} cannot be used: {error}. Restore it from a backup."]) from error
 
 
 def refuse_short_terms(terms: Terms) -> None:
-    """Raise Refusals where a new certificate would be due for renewal at once."""
+    """Raise Refusals if a new certificate would immediately be due for renewal."""
     for variable, days in (("tls_days", terms.days), ("tls_client_days", terms.client_days or terms.days)):
         if terms.renew_days >= days:
             raise Refusals(
                 [
-                    f"tls_renew_days is {terms.renew_days}, {variable} {days}: every run would issue "
-                    "all certificates anew; let certificates be valid for longer than they are renewed ahead"
+                    f"tls_renew_days is {terms.renew_days} and {variable} is {days}, so every run would reissue "
+                    "all certificates. Set a lifetime longer than tls_renew_days."
                 ]
             )
 
 
 def refuse_old_authority(path: str, authority: Authority, terms: Terms) -> None:
-    """Raise Refusals where leaves would be renewed at every run, because the authority ends too soon."""
+    """Raise Refusals if the CA expires so soon that leaf certificates would be renewed on every run."""
     end = authority.signing.not_valid_after_utc
     if end - datetime.timedelta(days=terms.renew_days) <= terms.now:
         raise Refusals(
             [
-                f"{path} expires at {end:%Y-%m-%d %H:%M} UTC, within the {terms.renew_days} days of tls_renew_days: "
-                "make a new authority, by rotate_certificates.yml -e rotate_certificates_ca=begin"
+                f"{path} expires at {end:%Y-%m-%d %H:%M} UTC, within tls_renew_days ({terms.renew_days} days). "
+                "Create a new CA with rotate_certificates.yml -e rotate_certificates_ca=begin."
             ]
         )
 
 
 def read_if_there(path: str) -> bytes | None:
-    """Return the content of a file, None if it is missing."""
+    """Return the content of a file, or None if it is missing."""
     try:
         with open(path, "rb") as stream:
             return stream.read()
@@ -385,7 +387,7 @@ def read_if_there(path: str) -> bytes | None:
 
 
 def make_private(folder: str) -> None:
-    """Make a folder and its missing parents, all of mode 0700."""
+    """Create a directory and any missing parents with mode 0700."""
     if not os.path.isdir(folder):
         make_private(os.path.dirname(folder))
         with contextlib.suppress(FileExistsError):
@@ -393,12 +395,12 @@ def make_private(folder: str) -> None:
 
 
 def write_whole(path: str, content: bytes) -> None:
-    """Write a file of mode 0600 in a folder of mode 0700; a killed run leaves the old file or the new one."""
+    """Atomically write a file with mode 0600 in a directory with mode 0700."""
     write_together({path: content})
 
 
 def write_together(contents: Mapping[str, bytes]) -> None:
-    """Write several files so that the moment in which some are new and others old is as short as can be."""
+    """Write several files, minimizing the window in which old and new versions are mixed."""
     temporaries: dict[str, str] = {}
     try:
         for path, content in contents.items():
@@ -421,7 +423,7 @@ def write_together(contents: Mapping[str, bytes]) -> None:
 
 @contextlib.contextmanager
 def locked(folder: str, check_mode: bool) -> Iterator[None]:
-    """Let one process at a time work in the folder, which is made unless in check mode."""
+    """Lock the directory exclusively, creating it first unless in check mode."""
     if check_mode and not os.path.isdir(folder):
         yield
         return
@@ -436,10 +438,10 @@ def locked(folder: str, check_mode: bool) -> Iterator[None]:
 
 
 def read_rotation(folder: str) -> State:
-    """Return the rotation that is under way in the folder. Raises Refusals where its file cannot be read."""
+    """Return the directory's rotation state. Raises Refusals if the state file cannot be read."""
     path = os.path.join(folder, STATE_FILE)
     content = read_if_there(path)
     try:
         return State.from_json(content.decode()) if content is not None else State()
     except ValueError as error:
-        raise Refusals([f"{path} cannot be read ({error}): restore it from its backup"]) from error
+        raise Refusals([f"{path} cannot be read ({error}). Restore it from a backup."]) from error

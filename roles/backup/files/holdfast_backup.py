@@ -2,7 +2,7 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0
-"""Back up, restore and look, on this host and without any controller. systemd's timers call it, and so may you."""
+"""Create, restore and inspect backups on this host without an Ansible controller. Run by systemd timers or manually."""
 
 from __future__ import annotations
 
@@ -49,14 +49,14 @@ ENGINES = {
 
 
 def job_of(options: argparse.Namespace) -> Job:
-    """Return the declared job of a name, or one that the command line describes. Raises Refusal."""
+    """Return the named job, or an ad hoc job defined on the command line. Raises Refusal."""
     if options.kind:
         given = json.loads(options.options)
         return jobs.parse_one({"name": options.name, "kind": options.kind, "calendar": "daily", "options": given})
     found = collect.declared_jobs().get(options.name)
     if found is None:
         names = ", ".join(sorted(collect.declared_jobs())) or "none"
-        raise Refusal(f"there is no job {options.name} on this host; there are {names}")
+        raise Refusal(f"Unknown job {options.name}. Jobs on this host: {names}")
     return jobs.parse_one({key: value for key, value in found.items() if key != "since"})
 
 
@@ -67,7 +67,7 @@ def run(host: Context, options: argparse.Namespace) -> object:
 
 
 def now(host: Context, options: argparse.Namespace) -> object:
-    """Back up several engines now as one set; one that fails does not keep the others from it."""
+    """Back up several engines now as one backup set, continuing if one of them fails."""
     runner.end_on_signals()
     shared = Context(host.config, options.set or clock.now().strftime("%Y%m%dT%H%M%SZ"))
     made: dict[str, dict] = {}
@@ -77,9 +77,9 @@ def now(host: Context, options: argparse.Namespace) -> object:
         try:
             made[job.kind] = reported(runner.run(shared, job, ENGINES))
         except Refusal as error:
-            errors.append(f"{job.kind}: {error}")
+            errors.append(f"{job.kind}: {error}".rstrip("."))
     if errors:
-        raise Refusal(f"set {shared.set} is not whole. {'; '.join(errors)}. Made: {json.dumps(made)}")
+        raise Refusal(f"Backup set {shared.set} is incomplete. {'; '.join(errors)}. Completed: {json.dumps(made)}")
     return {"set": shared.set, "made": made, "skipped": all(entry["skipped"] for entry in made.values())}
 
 
@@ -94,17 +94,17 @@ def reported(result: Result) -> dict:
 
 
 def status(host: Context, _options: argparse.Namespace) -> object:
-    """Tell of every job: its last result and its next run."""
+    """Show the last result and the next run of each job."""
     return collect.jobs(host)
 
 
 def catalogue(host: Context, options: argparse.Namespace) -> object:
-    """Tell of every backup of every engine in every place."""
+    """List the backups of all engines in all repositories."""
     return overview.report(host, deep=options.deep)
 
 
 def prune(host: Context, options: argparse.Namespace) -> object:
-    """Delete what no rule keeps, or tell what that would be."""
+    """Delete expired backups according to the retention rules."""
     job = jobs.parse_one({"name": "prune-by-hand", "kind": "prune", "calendar": "daily", "options": {}})
     if options.dry_run:
         return runner.preview(host, job)
@@ -113,7 +113,7 @@ def prune(host: Context, options: argparse.Namespace) -> object:
 
 
 def verify(host: Context, options: argparse.Namespace) -> object:
-    """Read every local backup whole and compare it with its digests."""
+    """Verify the checksums of all local backups."""
     report = overview.report(host, deep=True)
     wrong = [entry for entry in report["backups"] if not entry["good"]]
     if wrong:
@@ -122,7 +122,7 @@ def verify(host: Context, options: argparse.Namespace) -> object:
 
 
 def fetch(host: Context, options: argparse.Namespace) -> object:
-    """Bring a backup back from off site."""
+    """Download a backup from an off-site target."""
     (target,) = offsite.targets(host, [options.target])
     with context.lock(options.engine, 600, "fetch"):
         return {"path": target.get(options.engine, options.label, host.backup_dir, trust=options.trust)}
@@ -134,14 +134,14 @@ def fetch_valkey(host: Context, _options: argparse.Namespace) -> object:
         found, fetched, problems = offsite.fetch_newest(host, "valkey")
     if not (found and found.manifest):
         raise Refusal(
-            "; ".join([f"no usable Valkey backup in {host.backup_dir} or backup_offsite", *problems]),
-            "Check backup_offsite and its passphrase, or start with an empty Valkey: -e recovery_valkey=false",
+            "; ".join([f"Found no usable Valkey backup in {host.backup_dir} or backup_offsite", *problems]),
+            "Check backup_offsite and its passphrase, or pass -e recovery_valkey=false to start Valkey without data",
         )
     return {"changed": fetched, "label": found.label, "moment": found.manifest.position["moment"], "warnings": problems}
 
 
 def restore_logical(host: Context, options: argparse.Namespace) -> object:
-    """Restore a dump, or one database or table of a physical backup."""
+    """Restore a dump, or a single database or table from a physical backup."""
     runner.end_on_signals()
     desired = parse_desired(json.loads(sys.stdin.read()))
     with (
@@ -153,7 +153,7 @@ def restore_logical(host: Context, options: argparse.Namespace) -> object:
 
 
 def events_export(host: Context, options: argparse.Namespace) -> object:
-    """Export an event store or a journal, or a range of it, into an archive."""
+    """Export all or part of an event store or journal to an archive."""
     runner.end_on_signals()
     desired = json.loads(sys.stdin.read())
     with context.lock(events.ENGINE, 600, "export"):
@@ -164,7 +164,7 @@ def events_export(host: Context, options: argparse.Namespace) -> object:
 
 
 def events_import(host: Context, options: argparse.Namespace) -> object:
-    """Import an archive into an event store or a journal of the primary."""
+    """Import an archive into an event store or journal on the primary."""
     runner.end_on_signals()
     desired = json.loads(sys.stdin.read())
     with (
@@ -176,12 +176,12 @@ def events_import(host: Context, options: argparse.Namespace) -> object:
 
 
 def events_known(host: Context, _options: argparse.Namespace) -> object:
-    """Tell what a journal of Akka.NET has of each actor."""
+    """Summarize the contents of an Akka.NET journal by actor."""
     return events.known(host, json.loads(sys.stdin.read()))
 
 
 def deletions(host: Context, _options: argparse.Namespace) -> object:
-    """Tell what was deleted, when and why."""
+    """List deleted backups with the time and reason for each deletion."""
     try:
         with open(os.path.join(host.backup_dir, store.DELETIONS), encoding="utf-8") as file:
             return [json.loads(line) for line in file if line.endswith("\n")]
@@ -190,7 +190,7 @@ def deletions(host: Context, _options: argparse.Namespace) -> object:
 
 
 def parser() -> argparse.ArgumentParser:
-    """Return the parser of the command line."""
+    """Return the command-line parser."""
     found = argparse.ArgumentParser(prog="holdfast-backup", description=__doc__)
     found.add_argument("--config", default=context.CONFIG)
     commands = found.add_subparsers(required=True, dest="command")
@@ -202,48 +202,46 @@ def parser() -> argparse.ArgumentParser:
 
     job = add("run", run)
     job.add_argument("name")
-    job.add_argument("--set", default="", help="id that the backups of all engines share")
-    job.add_argument("--kind", default="", help="run a job of this kind that is not declared")
-    job.add_argument("--options", default="{}", help="its options as JSON")
-    job.add_argument("--force", action="store_true", help="also where it is another host's turn")
+    job.add_argument("--set", default="", help="backup set ID shared across engines")
+    job.add_argument("--kind", default="", help="run an ad hoc job of this kind")
+    job.add_argument("--options", default="{}", help="options for the ad hoc job, as JSON")
+    job.add_argument("--force", action="store_true", help="run even if the job is currently assigned to another host")
     everything = add("now", now)
-    everything.add_argument("--set", default="", help="id of the set, the time if not given")
-    everything.add_argument("--type", choices=["full", "diff", "incr"], default="full", help="of the physical backup")
+    everything.add_argument("--set", default="", help="backup set ID (default: the current time)")
+    everything.add_argument("--type", choices=["full", "diff", "incr"], default="full", help="physical backup type")
     everything.add_argument("--engines", default="postgresql,logical,valkey")
-    everything.add_argument("--upload", action="store_true", help="carry it off site, too")
+    everything.add_argument("--upload", action="store_true", help="also upload the backups to the off-site targets")
     everything.add_argument(
         "--expire-protected", action="store_true", help="also expire the last usable backup of an earlier cluster"
     )
     add("status", status)
-    add("catalogue", catalogue).add_argument("--deep", action="store_true", help="compare contents with their digests")
-    add("prune", prune).add_argument("--dry-run", action="store_true", help="tell what would be deleted")
+    add("catalogue", catalogue).add_argument("--deep", action="store_true", help="verify file checksums")
+    add("prune", prune).add_argument("--dry-run", action="store_true", help="show what would be deleted")
     add("verify", verify)
     add("deletions", deletions)
     add("fetch-valkey", fetch_valkey)
     copy = add("fetch", fetch)
     for name in ("target", "engine", "label"):
         copy.add_argument(name)
-    copy.add_argument(
-        "--trust", action="store_true", help="take a copy in the clear whose keyed digest is missing or wrong"
-    )
+    copy.add_argument("--trust", action="store_true", help="accept an unencrypted copy with a missing or invalid HMAC")
     export = add("events-export", events_export)
-    export.add_argument("--set", default="", help="id that the backups of all engines share")
+    export.add_argument("--set", default="", help="backup set ID shared across engines")
     for command in (export, add("events-import", events_import)):
-        command.add_argument("--check", action="store_true", help="tell what would be done")
+        command.add_argument("--check", action="store_true", help="show what would be done")
     add("events-known", events_known)
-    add("restore", restore_logical).add_argument("--check", action="store_true", help="tell what would be done")
+    add("restore", restore_logical).add_argument("--check", action="store_true", help="show what would be done")
     return found
 
 
 def main() -> int:
-    """Run the program."""
+    """Run the command and return its exit status."""
     options = parser().parse_args()
     try:
         host = context.load(options.config)
         account.become(host)
         print(json.dumps(options.function(host, options), indent=1))
     except (Refusal, OSError) as error:
-        print(f"holdfast-backup: {error}", file=sys.stderr)
+        print(f"holdfast-backup: {str(error).rstrip('.')}.", file=sys.stderr)
         return 1
     return 0
 

@@ -2,102 +2,104 @@
 # SPDX-License-Identifier: Apache-2.0
 argument_specs:
   main:
-    short_description: Backup jobs, their schedule, their catalogue
+    short_description: Schedule backup jobs and maintain the backup catalog
     description:
-      - Installs one small program, C(holdfast-backup), and the jobs that call it as systemd timers, so that backups are made, verified,
-        pruned and carried off site while no controller is there.
-      - On hosts of the group C(backup); without one, on the PostgreSQL hosts, where physical backups are made by whichever is the primary.
-      - Dumps, Valkey's backups and their copies are kept by the first host of the group C(backup).
+      - Installs the C(holdfast-backup) command and its systemd timers, which create, verify, prune and upload backups independently of the controller.
+      - Runs on the hosts in the C(backup) group. If that group is empty, it runs on the PostgreSQL hosts, and the current primary takes the physical backups.
+      - The first host in the C(backup) group stores the logical dumps and Valkey backups, and manages their off-site copies.
     author: The holdfast.persistence authors (@holdfast)
     version_added: 0.2.0
     options:
       backup_jobs:
         description:
-          - The jobs. Those of a kind that a host can't run are left out there.
-          - Computed if not given, a full physical backup each Sunday, a differential one on the other days, dumps of all databases and
-            roles, Valkey's backup, and the retention each day, a drill each Saturday; with O(backup_offsite) the copies as well.
-          - Each entry is as M(holdfast.persistence.backup_schedule) takes it. C(options) by kind are - C(pgbackrest), C(type) (full, diff,
-            incr) and C(repositories), names of C(pgbackrest_repositories); C(logical), C(sections) (full, schema, data, globals),
-            C(databases), C(parallel), C(source) (replica, primary); C(valkey), C(type) (rdb, aof) and C(source) (auto, primary,
-            replica); C(events), C(kind) (marten, akka), C(database), C(schema), C(snapshot_schema), C(mapping), C(archive),
-            C(days) (of events, all if not given), C(tenants), C(types), C(carry), C(recipients), C(parallel), C(source); C(drill), C(engines)
-            (postgresql, valkey, events) and C(probes) as O(backup_drill_probes); C(prune) C(engines);
-            C(upload) C(engines) and C(targets).
+          - Backup jobs to schedule, in the format of M(holdfast.persistence.backup_schedule). Each host skips the kinds of job that it cannot run.
+          - Defaults to a full physical backup on Sundays, a differential backup on the other days, a restore drill on Saturdays, and daily jobs that
+            dump all databases and roles, back up Valkey and prune old backups. If O(backup_offsite) is set, the default also includes uploads.
+          - C(pgbackrest) jobs accept the options C(type) (full, diff, incr) and C(repositories) (names from C(pgbackrest_repositories)).
+          - C(logical) jobs accept C(sections) (full, schema, data, globals), C(databases), C(parallel) and C(source) (replica, primary).
+          - C(valkey) jobs accept C(type) (rdb, aof) and C(source) (auto, primary, replica).
+          - C(events) jobs accept C(kind) (marten, akka), C(database), C(schema), C(snapshot_schema), C(mapping), C(archive), C(days) (number of days to export,
+            unlimited by default), C(tenants), C(types), C(carry), C(recipients), C(parallel) and C(source).
+          - C(drill) jobs accept C(engines) (postgresql, valkey, events) and C(probes) (see O(backup_drill_probes)).
+          - C(prune) jobs accept C(engines). C(upload) jobs accept C(engines) and C(targets).
         type: list
         elements: dict
         options:
           name:
-            description: Name of its own.
+            description: Unique name of the job.
             type: str
             required: true
           kind:
-            description: What it does.
+            description: Type of job.
             type: str
             choices: [pgbackrest, logical, valkey, events, prune, upload, drill, metrics]
             required: true
           calendar:
-            description: When it runs, as systemd.time(7) says it, for example V(Sun 01:30).
+            description: Schedule, as a systemd.time(7) calendar expression such as V(Sun 01:30).
             type: str
             required: true
           where:
-            description: Whether it runs always, or only where Patroni says the primary, or the first replica, is at that time. V(here) if not given.
+            description:
+              - Whether the job always runs on this host, or only while Patroni reports this host as the current primary or the first replica. Defaults to
+                V(here).
             type: str
             choices: [here, primary, replica]
           delay:
-            description: Longest random delay of a run, in seconds. 300 if not given.
+            description: Maximum random start delay, in seconds. Defaults to 300.
             type: int
           persistent:
-            description: Whether a missed run is made up for. True if not given.
+            description: Whether to catch up on a missed run. Defaults to V(true).
             type: bool
           nice:
-            description: Niceness, a number from -20 to 19. 10 if not given.
+            description: Nice value, a number from -20 to 19. Defaults to 10.
             type: int
           io_class:
-            description: Scheduling class of input and output. V(best-effort) if not given.
+            description: I/O scheduling class. Defaults to V(best-effort).
             type: str
             choices: [best-effort, idle, realtime, none]
           io_priority:
-            description: Priority in that class, V(7) is the lowest and is taken if not given.
+            description: Priority within the I/O scheduling class. Defaults to V(7), the lowest.
             type: int
           rate:
-            description: Bytes a second that it may write to O(backup_dir), such as V(20M). No limit if not given.
+            description: Maximum write rate to O(backup_dir) in bytes per second, such as V(20M). Unlimited by default.
             type: str
           timeout:
-            description: Seconds after which a run is ended. A day if not given.
+            description: Maximum run time, in seconds. Defaults to one day.
             type: int
           wait:
-            description: Seconds that it waits for another job of the same resource. 3600 if not given.
+            description: Maximum number of seconds to wait for another job that uses the same resource. Defaults to 3600.
             type: int
           options:
-            description: What its kind understands.
+            description: Options specific to the job type.
             type: dict
       backup_dir:
-        description: Folder of dumps, Valkey's backups, proofs, and of temporary servers during restores.
+        description: Directory for logical dumps, Valkey backups, verification results, and the temporary servers used during restores.
         type: path
         default: /var/lib/holdfast/backup
       backup_retention:
         description:
-          - What is kept here of each engine (C(logical), C(valkey), C(events)), a dictionary of C(count), C(days), C(daily), C(weekly), C(monthly), C(yearly);
-            what one of them wants stays.
-          - Whatever it says, the last good backup, the last proved one, and what is not superseded by a newer good one stay. Without
-            a rule nothing is deleted. pgBackRest's own retention is part of its repositories.
+          - Local retention policy per engine (C(logical), C(valkey), C(events)). Each policy is a dictionary with the rules C(count), C(days),
+            C(daily), C(weekly), C(monthly) and C(yearly). A backup is kept if any rule matches it.
+          - The latest successful backup, the latest verified backup, and any backup not superseded by a newer successful one are always kept. If no
+            rule is set, nothing is deleted.
+          - pgBackRest retention is configured separately for each repository.
         type: dict
         default:
           logical: {daily: 7, weekly: 4, monthly: 12}
           valkey: {daily: 7, weekly: 4, monthly: 12}
           events: {daily: 7, weekly: 4, monthly: 12}
       backup_offsite:
-        description: Object stores that get a copy of every good dump and Valkey backup. pgBackRest carries physical backups itself.
+        description: Object stores that receive a copy of every successful dump and Valkey backup. Physical backups are uploaded by pgBackRest instead.
         type: list
         elements: dict
         default: []
         options:
           name:
-            description: Name, for messages and the catalogue.
+            description: Name used in messages and in the catalog.
             type: str
             required: true
           type:
-            description: Kind of the store.
+            description: Type of object store.
             type: str
             choices: [s3, azure]
             required: true
@@ -108,84 +110,86 @@ argument_specs:
             description: Name of the container (V(azure)).
             type: str
           prefix:
-            description: Folder in it. The name of the cluster if not given.
+            description: Path prefix within the bucket or container. Defaults to the cluster name.
             type: str
           endpoint:
-            description: Host name or URL of the store, C(http://) only on this host. That of the provider if not given.
+            description: Host name or URL of the object store. C(http://) is accepted only for the local host. Defaults to the provider's endpoint.
             type: str
           port:
-            description: Port of the store, where it is not that of HTTPS.
+            description: Port of the object store. Defaults to the HTTPS port.
             type: int
           region:
             description: Region (V(s3)).
             type: str
           provider:
-            description: Name of the provider as rclone knows it (V(s3)), such as V(AWS). V(Other) if not given.
+            description: rclone provider name (V(s3)), such as V(AWS). Defaults to V(Other).
             type: str
           account:
-            description: Account (V(azure)).
+            description: Storage account name (V(azure)).
             type: str
           key:
-            description: Access key, or the account's key. The host's own identity in the cloud if not given.
+            description: Access key or storage account key. If omitted, the host's cloud identity is used.
             type: str
             no_log: true
           key_secret:
-            description: Secret of the access key (V(s3)).
+            description: Secret access key (V(s3)).
             type: str
             no_log: true
           uri_style:
-            description: Whether the bucket or account is part of the path or of the host name. V(path) if not given.
+            description: Whether the bucket or account name appears in the URL path or in the host name. Defaults to V(path).
             type: str
             choices: [path, host]
           ca_file:
-            description: File with the CA certificate of the store, where the system does not know it.
+            description: Path to the object store's CA certificate, if it is not in the system trust store.
             type: path
           encrypt:
             description:
-              - Whether names and content are encrypted on this host before they leave it. True if not given.
-              - Otherwise the secret C(offsite_<name>) keys a digest of each copy, by which a forged one is refused.
+              - Whether to encrypt file names and contents before uploading. Defaults to V(true).
+              - Unencrypted copies are authenticated with a digest keyed with the C(offsite_<name>) secret, so forged copies are rejected.
             type: bool
           crypt_password:
-            description: Password of that encryption. If not given, the secret C(offsite_<name>) is made and used. Keep a copy elsewhere, and never change it.
+            description: Encryption password. Defaults to the generated secret C(offsite_<name>). Keep a copy in a separate location, and never change it.
             type: str
             no_log: true
           locked:
-            description: Whether the store keeps what somebody deletes or overwrites, by versions and object lock (docs/backup.md). Preflight warns if not.
+            description:
+              - Whether the store uses versioning and object lock to retain deleted or overwritten objects (docs/backup.md). If this is not enabled, preflight
+                issues a warning.
             type: bool
           rate:
-            description: Bytes a second to send, such as V(5M). No limit if not given.
+            description: Maximum upload rate in bytes per second, such as V(5M). Unlimited by default.
             type: str
           verify:
-            description: Whether a copy is compared by the store's checksums, or read back whole. V(checksum) if not given.
+            description: Whether to verify a copy with the store's checksums or by downloading it in full. Defaults to V(checksum).
             type: str
             choices: [checksum, content]
           retention:
-            description: As O(backup_retention), for the copies. All are kept if not given.
+            description: Retention policy for the off-site copies, in the format of O(backup_retention). By default, all copies are kept.
             type: dict
       backup_limits:
-        description: For each engine, how many hours old the last good backup and the last proof may be. V(0) demands nothing.
+        description: Maximum age in hours of the latest successful backup and the latest verification, per engine. V(0) disables the check.
         type: dict
         default:
           postgresql: {good: 30, proved: 192}
           logical: {good: 30, proved: 0}
           valkey: {good: 30, proved: 192}
       backup_drill_probes:
-        description: Queries that PostgreSQL, restored by a drill, must answer with one true value.
+        description: Queries to run against the restored PostgreSQL server during a drill. Each must return a single true value.
         type: list
         elements: dict
         default: []
         options:
           name:
-            description: Name in the verdict; the query itself if not given.
+            description: Name shown in the drill report. Defaults to the query text.
             type: str
           database:
-            description: Database that is asked. C(postgres) if not given.
+            description: Database to query. Defaults to C(postgres).
             type: str
           query:
-            description: The query, for example V(SELECT count(*) > 0 FROM orders).
+            description: SQL query, for example V(SELECT count(*) > 0 FROM orders).
             type: str
             required: true
       backup_metrics_file:
-        description: File that the textfile collector of Prometheus's node exporter reads. Empty for none.
+        description: Metrics file for the textfile collector of the Prometheus node exporter. An empty string disables it.
         type: str
         default: /var/lib/prometheus/node-exporter/holdfast_backup.prom

@@ -3,7 +3,7 @@
 galaxy_info:
   role_name: backup
   author: The holdfast.persistence authors
-  description: Backup jobs of every engine as systemd timers, one catalogue, retention, copies off site.
+  description: Schedules backups for all engines with systemd timers, and manages the catalog, retention and off-site copies.
   license: Apache-2.0
   min_ansible_version: "2.19"
   platforms:

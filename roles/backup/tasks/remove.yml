@@ -1,12 +1,12 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# This comes first, so that no job starts while its program is being deleted.
+# Stop the timers first, so that no job starts while the command is being deleted.
 - name: remove | Stop the timers
   holdfast.persistence.backup_schedule:
     jobs: []
 
 # Backups are deleted only with destroy_repositories.
-- name: remove | Delete the program, the configuration and the state
+- name: remove | Delete the backup command, configuration and state
   holdfast.persistence._service:
     programs: "{{ cluster_plan.backup.programs | map('combine', {'state': 'absent'}) }}"
     absent_paths: >-

@@ -1,6 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# One inventory, one cluster: what every role must agree on.
+# Settings shared by all roles. Each inventory describes one cluster.
 cluster_name: holdfast
 cluster_address: "{{ ansible_host | default(inventory_hostname) }}"
 cluster_addresses: "{{ groups['all'] | holdfast.persistence.addresses(hostvars) }}"
@@ -12,7 +12,7 @@ cluster_applications: "{{ applications | default([]) }}"
 cluster_postgresql_version: ""
 cluster_hosts_down: []
 
-# Ports of the balancers, of all of them alike.
+# Balancer ports. They must be the same on all balancers.
 cluster_port_pgbouncer: 6432
 cluster_port_haproxy_read_write: 5000
 cluster_port_haproxy_read_only: 5001
@@ -20,14 +20,14 @@ cluster_port_haproxy_synchronous: 5002
 cluster_port_haproxy_valkey: 6379
 cluster_port_haproxy_health: 5008
 cluster_port_haproxy_statistics: 7000
-# Ports by which members know each other; a running cluster keeps the ones that it has.
+# Ports for traffic between members. They cannot be changed on an existing cluster.
 cluster_port_etcd_client: 2379
 cluster_port_etcd_peer: 2380
 cluster_port_patroni: 8008
 cluster_port_pgbackrest: 8432
 cluster_port_postgresql: 5432
 cluster_port_valkey_sentinel: 26379
-# Of upgrades and of monitoring.
+# Ports for upgrades and monitoring.
 cluster_port_postgresql_copy: 15432
 cluster_port_node_exporter: 9100
 cluster_port_postgresql_exporter: 9187
@@ -35,7 +35,7 @@ cluster_port_prometheus: 9090
 cluster_port_alertmanager: 9093
 cluster_port_alertmanager_peers: 9094
 
-# Secrets: generated once on the controller, each replaceable by a vaulted variable of the same name.
+# Secrets are generated once on the controller. To provide your own, override the variable in a vault.
 cluster_secrets_dir: "{{ inventory_dir }}/.secrets"
 cluster_etcd_root_password: "{{ lookup('holdfast.persistence.secret', 'etcd_root', dir=cluster_secrets_dir) }}"
 cluster_etcd_patroni_password: "{{ lookup('holdfast.persistence.secret', 'etcd_patroni', dir=cluster_secrets_dir) }}"
@@ -52,7 +52,7 @@ cluster_valkey_backup_password: "{{ lookup('holdfast.persistence.secret', 'valke
 cluster_valkey_monitor_password: "{{ lookup('holdfast.persistence.secret', 'valkey_monitor', dir=cluster_secrets_dir) }}"
 cluster_valkey_watcher_password: "{{ lookup('holdfast.persistence.secret', 'valkey_watcher', dir=cluster_secrets_dir) }}"
 
-# On the hosts.
+# Host settings.
 cluster_pgbouncer_user: auto
 cluster_audit: false
 cluster_tls_dir: /etc/ssl/holdfast

@@ -2,96 +2,98 @@
 # SPDX-License-Identifier: Apache-2.0
 argument_specs:
   main:
-    short_description: What every role must agree on
+    short_description: Define the settings shared by all roles
     description:
-      - Its variables apply to every role of the collection. It gathers the few facts that the roles use and changes nothing.
+      - Defines the variables shared by all roles in the collection and gathers the facts they need. This role makes no changes.
     author: The holdfast.persistence authors (@holdfast)
     version_added: 0.1.0
     options:
       cluster_name:
-        description: Name of the cluster; Patroni's scope, etcd's token, part of paths. C(destroy.yml) asks for it.
+        description: Cluster name, used as the Patroni scope, as the etcd cluster token and in paths. C(destroy.yml) requires it as confirmation.
         type: str
         default: holdfast
       cluster_address:
-        description: IP address under which the other hosts reach this host. Defaults to C(ansible_host).
+        description: IP address that the other hosts use to reach this host. Defaults to C(ansible_host).
         type: str
         default: "{{ ansible_host | default(inventory_hostname) }}"
       cluster_addresses:
-        description: Address of every host of the inventory, by name.
+        description: Mapping of inventory host names to addresses.
         type: dict
         default: "{{ groups['all'] | holdfast.persistence.addresses(hostvars) }}"
       cluster_zone:
-        description: Failure domain of this host (rack, room, region), usually set as C(zone) in the inventory.
+        description: Failure domain of this host (rack, data center, region), usually set as C(zone) in the inventory.
         type: str
         default: "{{ zone | default('') }}"
       cluster_vip:
-        description: Virtual IP address that keepalived holds on one balancer. Empty means none.
+        description: Virtual IP address that keepalived assigns to one of the balancers. An empty string disables it.
         type: str
         default: ""
       cluster_vip_prefix:
-        description: Prefix length of the network of O(cluster_vip), in bits.
+        description: Network prefix length of O(cluster_vip), in bits.
         type: int
         default: 24
       cluster_vip_interface:
-        description: Interface that carries O(cluster_vip). Empty means the one that has O(cluster_address).
+        description: Network interface for O(cluster_vip). If empty, the interface of O(cluster_address) is used.
         type: str
         default: ""
       cluster_applications:
         description:
-          - Applications that use the tier, usually set as C(applications) in the inventory. Each gets a user in PostgreSQL and Valkey, its
-            databases, and a client certificate. C(endpoints.yml) writes how it connects.
-          - They add entries to C(patroni_users), C(patroni_databases), C(pgbouncer_databases), C(valkey_users) and C(tls_clients); entries that
-            stand there win. Computed if not given, from C(applications).
+          - Applications that use the cluster. Each application gets its own databases, PostgreSQL and Valkey users, and client certificate. C(endpoints.yml)
+            generates the connection settings.
+          - Applications add entries to C(patroni_users), C(patroni_databases), C(pgbouncer_databases), C(valkey_users) and C(tls_clients). Explicit
+            entries in those variables take precedence.
+          - Defaults to the inventory variable C(applications), which is the usual way to set it.
         type: list
         elements: dict
         options:
           name:
-            description: Name of the application, of its users and of its certificate.
+            description: Application name, also used for its users and its certificate.
             type: str
             required: true
           databases:
-            description: Databases that it owns. A database of several applications is to be listed in C(patroni_databases).
+            description: Databases owned by the application. Declare shared databases in C(patroni_databases).
             type: list
             elements: str
           connections:
-            description: Connections to PostgreSQL that it may have in the pool of each of its databases, on each balancer.
+            description: Maximum number of pooled PostgreSQL connections for the application, per database and balancer.
             type: int
           valkey:
-            description: Whether it uses Valkey.
+            description: Whether the application uses Valkey.
             type: bool
           valkey_rules:
-            description: What it may do there, in the words of C(ACL SETUSER). By default C(valkey_user_rules).
+            description: Valkey permissions, in C(ACL SETUSER) syntax. Defaults to C(valkey_user_rules).
             type: str
           language:
-            description: Language that it is written in; what its drivers want decides about pools, forms of certificates and settings.
+            description: Programming language of the application. Selects pools, certificate formats and settings that suit the language's drivers.
             type: str
             choices: [dotnet, go, java, node, perl, php, python, ruby]
       cluster_postgresql_version:
         description:
-          - The major version of PostgreSQL, from V(15) to V(19). The distribution or C(host_package_source) must have it.
-          - If it is empty, a new cluster gets the default of the hosts' release, and an existing one keeps its version.
-          - To change the version of an existing cluster, set it and run C(upgrade_postgresql.yml). C(site.yml) rejects the change.
+          - PostgreSQL major version, from V(15) to V(19). It must be available from the distribution or from C(host_package_source).
+          - If empty, a new cluster uses the default version of the OS release, and an existing cluster keeps its current version.
+          - To upgrade an existing cluster, set the new version and run C(upgrade_postgresql.yml). C(site.yml) rejects the change.
         type: str
         default: ""
       cluster_hosts_down:
-        description: Hosts that are down. Every playbook leaves them out, or stops if it needs them. They remain members of the cluster.
+        description: >-
+          Hosts that are known to be down. Playbooks skip these hosts and fail if an operation requires one of them. The hosts remain cluster members.
         type: list
         elements: str
         default: []
       cluster_port_pgbouncer:
-        description: TCP port of PgBouncer, where applications come in. All hosts have the same.
+        description: TCP port on which PgBouncer accepts application connections. Must be the same on all hosts.
         type: int
         default: 6432
       cluster_port_haproxy_read_write:
-        description: TCP port of HAProxy that leads to the primary. All hosts have the same.
+        description: HAProxy TCP port that routes to the primary. Must be the same on all hosts.
         type: int
         default: 5000
       cluster_port_haproxy_read_only:
-        description: TCP port of HAProxy that leads to the replicas. All hosts have the same.
+        description: HAProxy TCP port that routes to the replicas. Must be the same on all hosts.
         type: int
         default: 5001
       cluster_port_haproxy_synchronous:
-        description: TCP port of HAProxy that leads to synchronous replicas. All hosts have the same.
+        description: HAProxy TCP port that routes to the synchronous replicas. Must be the same on all hosts.
         type: int
         default: 5002
       cluster_port_haproxy_valkey:
@@ -99,149 +101,151 @@ argument_specs:
         type: int
         default: 6379
       cluster_port_haproxy_health:
-        description: TCP port of each balancer's HTTP health endpoint. It is the same on all hosts.
+        description: TCP port of each balancer's HTTP health endpoint. Must be the same on all hosts.
         type: int
         default: 5008
       cluster_port_haproxy_statistics:
-        description: TCP port of HAProxy's statistics. All hosts have the same.
+        description: TCP port of the HAProxy statistics page. Must be the same on all hosts.
         type: int
         default: 7000
       cluster_port_etcd_client:
-        description: TCP port at which etcd serves clients. All hosts have the same; a running cluster keeps the one that it has.
+        description: TCP port for etcd client traffic. Must be the same on all hosts and cannot be changed on an existing cluster.
         type: int
         default: 2379
       cluster_port_etcd_peer:
-        description: TCP port at which members of etcd reach each other. All hosts have the same; a running cluster keeps the one that it has.
+        description: TCP port for etcd peer traffic. Must be the same on all hosts and cannot be changed on an existing cluster.
         type: int
         default: 2380
       cluster_port_patroni:
-        description: TCP port of Patroni's REST API. All hosts have the same; a running cluster keeps the one that it has.
+        description: TCP port of the Patroni REST API. Must be the same on all hosts and cannot be changed on an existing cluster.
         type: int
         default: 8008
       cluster_port_pgbackrest:
-        description: TCP port of pgBackRest's server. All hosts have the same; a running cluster keeps the one that it has.
+        description: TCP port of the pgBackRest server. Must be the same on all hosts and cannot be changed on an existing cluster.
         type: int
         default: 8432
       cluster_port_postgresql:
-        description: TCP port of PostgreSQL. All hosts have the same; a running cluster keeps the one that it has.
+        description: PostgreSQL TCP port. Must be the same on all hosts and cannot be changed on an existing cluster.
         type: int
         default: 5432
       cluster_port_valkey_sentinel:
-        description: TCP port of the Sentinels in replication mode. It cannot change after the installation.
+        description: Sentinel TCP port in replication mode. Cannot be changed after installation.
         type: int
         default: 26379
       cluster_port_postgresql_copy:
-        description: TCP port of the copy that an upgrade of PostgreSQL makes beside the present version. All hosts have the same.
+        description: TCP port of the new server that runs alongside the current one during a logical PostgreSQL upgrade. Must be the same on all hosts.
         type: int
         default: 15432
       cluster_port_node_exporter:
-        description: TCP port of the node exporter. All hosts have the same.
+        description: TCP port of the node exporter. Must be the same on all hosts.
         type: int
         default: 9100
       cluster_port_postgresql_exporter:
-        description: TCP port of PostgreSQL's exporter. All hosts have the same.
+        description: TCP port of the PostgreSQL exporter. Must be the same on all hosts.
         type: int
         default: 9187
       cluster_port_prometheus:
-        description: TCP port of Prometheus. All hosts have the same.
+        description: Prometheus TCP port. Must be the same on all hosts.
         type: int
         default: 9090
       cluster_port_alertmanager:
-        description: TCP port of Alertmanager. All hosts have the same.
+        description: Alertmanager TCP port. Must be the same on all hosts.
         type: int
         default: 9093
       cluster_port_alertmanager_peers:
-        description: TCP port of the gossip between Alertmanagers. All hosts have the same.
+        description: TCP port for Alertmanager gossip traffic. Must be the same on all hosts.
         type: int
         default: 9094
       cluster_secrets_dir:
-        description: Folder on the controller for generated secrets and the internal CA, of mode 0700.
+        description: Directory on the controller for generated secrets and the internal CA, with mode 0700.
         type: path
         default: "{{ inventory_dir }}/.secrets"
       cluster_etcd_root_password:
-        description: Password of etcd's root user. Computed if not given, once, into O(cluster_secrets_dir).
+        description: Password of the etcd root user. Defaults to a password that is generated once and stored in O(cluster_secrets_dir).
         type: str
         no_log: true
       cluster_etcd_patroni_password:
-        description: Password of Patroni's etcd user. Computed if not given, once, into O(cluster_secrets_dir).
+        description: Password of Patroni's etcd user. Defaults to a password that is generated once and stored in O(cluster_secrets_dir).
         type: str
         no_log: true
       cluster_patroni_password:
         description:
-          - Password that Patroni's REST API demands of whoever changes something.
-          - Computed if not given, once, into O(cluster_secrets_dir).
+          - Password required for Patroni REST API requests that modify the cluster.
+          - Defaults to a password that is generated once and stored in O(cluster_secrets_dir).
         type: str
         no_log: true
       cluster_postgresql_superuser_password:
-        description: Password of PostgreSQL's superuser C(postgres). Computed if not given, once, into O(cluster_secrets_dir).
+        description: Password of the PostgreSQL superuser C(postgres). Defaults to a password that is generated once and stored in O(cluster_secrets_dir).
         type: str
         no_log: true
       cluster_postgresql_replication_password:
-        description: Password of the PostgreSQL user C(replicator). Computed if not given, once, into O(cluster_secrets_dir).
+        description: Password of the PostgreSQL user C(replicator). Defaults to a password that is generated once and stored in O(cluster_secrets_dir).
         type: str
         no_log: true
       cluster_postgresql_rewind_password:
-        description: Password of the PostgreSQL user C(rewinder). Computed if not given, once, into O(cluster_secrets_dir).
+        description: Password of the PostgreSQL user C(rewinder). Defaults to a password that is generated once and stored in O(cluster_secrets_dir).
         type: str
         no_log: true
       cluster_postgresql_dump_password:
         description:
-          - Password of the PostgreSQL user C(dumper), who reads everything to back it up.
-          - Computed if not given, once, into O(cluster_secrets_dir).
+          - Password of the PostgreSQL user C(dumper), which has read access to all data for backups.
+          - Defaults to a password that is generated once and stored in O(cluster_secrets_dir).
         type: str
         no_log: true
       cluster_pgbouncer_password:
-        description: Password of the PostgreSQL user C(pgbouncer), who looks passwords up. Computed if not given, once, into O(cluster_secrets_dir).
+        description:
+          - Password of the PostgreSQL user C(pgbouncer), which runs the authentication query.
+          - Defaults to a password that is generated once and stored in O(cluster_secrets_dir).
         type: str
         no_log: true
       cluster_pgbouncer_console_password:
         description:
-          - Password of C(pgbouncer_console), who pauses and renews the pools, and whom PostgreSQL does not know.
-          - Computed if not given, once, into O(cluster_secrets_dir).
+          - Password of the PgBouncer user C(pgbouncer_console), used to pause and reconnect the pools. This user does not exist in PostgreSQL.
+          - Defaults to a password that is generated once and stored in O(cluster_secrets_dir).
         type: str
         no_log: true
       cluster_valkey_admin_password:
-        description: Password of the Valkey user C(admin). Computed if not given, once, into O(cluster_secrets_dir).
+        description: Password of the Valkey user C(admin). Defaults to a password that is generated once and stored in O(cluster_secrets_dir).
         type: str
         no_log: true
       cluster_valkey_replication_password:
-        description: Password of the Valkey user C(replication). Computed if not given, once, into O(cluster_secrets_dir).
+        description: Password of the Valkey user C(replication). Defaults to a password that is generated once and stored in O(cluster_secrets_dir).
         type: str
         no_log: true
       cluster_valkey_backup_password:
         description:
-          - Password of the Valkey user C(backup), who may take a copy of all data and pause writes for it.
-          - Computed if not given, once, into O(cluster_secrets_dir).
+          - Password of the Valkey user C(backup), which can copy all data and pause writes during a backup.
+          - Defaults to a password that is generated once and stored in O(cluster_secrets_dir).
         type: str
         no_log: true
       cluster_valkey_monitor_password:
         description:
-          - Password of the Valkey user C(monitor), as which exporters read statistics.
-          - Computed if not given, once, into O(cluster_secrets_dir).
+          - Password of the Valkey user C(monitor), used by the exporters to read statistics.
+          - Defaults to a password that is generated once and stored in O(cluster_secrets_dir).
         type: str
         no_log: true
       cluster_valkey_watcher_password:
         description:
-          - Password of the Valkey user C(watcher), as which C(holdfast-metrics) judges the cluster.
-          - Computed if not given, once, into O(cluster_secrets_dir).
+          - Password of the Valkey user C(watcher), used by C(holdfast-metrics) to check cluster health.
+          - Defaults to a password that is generated once and stored in O(cluster_secrets_dir).
         type: str
         no_log: true
       cluster_pgbouncer_user:
         description:
-          - System user that PgBouncer runs as. V(auto) is V(pgbouncer) on a new balancer, and otherwise the user that the balancer has.
-          - A change restarts PgBouncer on one balancer after the other, and its clients have to connect again.
+          - System user that PgBouncer runs as. V(auto) selects V(pgbouncer) on a new balancer and keeps the current user on an existing one.
+          - Changing the user restarts PgBouncer on one balancer at a time, and clients must reconnect.
         type: str
         choices: [auto, pgbouncer, postgres]
         default: auto
       cluster_audit:
         description:
-          - Whether PostgreSQL, PgBouncer and HAProxy write every connection into the journal, with user and address where they know them.
-          - PostgreSQL then sees the address of a pool's client at the end of C(application_name).
+          - Whether PostgreSQL, PgBouncer and HAProxy log every connection to the journal, including the user and address when available.
+          - When enabled, PgBouncer also appends the client address to C(application_name).
         type: bool
         default: false
       cluster_tls_dir:
         description:
-          - Folder on the hosts for one PEM file (key and certificate) a service, C(ca.crt) with the members' authority, and C(both-ca.crt)
-            with that and the clients'.
+          - Certificate directory on the hosts. It contains one PEM file (key and certificate) per service, C(ca.crt) with the internal CA, and
+            C(both-ca.crt) with the internal and client CAs.
         type: path
         default: /etc/ssl/holdfast

@@ -1,7 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# Before anything is made, so that whatever a killed run has made is known to be an application's.
-- name: applications_note | Create the folder of secrets
+# Record ownership before creating anything, so that objects left by an interrupted run can be traced to an application.
+- name: applications_note | Create the secrets directory
   ansible.builtin.file:
     path: "{{ cluster_plan.secrets_dir }}"
     state: directory
@@ -11,7 +11,7 @@
     ansible_become: false
   run_once: true
 
-- name: applications_note | Note the users and certificates of applications on the controller
+- name: applications_note | Record application users and certificates on the controller
   ansible.builtin.lineinfile:
     path: "{{ cluster_plan.applications.record }}"
     line: "{{ item }}"

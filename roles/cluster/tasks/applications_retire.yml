@@ -1,7 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# The servers refuse these users already. The record goes last, so that an interrupted run is finished by the next one.
-- name: applications_retire | Delete passwords, certificates and settings of applications that are gone
+# These users are already locked out. The record is updated last, so that the next run can complete an interrupted cleanup.
+- name: applications_retire | Delete the passwords, certificates and settings of removed applications
   ansible.builtin.file:
     path: "{{ item }}"
     state: absent
@@ -11,7 +11,7 @@
     ansible_become: false
   run_once: true
 
-- name: applications_retire | Note whose users and certificates are left
+- name: applications_retire | Update the record of application users and certificates
   ansible.builtin.lineinfile:
     path: "{{ cluster_plan.applications.record }}"
     line: "{{ item }}"

@@ -1,6 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# With these the preflight rejects a controller that lacks a secret, and an inventory that has another address for the host.
+# Preflight uses these files to detect secrets missing from the controller and host addresses that changed in the inventory.
 - name: remember | Record the cluster's secret names, the host's address and the PostgreSQL version
   holdfast.persistence._service:
     files:
@@ -15,5 +15,5 @@
         lines: ["{{ cluster_plan.address }}"]
       - path: /etc/holdfast/cluster.fact
         lines: ['{"postgresql_version": "{{ cluster_plan.platform.postgresql.version }}"}']
-    # The cache with which release 0.2 skipped the roles.
+    # Release 0.2 used this cache to skip roles.
     absent_paths: [/var/lib/holdfast/settled.json]

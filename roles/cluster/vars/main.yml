@@ -2,11 +2,11 @@
 # SPDX-License-Identifier: Apache-2.0
 # Whether the host's plan is missing its facts. A role that is used outside the collection's playbooks always gets a new plan.
 cluster_unresolved: "{{ cluster_plan.platform is not defined or __options is not defined }}"
-# For inventories, as in patroni_data_dir.
+# Exposed for use in inventories, for example in patroni_data_dir.
 cluster_platform: "{{ cluster_plan.platform }}"
 
 # The supported releases, each with its default PostgreSQL version, and its packages where they differ from cluster_packages.
-# Features follow from the versions that a host has or can install. `versions` is assumed where no host is asked, as in kubernetes.yml.
+# Features depend on the installed or available versions. `versions` is the fallback when no host is inspected, as in kubernetes.yml.
 cluster_platforms:
   bookworm:
     os: debian
@@ -50,7 +50,7 @@ cluster_packages:
   exporters_valkey: [prometheus-redis-exporter]
   monitoring: [prometheus, prometheus-alertmanager, promtool]
 
-# One profile sets Patroni, etcd and HAProxy together: they only make sense as a set.
+# Each profile configures Patroni, etcd and HAProxy together, because their timings depend on each other.
 # Patroni: seconds. etcd: milliseconds. HAProxy: milliseconds and counts.
 cluster_timings:
   fast:
@@ -66,8 +66,8 @@ cluster_timings:
     etcd: {heartbeat_interval: 500, election_timeout: 5000}
     haproxy: {inter: 3000, fastinter: 1000, downinter: 2000, rise: 2, fall: 3}
 
-# Lines of a unit's section [Service]: what no service here needs. ProtectSystem=strict would need every path that an operator may choose for data.
-# A refused system call is an error, as a program that asks for more than it needs goes on after one.
+# Hardening options for the [Service] section of all units. ProtectSystem=strict would require listing every possible data path.
+# Blocked system calls return an error instead of killing the process, so that services can continue when an optional call fails.
 cluster_sandbox: |
   NoNewPrivileges=yes
   ProtectSystem=full

@@ -2,60 +2,59 @@
 # SPDX-License-Identifier: Apache-2.0
 argument_specs:
   main:
-    short_description: The consensus store under Patroni
+    short_description: Deploy etcd as Patroni's distributed configuration store
     description:
-      - Runs an etcd member on every host of the group C(etcd), with mutual TLS between members and for clients, users
-        with rights on their own keys, and automatic compaction.
-      - Members are started together the first time. Later they are restarted one at a time, and only while all others
-        are healthy. A member that has data is never bootstrapped again.
-      - A member that is new to a running cluster, or lost its data, joins as a learner and votes once it has caught up.
+      - Runs an etcd member on every host in the C(etcd) group, with mutual TLS for peers and clients, per-user key permissions, and automatic compaction.
+      - Members start together during the initial bootstrap. After that, they are restarted one at a time, and only if all other members are healthy.
+        A member with existing data is never bootstrapped again.
+      - A new member, or one that has lost its data, joins the running cluster as a learner and is promoted once it has caught up.
     author: The holdfast.persistence authors (@holdfast)
     version_added: 0.1.0
     options:
       etcd_timing:
         type: str
         choices: [fast, standard, patient]
-        description: Profile of heartbeat and election timeout; the same as Patroni's. Computed if not given, from C(patroni_timing).
+        description: Timing profile for the heartbeat interval and election timeout. Defaults to C(patroni_timing).
       etcd_data_dir:
         type: path
         default: "/var/lib/etcd/{{ cluster_name }}"
-        description: Folder of the member's data, below a folder that exists.
+        description: Data directory of the member. The parent directory must exist.
       etcd_quota_mebibytes:
         type: int
         default: 2048
-        description: Size of the database, in MiB, at which etcd takes no more writes and raises an alarm.
+        description: Database size quota, in MiB. When it is reached, etcd rejects writes and raises an alarm.
       etcd_compaction_retention:
         type: str
         default: 1h
-        description: Age, with unit, after which old revisions are removed.
+        description: Retention period for old revisions, as a duration with a unit.
       etcd_snapshot_count:
         type: int
         default: 10000
-        description: Number of log entries between two snapshots. Fewer need less memory.
+        description: Number of log entries between snapshots. Lower values use less memory.
       etcd_log_level:
         type: str
         choices: [debug, info, warn, error]
         default: info
-        description: What the members log.
+        description: etcd log level.
       etcd_peer_name:
         type: str
         default: ""
         description:
-          - With C(tls_provider=own), a DNS name that every C(etcd.pem) has and no other certificate; members demand it of each other.
-          - If it is empty, every certificate of the members' authority opens the port for peers.
-          - The collection's own certificates have the name C(etcd-peer), whatever is set here.
+          - DNS name required in peer certificates when C(tls_provider=own). It must appear in every C(etcd.pem) and in no other certificate.
+          - If empty, the peer port accepts any certificate signed by the internal CA.
+          - Certificates issued by the collection always use the name C(etcd-peer), regardless of this setting.
       etcd_extra_environment:
         type: dict
         default: {}
-        description: More settings, as C(ETCD_…) names and values. They come last.
+        description: Additional C(ETCD_…) environment variables. They are written after the role's settings.
       etcd_restart_patience:
         type: int
         default: 30
-        description: Seconds to wait, before a member is restarted, until all members are healthy.
+        description: Maximum number of seconds to wait for all members to be healthy before restarting a member.
       etcd_join_patience:
         type: int
         default: 300
-        description: Seconds in which a member that joins a running cluster has to catch up before it may vote.
+        description: Maximum number of seconds to wait for a joining member to catch up so that it can be promoted.
       etcd_users:
         type: list
         elements: dict
@@ -65,7 +64,7 @@ argument_specs:
             permissions:
               - prefix: "/service/{{ cluster_name }}/"
                 kind: readwrite
-        description: Users beside C(root). Each has a role of its own name.
+        description: Users to create in addition to C(root). Each user is granted a role with the same name.
         options:
           name:
             type: str
@@ -79,19 +78,19 @@ argument_specs:
             type: list
             elements: dict
             default: []
-            description: What the user may do.
+            description: Permissions granted to the user.
             options:
               prefix:
                 type: str
                 required: true
-                description: Beginning of the keys.
+                description: Key prefix.
               kind:
                 type: str
                 choices: [read, write, readwrite]
                 default: readwrite
-                description: The right.
+                description: Type of access.
       etcd_previous_root_passwords:
         type: list
         elements: str
         default: []
-        description: Passwords that C(root) may still have, where C(cluster_etcd_root_password) is the inventory's and was changed there.
+        description: Previous C(root) passwords that may still be in effect. Use this after changing C(cluster_etcd_root_password) in the inventory.

@@ -3,7 +3,7 @@
 galaxy_info:
   role_name: etcd
   author: The holdfast.persistence authors
-  description: etcd members over mutual TLS, with authentication and a user for Patroni.
+  description: Deploys an etcd cluster with mutual TLS, authentication and a user for Patroni.
   license: Apache-2.0
   min_ansible_version: "2.19"
   platforms:

@@ -16,7 +16,7 @@
     units:
       - name: etcd.service
         enabled: true
-        # A new cluster is ready only when most of its members have started.
+        # A new cluster is not ready until a majority of its members have started.
         no_block: true
         restart_on: ["{{ __etcd_settings }}", "{{ __etcd_drop_in }}", "{{ cluster_plan.ca_cert }}"]
         defer: [restart]

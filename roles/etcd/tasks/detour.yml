@@ -1,6 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-- name: detour | Install what rewrites addresses
+- name: detour | Install nftables
   ansible.builtin.apt:
     name: nftables
     install_recommends: false
@@ -8,8 +8,8 @@
     update_cache: true
     lock_timeout: 300
 
-# Below /run: a host that restarts has forgotten the detour, and the next run of the playbook makes it again.
-- name: detour | Write the rules and their unit
+# These files are in /run, so the redirect does not survive a reboot. Rerunning the playbook recreates it.
+- name: detour | Write the redirect rules and systemd unit
   holdfast.persistence._service:
     files:
       - path: "{{ __etcd_detour_rules }}"
@@ -17,13 +17,13 @@
       - path: "{{ __etcd_detour_unit }}"
         template: detour.service.j2
 
-- name: detour | Lead connections from the old addresses to the new ones
+- name: detour | Redirect connections from the old addresses to the new ones
   holdfast.persistence._service:
     units:
       - name: "{{ __etcd_detour_unit | basename }}"
         restart_on: ["{{ __etcd_detour_unit }}", "{{ __etcd_detour_rules }}"]
 
-# All at once: the cluster has stopped already, and becomes ready only when most members are there.
+# Start all members in parallel. The cluster is already down and needs a majority to become ready.
 - name: detour | Start the members at their new addresses
   holdfast.persistence._service:
     units:
@@ -31,7 +31,7 @@
         restart_on: ["{{ __etcd_settings }}"]
         no_block: true
 
-- name: detour | Wait until the cluster can decide again
+- name: detour | Wait until the cluster regains quorum
   holdfast.persistence.etcd_cluster_info:
     endpoints: "{{ cluster_plan.etcd.possible_endpoints }}"
     patience: "{{ cluster_plan.etcd.join_patience }}"

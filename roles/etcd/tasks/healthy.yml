@@ -1,6 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# __etcd_patience: for how many seconds members may come back.
+# __etcd_patience: number of seconds to wait for the members to recover.
 - name: healthy | Wait until all members are healthy
   holdfast.persistence.etcd_cluster_info:
     declared_members: "{{ cluster_plan.groups.etcd }}"

@@ -1,8 +1,8 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# etcd takes one learner at a time, so all hosts walk through the steps together and the joining one acts. Killed anywhere, the
-# next run continues: a member that was added and has no data starts, a learner is promoted.
-- name: join_member | One host
+# etcd accepts one learner at a time, so all hosts iterate in lockstep and only the joining host runs the tasks. An interrupted run can be resumed:
+# the next run starts a member that was added but has no data, and promotes a learner.
+- name: join_member | Join the cluster
   any_errors_fatal: true
   when: inventory_hostname == __etcd_joiner
   module_defaults:
@@ -19,7 +19,7 @@
         data_dir: "{{ cluster_plan.etcd.data_dir }}"
       register: __etcd_joined
 
-    - name: join_member | Write which cluster the member joins
+    - name: join_member | Write the join configuration
       holdfast.persistence._service:
         files:
           - path: "{{ __etcd_join }}"
@@ -34,13 +34,13 @@
           - name: etcd.service
             enabled: true
             no_block: true
-            # One that could not start so far waits for a while before each attempt.
+            # Restart to skip systemd's retry delay if earlier start attempts failed.
             restart_on: "{{ [__etcd_join] if __etcd_joined.starts_as | length > 0 else [] }}"
 
     - name: join_member | Promote the learner to a voter when caught up
       holdfast.persistence.etcd_member:
         state: voting
 
-    - name: join_member | Delete the settings for joining
+    - name: join_member | Delete the join configuration
       holdfast.persistence._service:
         absent_paths: ["{{ __etcd_join }}"]

@@ -21,7 +21,7 @@
     __etcd_joins: >-
       {{ __etcd_membership.cluster_found | default(false) and (__etcd_membership.steps | length > 0 or not __etcd_membership.voting) }}
   block:
-    - name: Configure the member, and start any that need not join first
+    - name: Configure the member and start etcd unless a join is pending
       ansible.builtin.import_tasks: configure.yml
       vars:
         __etcd_start: "{{ not __etcd_joins }}"

@@ -1,6 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-- name: reclaim | Compact, defragment every member, disarm the alarm last
+- name: reclaim | Compact, defragment all members and disarm the alarm
   holdfast.persistence.etcd_space:
     quota_mebibytes: "{{ cluster_plan.etcd.quota_mebibytes }}"
   module_defaults:
@@ -8,10 +8,10 @@
   register: __etcd_space
   run_once: true
 
-- name: reclaim | Show what was done
+- name: reclaim | Report the result
   ansible.builtin.debug:
     msg: >-
       {{ (__etcd_space.steps | join(', then ')) if __etcd_space.steps | length > 0
-         else 'Nothing to do: no alarm, and every database has room.' }}
-      Bytes of each database: {{ __etcd_space.sizes }}.
+         else 'Nothing to do: no alarm is active and all databases have enough free space.' }}
+      Database sizes in bytes: {{ __etcd_space.sizes }}.
   run_once: true

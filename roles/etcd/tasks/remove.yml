@@ -1,6 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-- name: remove | Stop etcd, delete configuration and data
+- name: remove | Stop etcd and delete the configuration and data
   holdfast.persistence._service:
     absent_units: [etcd.service]
     absent_paths:
@@ -8,5 +8,5 @@
       - "{{ __etcd_settings }}"
       - "{{ __etcd_bootstrap }}"
       - "{{ __etcd_drop_in }}"
-      # Else a later installation would take the empty directory for lost data and refuse to start.
+      # Otherwise, a later installation would treat the empty directory as data loss and fail to start.
       - "{{ __etcd_mark }}"

@@ -1,38 +1,38 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# Members find each other by the addresses in their own data, which only a cluster that can decide changes. Where too many moved at once
-# to decide, a detour leads the members from the old addresses to the new ones until the data have these; nothing is lost or voted anew.
+# Peer addresses are stored in etcd's data, and changing them requires quorum. If too many members have moved to keep quorum, traffic is redirected
+# from the old addresses to the new ones until the membership is updated. This preserves both the data and the membership.
 - name: renumber | Write the configuration
   ansible.builtin.import_tasks: configure.yml
   vars:
     __etcd_start: false
 
-- name: renumber | Ask whether the cluster can decide
+- name: renumber | Check whether the cluster has quorum
   holdfast.persistence._query:
     module: holdfast.persistence.etcd_cluster_info
-    # With patience: where a leader is just being elected, all members would restart at once for nothing.
+    # Wait briefly, so that an election in progress does not cause an unnecessary restart of all members.
     options: >-
       {{ lookup('holdfast.persistence._reveal', cluster_plan.etcd.connection) | combine({'endpoints': cluster_plan.etcd.possible_endpoints,
       'fail_on': 'none', 'patience': 15}) }}
   register: __etcd_before
   run_once: true
 
-- name: renumber | Lead the members to the new addresses
+- name: renumber | Redirect peer traffic to the new addresses
   ansible.builtin.include_tasks: detour.yml
   when:
     - not ansible_check_mode
     - cluster_plan.former_addresses | intersect(cluster_plan.groups.etcd) | length > 0
     - __etcd_before.result.cluster.margin | default(-1) < 0
 
-# Also those that stay: after a killed run whose hosts got their former addresses back, the cluster still looks for them at the others.
-- name: renumber | Carry one member after the other
+# Include members that did not move. If addresses were reverted after an interrupted run, etcd may still have the abandoned ones.
+- name: renumber | Update the address of one member at a time
   ansible.builtin.include_tasks: renumber_member.yml
   loop: "{{ ansible_play_hosts | map('extract', hostvars) | selectattr('cluster_probe.address') | map(attribute='inventory_hostname') }}"
   loop_control:
     loop_var: __etcd_mover
   when: not ansible_check_mode
 
-- name: renumber | End the detour
+- name: renumber | Remove the redirect
   holdfast.persistence._service:
     absent_units: ["{{ __etcd_detour_unit | basename }}"]
     absent_paths: ["{{ __etcd_detour_unit }}", "{{ __etcd_detour_rules }}"]

@@ -1,12 +1,12 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-- name: update | Look at the packages, and at the program that runs
+- name: update | Check for package updates and outdated processes
   holdfast.persistence._package_status:
     programs: [{name: etcd.service, packages: "{{ cluster_plan.platform.packages.etcd }}"}]
     upgrades: "{{ __options.update_packages }}"
   register: __etcd_status
 
-- name: update | Ask who leads
+- name: update | Find the leader
   holdfast.persistence.etcd_cluster_info:
     fail_on: none
   module_defaults:
@@ -21,14 +21,14 @@
     __etcd_outdated: "{{ ansible_play_hosts | map('extract', hostvars) | selectattr('__etcd_status.reasons') | map(attribute='inventory_hostname') }}"
   run_once: true
 
-- name: update | Show which members are updated, in this order, and why
+- name: update | Show the update plan
   ansible.builtin.debug:
     msg: "{{ item }}: {{ hostvars[item].__etcd_status.reasons | join(', ') }}"
   loop: "{{ __etcd_update_order }}"
   changed_when: ansible_check_mode
   run_once: true
 
-- name: update | Update one after the other, and stop at the first that does not come back
+- name: update | Update one member at a time
   ansible.builtin.include_tasks: update_member.yml
   loop: "{{ __etcd_update_order }}"
   loop_control:

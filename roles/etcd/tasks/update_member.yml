@@ -1,16 +1,16 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# One step. All hosts walk through all steps together; the step's own host acts. Whatever fails here ends the play for all.
-- name: update_member | One step
+# All hosts iterate in lockstep, and only the selected host runs the tasks. Any failure aborts the play on all hosts.
+- name: update_member | Update the member
   any_errors_fatal: true
   when: inventory_hostname == __etcd_updated
   block:
-    - name: update_member | Begin only while all members are healthy
+    - name: update_member | Verify that all members are healthy
       ansible.builtin.import_tasks: healthy.yml
       vars:
         __etcd_patience: 30
 
-    - name: update_member | Upgrade the packages, the server runs on
+    - name: update_member | Upgrade the packages without restarting etcd
       ansible.builtin.apt:
         name: "{{ __etcd_status.newer }}"
         state: latest # noqa: package-latest
@@ -19,8 +19,8 @@
         lock_timeout: 300
       when: __etcd_status.newer | length > 0
 
-    # Also true where somebody else upgraded the package and nobody restarted the member.
-    - name: update_member | Read whether the member runs an old program now
+    # This also detects a package that was upgraded outside this playbook without a restart.
+    - name: update_member | Check whether the member is running an outdated binary
       holdfast.persistence._package_status:
         programs: [{name: etcd.service, packages: "{{ cluster_plan.platform.packages.etcd }}"}]
         upgrades: false
@@ -37,10 +37,10 @@
       vars:
         __etcd_patience: 120
   rescue:
-    - name: update_member | Show how to continue
+    - name: update_member | Report the failure
       ansible.builtin.fail:
         msg: >-
-          Stopped at etcd's member {{ inventory_hostname }} ({{ ansible_failed_task.name }}):
+          The update stopped at etcd member {{ inventory_hostname }} ({{ ansible_failed_task.name }}):
           {{ ansible_failed_result.findings | default([]) | map(attribute='found') | join('; ')
-             or ansible_failed_result.msg | default('failed') }}.
-          The other members were not touched. Repair this member (journalctl -u etcd), then run update.yml again: the update continues here.
+             or ansible_failed_result.msg | default('failed') | trim('.') }}.
+          The remaining members were not changed. Repair this member (see journalctl -u etcd), then rerun update.yml to resume.

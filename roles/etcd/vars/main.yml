@@ -4,7 +4,7 @@ __etcd_settings: /etc/default/etcd
 __etcd_bootstrap: /etc/default/etcd-bootstrap
 __etcd_join: /run/holdfast/etcd-join
 __etcd_drop_in: /etc/systemd/system/etcd.service.d/holdfast.conf
-# Exists once the member has served. Without its data, such a member must join again and cannot bootstrap.
+# Created once the member has been in service. If it later loses its data, it must rejoin instead of bootstrapping.
 __etcd_mark: /var/lib/holdfast/etcd-member
 __etcd_detour_rules: /run/holdfast/etcd-detour.nft
 __etcd_detour_unit: /run/systemd/system/holdfast-etcd-detour.service

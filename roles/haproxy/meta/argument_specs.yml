@@ -2,100 +2,102 @@
 # SPDX-License-Identifier: Apache-2.0
 argument_specs:
   main:
-    short_description: Routes PostgreSQL connections by role, and holds the virtual address
+    short_description: Route PostgreSQL connections by role and manage the virtual IP
     description:
-      - HAProxy listens on 5000 (read-write, to the primary), 5001 (read-only, to replicas), 5002 (synchronous replicas)
-        and 7000 (statistics and C(/metrics) over HTTPS, with a client certificate).
-      - It asks Patroni over HTTPS, with certificates verified both ways, and passes TCP through to PostgreSQL, whose TLS the client sees.
-      - If C(cluster_vip) is set, keepalived holds that address on one balancer.
+      - HAProxy listens on ports 5000 (read-write, to the primary), 5001 (read-only, to replicas), 5002 (synchronous replicas) and 7000 (statistics and
+        C(/metrics) over HTTPS, with a client certificate).
+      - Health checks query the Patroni REST API over mutual TLS. Client traffic is passed through at the TCP level, so TLS terminates at PostgreSQL.
+      - If C(cluster_vip) is set, keepalived assigns that address to one of the balancers.
     author: The holdfast.persistence authors (@holdfast)
     version_added: 0.1.0
     options:
       haproxy_timing:
-        description: Timing profile for the checks, see C(cluster_timings). Computed if not given, from C(patroni_timing).
+        description: Timing profile for the health checks (see C(cluster_timings)). Defaults to C(patroni_timing).
         type: str
         choices: [fast, standard, patient]
       haproxy_listen_address:
-        description: Address to listen on; C(*) is every IPv4 address, which the virtual address needs.
+        description: Address to listen on. C(*) means all IPv4 addresses and is required for the virtual IP.
         type: str
         default: "*"
       haproxy_max_connections:
         description:
-          - Connections to each of the ports for PostgreSQL. More wait in the kernel's queue.
-          - The process has room for all ports at once, so that busy ports do not fail the check that holds the virtual address.
-          - That takes six descriptors for each of these connections, and 1200 more. With a lower hard limit HAProxy takes fewer connections in all.
+          - Maximum number of connections per PostgreSQL frontend. Additional connections wait in the kernel queue.
+          - The global limit covers all frontends combined, so a busy frontend cannot cause the virtual IP health check to fail.
+          - HAProxy needs six times this many file descriptors, plus 1200. If the hard limit is lower, it accepts fewer connections in total.
         type: int
         default: 4000
       haproxy_source_max_connections:
         description:
-          - Connections to each of these ports from one address; more are closed. 0 means no limit.
-          - Computed if not given, as half of O(haproxy_max_connections).
-          - PgBouncer of the host itself has no such limit.
+          - Maximum number of connections per frontend from a single source address. Additional connections are closed. 0 means no limit.
+          - Defaults to half of O(haproxy_max_connections).
+          - The local PgBouncer is exempt from this limit.
         type: int
       haproxy_member_max_connections:
-        description: Connections to one PostgreSQL member for each port; more wait in HAProxy. 0 means no limit.
+        description: Maximum number of connections per PostgreSQL member and frontend. HAProxy queues additional connections. 0 means no limit.
         type: int
         default: 0
       haproxy_hold:
         description:
-          - Seconds that a new connection waits while no member can take it, before it is closed.
-          - It should be longer than a failover, so that PgBouncer sees a slow connection and no failed one. 0 closes at once.
-          - Computed if not given, from Patroni's timings as ttl + loop_wait + 10.
+          - Maximum number of seconds to hold a new connection while no member is available. 0 closes the connection immediately.
+          - Set this higher than the failover time, so that PgBouncer's connection attempts are delayed instead of failing.
+          - Defaults to Patroni's ttl + loop_wait + 10.
         type: int
       haproxy_read_only_max_lag:
-        description: How much WAL a replica may lag behind and still serve port 5001; a number of bytes or with a unit (kB, MB, GB).
+        description: Maximum replication lag for a replica to receive traffic from port 5001, in bytes or with a unit (kB, MB, GB).
         type: str
         default: 16MB
       haproxy_read_only_max_delay:
-        description: How many seconds a replica's replay may be behind before ports 5001 and 5002 close its connections; V(0) for no limit.
+        description: Maximum replay delay in seconds before a replica's connections through ports 5001 and 5002 are closed. V(0) means no limit.
         type: int
         default: 15
       haproxy_read_only_fallback:
-        description: Whether port 5001 leads to the primary while no replica is usable.
+        description: Whether port 5001 falls back to the primary when no replica is available.
         type: bool
         default: true
       haproxy_synchronous_check:
         description:
-          - Patroni's endpoint that tells who serves port 5002. C(/quorum) for quorum commit, where every synchronous candidate counts;
-            C(/sync) for plain synchronous replication. If empty, it follows from C(patroni_synchronous_mode).
+          - Patroni health check endpoint for port 5002. Use C(/quorum) for quorum commit, which includes all synchronous candidates, or C(/sync) for
+            regular synchronous replication. If empty, it is derived from C(patroni_synchronous_mode).
         type: str
         default: ""
       haproxy_hard_stop_after:
-        description: Seconds after which a process that a reload replaced ends, with the sessions it still has. It no longer checks members.
+        description:
+          - Number of seconds after a reload before the old process exits and closes its remaining sessions. The old process does not run health checks.
         type: int
         default: 1800
       haproxy_log_level:
-        description: Least severity that is logged to the journal. C(notice) has changes of state and errors, C(info) every session.
+        description: Minimum severity to log to the journal. C(notice) logs state changes and errors, and C(info) logs every session.
         type: str
         choices: [emerg, alert, crit, err, warning, notice, info, debug]
         default: notice
       haproxy_liveness_port:
-        description: Port on 127.0.0.1 where the virtual address's check asks whether HAProxy is alive.
+        description: Port on 127.0.0.1 that the virtual IP health check uses to probe HAProxy.
         type: int
         default: 5009
       haproxy_vip_command:
         description:
-          - A program and its arguments, which a balancer runs as root when it takes the virtual IP address, for example to move a cloud's floating IP.
-          - It gets C(HOLDFAST_VIP), C(HOLDFAST_HOST) and C(HOLDFAST_ADDRESS) in its environment, and is retried until it succeeds or the address moves on.
+          - Command and arguments to run as root when a balancer acquires the virtual IP, for example to reassign a cloud provider's floating IP.
+          - The command receives the environment variables C(HOLDFAST_VIP), C(HOLDFAST_HOST) and C(HOLDFAST_ADDRESS). It is retried until it succeeds
+            or the virtual IP moves to another host.
         type: list
         elements: str
         default: []
       haproxy_vip_router_id:
-        description: VRRP identifier of the virtual address, 1 to 255; unique among the VRRP groups of the network.
+        description: VRRP virtual router ID, from 1 to 255. Must be unique among the VRRP groups on the network.
         type: int
         default: 51
       haproxy_vip_preempt:
-        description: Whether the virtual address returns to the first balancer of the inventory when that comes back, dropping every connection.
+        description: Whether the virtual IP fails back to the first balancer in the inventory when that host recovers. Failing back drops all connections.
         type: bool
         default: false
       haproxy_vip_advert_interval:
-        description: Seconds between keepalived's signs of life; about three missed ones move the address.
+        description: Interval between VRRP advertisements, in seconds. The virtual IP fails over after about three missed advertisements.
         type: float
         default: 0.5
       haproxy_vip_check_ttl:
         description:
-          - Whether keepalived drops adverts that have passed a router, which it sees by a TTL below 255.
-          - Computed if not given, as true if the virtual address is of IPv4 and all balancers have addresses in its network.
-          - Set it to false if that network routes between its own hosts, or each balancer takes the address for itself.
-          - Not for IPv6, where keepalived sends with the system's hop limit.
+          - Whether keepalived drops advertisements with a TTL below 255, which indicates that they crossed a router.
+          - Defaults to V(true) if the virtual IP is an IPv4 address and all balancers are in its subnet.
+          - Set this to V(false) if traffic within the subnet is routed. Otherwise, every balancer claims the virtual IP.
+          - Not supported with IPv6, because keepalived then uses the system's hop limit.
         type: bool

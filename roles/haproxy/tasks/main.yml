@@ -48,7 +48,7 @@
         only_if: *vip
   register: __haproxy_configured
 
-# There is then always another host that can take the virtual IP address.
+# This keeps another host available to take over the virtual IP.
 - name: Restart or reload keepalived on one host at a time
   holdfast.persistence._service:
     units: "{{ __haproxy_configured.deferred }}"

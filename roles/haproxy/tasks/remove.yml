@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 - name: remove | Stop routing and delete the configuration
   holdfast.persistence._service:
-    # Units stop in this order: the address moves to another balancer before routing ends here.
+    # Stop keepalived first, so that the virtual IP moves to another balancer before HAProxy stops.
     absent_units: [keepalived.service, haproxy.service]
     absent_paths:
       - /etc/keepalived/vip

@@ -1,4 +1,4 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# A connection counts before it has presented a certificate.
+# Connections count toward this limit even before they present a certificate.
 __haproxy_statistics_connections: 100

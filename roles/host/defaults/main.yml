@@ -1,13 +1,13 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# Packages. Those of the host's groups stand in the platform table of the role cluster.
+# Packages. The packages for each inventory group are defined in the cluster role.
 host_package_source: distribution
 host_allow_untested_os: false
 host_packages_extra: []
 host_valkey_suite: ""
 host_hold_restarts: true
 
-# Kernel. What the machine refuses is named in a warning; all is written for the next boot.
+# Kernel parameters. Values that cannot be applied cause a warning, but all are persisted for the next boot.
 host_sysctl:
   vm.swappiness: 10
   vm.dirty_background_ratio: 3
@@ -23,7 +23,7 @@ host_transparent_hugepages: madvise
 # The journal's maximum size in MiB. 0 leaves journald's configuration alone.
 host_journal_size: 0
 
-# Time.
+# Time synchronization.
 host_time_sync: true
 host_time_servers: []
 

@@ -3,7 +3,7 @@
 galaxy_info:
   role_name: host
   author: The holdfast.persistence authors
-  description: What every host of the tier needs - packages, kernel settings, time, firewall.
+  description: Configures packages, kernel parameters, time synchronization and the firewall on all cluster hosts.
   license: Apache-2.0
   min_ansible_version: "2.19"
   platforms:

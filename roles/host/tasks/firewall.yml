@@ -1,13 +1,13 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# An established connection passes any rules, so only a new one proves that the operator can still log in.
+# Established connections are always accepted, so a new connection is needed to verify that the operator can still log in.
 - name: firewall | Start a timer that restores the active rules
   ansible.builtin.command:
     argv: ["{{ __host_firewall_back }}", begin]
   changed_when: true
   when: cluster_plan.host.has_rules
 
-# The timer of an interrupted run would bring back rules that are no longer wanted, and their file would mark the ports as closed.
+# A timer left by an interrupted run would restore obsolete rules, and the rules file would mark the ports as closed.
 - name: firewall | Load or delete the rules
   holdfast.persistence._service:
     units: "{{ __host_configured.deferred }}"

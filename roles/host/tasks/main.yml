@@ -1,7 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# This comes before the rules are written, because a reboot would load them.
-- name: Check that the firewall admits the operator's connection
+# Check before writing the rules, because a reboot would load them.
+- name: Check that the firewall allows the operator's connection
   ansible.builtin.include_tasks: connection.yml
   when: cluster_plan.host.firewall
 
@@ -14,7 +14,7 @@
     absent_paths: "{{ [] if cluster_plan.host.package_source else ['/etc/apt/sources.list.d/holdfast.sources'] }}"
   when: cluster_plan.host.package_source_changed
 
-- name: Add the source of Valkey's packages
+- name: Add the Valkey package repository
   ansible.builtin.import_tasks: sources.yml
 
 - name: Install packages and create users
@@ -42,7 +42,7 @@
         template: policy-rc.d.j2
         mode: "0755"
         only_if: "{{ cluster_plan.host.hold_restarts and not cluster_plan.host.foreign_policy }}"
-      # Without time servers in the inventory, the distribution's configuration stays.
+      # Keep the distribution's configuration unless the inventory lists time servers.
       - path: /etc/chrony/chrony.conf
         template: chrony.conf.j2
         only_if: "{{ cluster_plan.host.time_sync and cluster_plan.host.time_servers | length > 0 }}"
@@ -50,7 +50,7 @@
     kernel_settings: "{{ cluster_plan.host.sysctl | combine(cluster_plan.host.hugepages) }}"
     units:
       - {name: chrony.service, enabled: true, restart_on: [/etc/chrony/chrony.conf], only_if: "{{ cluster_plan.host.time_sync }}"}
-      # A backup host has Valkey's package only for restores and drills.
+      # On backup hosts, Valkey is installed only for restores and drills.
       - {name: valkey-server.service, enabled: false, state: stopped, only_if: "{{ 'backup' in group_names }}"}
       - {name: holdfast-firewall-watch.service, enabled: true, restart_on: ["{{ __host_firewall_watch }}"], only_if: *rules}
       # A reload replaces the rules in one transaction. Stopping the unit deletes only its own table.
@@ -63,7 +63,7 @@
         only_if: "{{ cluster_plan.host.has_rules or cluster_plan.host.had_rules }}"
   register: __host_configured
 
-- name: Report firewall rules that differ from their file
+- name: Report firewall rule drift
   ansible.builtin.debug:
     msg: Would reload the firewall rules
   changed_when: true

@@ -7,7 +7,7 @@
 - name: packages | Install the missing packages
   when: cluster_plan.host.missing_packages | length > 0
   block:
-    - name: packages | Write the files that control what the packages start
+    - name: packages | Prevent the packages from starting default instances
       holdfast.persistence._service:
         files:
           - path: /etc/postgresql-common/createcluster.d/holdfast.conf
@@ -38,7 +38,7 @@
       when: ansible_check_mode
 
 # Debian's PgBouncer unit runs as postgres, which is the superuser of a PostgreSQL server on the same host.
-- name: packages | Create the users that no package provides
+- name: packages | Create the missing system users
   ansible.builtin.user:
     name: "{{ item }}"
     system: true

@@ -1,7 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# The time service and the packages stay. Kernel settings stay until the next reboot.
-- name: remove | Delete the host's own files
+# The time service and packages are kept. Kernel parameters remain in effect until the next reboot.
+- name: remove | Delete the host configuration files
   holdfast.persistence._service:
     absent_units: [holdfast-firewall-watch.service, holdfast-firewall-back.timer, holdfast-firewall.service]
     absent_paths:
@@ -24,6 +24,6 @@
       - /var/lib/holdfast/settled.json
       - /etc/systemd/system-preset/10-holdfast.preset
 
-- name: remove | Delete the boot settings of the services
+- name: remove | Delete the systemd drop-ins
   holdfast.persistence._service:
     absent_paths: "{{ cluster_plan.host.drop_ins | map(attribute='path') + cluster_plan.host.obsolete_drop_ins }}"

@@ -1,24 +1,24 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# These are commands, because the module `apt` may itself need a package that is half installed. They use no plan.
-- name: repair | Complete the work of an interrupted apt
+# Use commands, because the apt module may itself depend on a half-installed package. These tasks do not use cluster_plan.
+- name: repair | Recover from an interrupted apt run
   environment:
     DEBIAN_FRONTEND: noninteractive
     NEEDRESTART_MODE: l
     APT_LISTCHANGES_FRONTEND: none
-    # With this, systemctl starts no service. policy-rc.d may not have reached the disk.
+    # Prevent systemctl from starting services, since policy-rc.d may not have been flushed to disk.
     SYSTEMD_OFFLINE: "1"
   block:
-    - name: repair | Wait for an apt that is still running
+    - name: repair | Wait for any running apt process to finish
       ansible.builtin.command:
         argv: [apt-get, --option, DPkg::Lock::Timeout=3600, check]
       register: __host_repair
-      # `check` only reads.
+      # `apt-get check` is read-only.
       changed_when: false
       # 100: dpkg was interrupted, or a dependency is missing.
       failed_when: __host_repair.rc not in [0, 100]
 
-    - name: repair | Configure the packages that are unpacked
+    - name: repair | Configure unpacked packages
       ansible.builtin.command:
         argv: [dpkg, --force-confdef, --force-confold, --configure, --pending]
       register: __host_repair

@@ -1,6 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-- name: sources | Add the suite that Valkey's packages come from
+- name: sources | Add the Debian suite that provides Valkey
   holdfast.persistence._apt_backports:
     release: "{{ cluster_plan.release }}"
     suite: "{{ cluster_plan.host.valkey_source.suite }}"

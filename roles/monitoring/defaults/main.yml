@@ -3,7 +3,7 @@
 monitoring_scrape_interval: 15
 monitoring_runbooks: docs/runbooks
 
-# Of the monitoring hosts.
+# Settings for the monitoring hosts.
 monitoring_retention_days: 15
 monitoring_retention_gibibytes: 8
 monitoring_external_labels: {}
@@ -14,6 +14,6 @@ monitoring_webhooks: []
 monitoring_receiver: {}
 monitoring_watchdog_url: ""
 
-# For a Prometheus elsewhere.
+# Settings for an external Prometheus server.
 monitoring_export_dir: ""
 monitoring_scrapers: []

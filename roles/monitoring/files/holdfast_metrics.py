@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Write what Prometheus reads of this host: its state, and every rule of check.yml that can be judged here.
+"""Export host state and locally evaluated check.yml rules as Prometheus metrics.
 
-Runs all the time, without a controller. Each host tells of itself; of an engine as a whole only the host that holds the role does:
-Patroni's leader, etcd's leader, the first Valkey primary that is well. Node exporter reads the file; holdfast-check the findings beside it.
+The agent runs continuously without a controller. Every host reports its own state. Cluster-wide checks run only on the Patroni leader,
+the etcd leader and the first healthy Valkey primary. Node exporter reads the metrics file, and holdfast-check reads the findings file.
 """
 
 from __future__ import annotations
@@ -61,19 +61,19 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.rules 
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.topology import parse_info, parse_nodes
 
 SETTINGS = "/etc/holdfast/holdfast-metrics.json"
-# What holdfast-check reads.
+# Read by holdfast-check.
 FINDINGS = "/run/holdfast-metrics/findings.json"
 GUARD = "/run/patroni-guard/record.json"
 RUN_LOCK = "/run/holdfast/run.lock"
-# A playbook renews its note each 10 s; one that nobody renews for so long is void (module run_lock).
+# A playbook renews its run lock every 10 s. The lock is stale after this many seconds (see the run_lock module).
 NOTE_SECONDS = 60
 PROGRAM_SECONDS = 10
 ASK_SECONDS = 3.0
-# How often a part is read, in turns of the program: what costs handshakes or processes less often than what costs nothing.
+# Collection intervals in cycles. Readers that need handshakes or subprocesses run less often.
 OFTEN, SELDOM, RARELY = 1, 3, 30
-# Parts of this name, with a port, are the Valkey servers of the host: while one loads its data, the others tell of themselves.
+# Each local Valkey server has a separate reader, named with this prefix and its port, so a loading server does not hide the others.
 VALKEY = "valkey "
-# What Python raises where an answer is not built as expected: its text alone tells nobody anything.
+# Raised by malformed responses. Their messages are meaningless without context.
 SHAPE = (AttributeError, LookupError, TypeError)
 NODE = {name: option.get("default") for name, option in NODE_OPTIONS.items()}
 Answers = dict[str, Any]
@@ -81,7 +81,7 @@ briefly = partial(run, seconds=PROGRAM_SECONDS)
 
 
 def read_json(path: str, otherwise: Any) -> Any:
-    """Return what a file of JSON holds; what was given where there is none."""
+    """Parse a JSON file, or return `otherwise` if it does not exist."""
     try:
         with open(path, encoding="utf-8") as stream:
             return json.load(stream)
@@ -90,7 +90,7 @@ def read_json(path: str, otherwise: Any) -> Any:
 
 
 def operation() -> dict[str, str]:
-    """Return the note of the playbook that changes the cluster, or began to within the last minute; empty if there is none."""
+    """Return the lock record of a playbook that is running or started within the last minute, or an empty dict."""
     for path in (RUN_LOCK, f"{RUN_LOCK}.begun"):
         with contextlib.suppress(FileNotFoundError):
             if abs(time.time() - os.stat(path).st_mtime) < NOTE_SECONDS:
@@ -99,7 +99,7 @@ def operation() -> dict[str, str]:
 
 
 def haproxy(path: str) -> Answers:
-    """Return HAProxy's statistics from its socket, or why there are none."""
+    """Return HAProxy statistics from the admin socket, or an error result."""
     try:
         return {"error": "", **parse_stats(ask(path, "show stat", ASK_SECONDS))}
     except OSError as error:
@@ -107,7 +107,7 @@ def haproxy(path: str) -> Answers:
 
 
 def pools(path: str) -> Answers:
-    """Return PgBouncer's pools, or why there are none."""
+    """Return PgBouncer's pools, or an error result."""
     try:
         return pgbouncer.read(path, "", ASK_SECONDS)
     except Refusal as error:
@@ -115,10 +115,10 @@ def pools(path: str) -> Answers:
 
 
 def inspections(settings: Mapping[str, Any], answers: Answers) -> Iterator[tuple[str, int, Callable[[], Any]]]:
-    """Yield the parts that look inside this host's PostgreSQL server."""
+    """Yield the readers that inspect the local PostgreSQL server."""
 
     def if_running(read: Callable[[Mapping[str, Any]], Answers]) -> Answers | None:
-        # A server that is down has its own alert, and waiting for it again would delay the other parts.
+        # A server that is down has its own alert, and waiting for it again would delay the other readers.
         server = answers.get("postgresql")
         return read(settings["audit"]) if server and server.error is None else None
 
@@ -128,7 +128,7 @@ def inspections(settings: Mapping[str, Any], answers: Answers) -> Iterator[tuple
 
 
 def valkey_servers(answers: Answers) -> list[tuple[int, Any]]:
-    """Return what the Valkey servers of this host answered."""
+    """Return the results from the local Valkey servers."""
     return [answer for name, answer in answers.items() if name.startswith(VALKEY)]
 
 
@@ -158,14 +158,14 @@ def valkey_findings(desired: Mapping[str, Any], answers: Answers) -> list[Answer
 
 
 class Readers:
-    """Reads the parts of a host. Each method may raise what it likes; `answers` holds what others have read."""
+    """Readers for each host component. Any reader may raise an exception. `answers` contains the results of earlier readers."""
 
     def __init__(self, settings: Mapping[str, Any], answers: Answers) -> None:
         self._settings, self._answers = settings, answers
         self._keys: Any = None
 
     def parts(self) -> Iterator[tuple[str, int, Callable[[], Any]]]:
-        """Yield name, turns between two looks, and reader of what is on this host, in the order in which one needs the other."""
+        """Yield (name, interval in cycles, reader) for each local component, in dependency order."""
         has = self._settings.get
         yield "units", OFTEN, partial(reading.units, briefly, self._settings["units"])
         yield "operation", OFTEN, operation
@@ -198,12 +198,12 @@ class Readers:
             yield "backup", SELDOM, partial(read_json, self._settings["backup"], None)
 
     def host(self) -> Answers:
-        """Return certificates, and what restarts services."""
+        """Return the certificates and any sources of automatic service restarts."""
         held = reading.restarters(briefly, self._settings["units"]) if self._settings["held"] else []
         return {"certificates": reading.certificates(briefly, self._settings["certificates"]), "restarted_by": held}
 
     def patroni(self) -> Answers:
-        """Return the cluster as the first member that answers sees it, this host's own first."""
+        """Return the cluster state from the first member that responds, trying the local member first."""
         access, problem = self._settings["patroni"], ""
         for url in access["urls"]:
             try:
@@ -215,7 +215,7 @@ class Readers:
         raise Refusal(problem)
 
     def routes(self) -> list[Answers]:
-        """Return who answers behind each port of this balancer, and in how long."""
+        """Return the responding member and latency for each port on this balancer."""
         options = self._settings["balancer"]["routes"]
         asker = Asker(options)
         return [asker.ask((self._settings["host"], port))[0] for port in options["ports"]]
@@ -235,7 +235,7 @@ class Readers:
         )[0]
 
     def replication(self) -> Answers | None:
-        """Return what all members together are judged by, None where another host speaks for them."""
+        """Run the cluster-wide replication check. Return None if this host is not the leader."""
         known = self._answers.get("patroni")
         if not known or not duty.speaks_for_postgresql(known["cluster"], self._settings["host"]):
             return None
@@ -251,12 +251,12 @@ class Readers:
         try:
             return self._keys.get(fencing.VOTES + self._settings["host"]) is not None
         except etcd_client.EtcdError:
-            # The next look reads passwords and certificates anew.
+            # Reload passwords and certificates on the next attempt.
             self._keys = None
             raise
 
     def etcd(self) -> list[Answers] | None:
-        """Return what all members together are judged by, None where another host speaks for them."""
+        """Return the cluster-wide etcd findings, or None if this host is not the etcd leader."""
         desired = self._settings["etcd"]
         client = etcd_client.Client(etcd_client.from_params({**desired["connection"], "timeout": ASK_SECONDS}))
         try:
@@ -272,11 +272,11 @@ class Readers:
         return [to_dict(finding) for finding in etcd.evaluate(cluster, desired["quota"], ())]
 
     def valkey(self, port: int, path: str) -> tuple[int, Any]:
-        """Return port, and (INFO, state of the cluster, view) of a server of this host, None of one that is down, silent or loads."""
+        """Return (port, (INFO, cluster state, view)) for a local server, or (port, None) if it is down, unresponsive or loading."""
         try:
             server = LocalServer(path, ASK_SECONDS)
         except (ConnectionRefusedError, BlockingIOError):
-            # The latter: a server that stands still has let its queue of connections fill.
+            # BlockingIOError means that a hung server's listen backlog is full.
             return port, None
         try:
             server.login(self._settings["valkey"]["username"], [self._settings["valkey"]["password"]])
@@ -295,12 +295,12 @@ class Readers:
             server.close()
 
     def shards(self) -> list[Answers] | None:
-        """Return what all servers together are judged by, None where another host speaks for them."""
+        """Return the cluster-wide Valkey findings, or None if another host runs the check."""
         return valkey_findings(self._settings["valkey"], self._answers)
 
 
 class Collector:
-    """Reads parts in their turn, remembers what they said, judges, writes."""
+    """Schedule the readers, cache their results, evaluate the rules and write the output files."""
 
     def __init__(self, settings: Mapping[str, Any], version: str) -> None:
         self._settings, self._version = settings, version
@@ -308,12 +308,12 @@ class Collector:
         self._parts = list(Readers(settings, self._answers).parts())
         self._took: dict[str, float] = {}
         self._errors: dict[str, str] = {}
-        # Those of the turn before, which the journal has.
+        # Errors from the previous cycle, which have already been logged.
         self._last_message: dict[str, str] = {}
         self._turns = 0
 
     def turn(self) -> None:
-        """Read what is due, and write everything. Raises OSError where that can't be written."""
+        """Run the readers that are due and write the output files. Raises OSError if a write fails."""
         for name, turns, read in self._parts:
             if self._turns % turns == 0 or name in self._errors:
                 self._read(name, read)
@@ -333,22 +333,22 @@ class Collector:
         self._took[name] = time.monotonic() - begun
 
     def _lose(self, name: str, error: Exception) -> None:
-        """Go on without a part, and say so: in the journal, in the metrics, and to holdfast-check."""
+        """Record a reader failure for the journal, the metrics and holdfast-check."""
         text = str(error) or type(error).__name__
         if isinstance(error, SHAPE):
-            text = f"an answer of unexpected shape ({type(error).__name__}: {error})"
+            text = f"unexpected response format ({type(error).__name__}: {error})"
         if self._last_message.get(name) != text:
             print(f"{name}: {text}", file=sys.stderr, flush=True)
-        # What it said before is not what is.
+        # Discard the stale result.
         self._answers.pop(name, None)
         self._errors[name] = text
 
     def _publish_safely(self) -> tuple[str, str]:
-        """Return what `_tell` does, without the parts whose answers have a shape that nobody expects."""
+        """Call `_publish`, dropping any malformed results."""
         try:
             return self._publish(self._answers)
         except Exception:
-            # Which part it is shows when they come one by one.
+            # Add the results one at a time to isolate the malformed ones.
             well: Answers = {}
             for name, answer in list(self._answers.items()):
                 try:
@@ -365,7 +365,7 @@ class Collector:
         return metrics, json.dumps({"errors": self._errors, "findings": [to_dict(finding) for finding in found]})
 
     def _evaluate(self, answers: Answers) -> tuple[list[Finding], list[str]]:
-        """Return the findings, and the engines that were judged."""
+        """Return the findings and the engines that were evaluated."""
         known = answers.get
         parts = {
             "host": "host",
@@ -387,7 +387,7 @@ class Collector:
         return found, evaluated
 
     def _model(self, answers: Answers) -> Answers:
-        """Return the screen of status.yml as far as this host knows it."""
+        """Build the status model from locally available data."""
         known, name = answers.get, self._settings["host"]
         host = {"units": known("units", []), "lacks_firewall": known("firewall"), **(known("host") or {})}
         cluster = known("patroni")
@@ -444,13 +444,13 @@ class Collector:
 
 
 def version() -> str:
-    """Return the version of the collection that this program is of."""
+    """Return the collection version that this agent was built from."""
     with open(os.path.join(os.path.dirname(__file__), "VERSION"), encoding="utf-8") as stream:
         return stream.read().split()[0]
 
 
 def main() -> int:
-    """Run until told to end; what was written goes then, so that nobody takes it for the present."""
+    """Run until terminated, then remove the output files so that stale data is not served."""
     settings = read_json(SETTINGS, {})
     signal.signal(signal.SIGTERM, lambda _signal, _frame: sys.exit(0))
     make_folders(os.path.dirname(settings["file"]))

@@ -2,51 +2,51 @@
 # SPDX-License-Identifier: Apache-2.0
 argument_specs:
   main:
-    short_description: Metrics, alerts, and who gets them
+    short_description: Configure metrics, alerts and notifications
     description:
-      - On every host exporters and the program C(holdfast-metrics), which judges the host by the rules of C(check.yml).
-      - On the hosts of the group C(monitoring) Prometheus and Alertmanager. Everything speaks TLS and asks for a certificate.
-      - People with a Prometheus of their own need no monitoring host; O(monitoring_export_dir) gets what it needs.
+      - Installs exporters on every host, along with the C(holdfast-metrics) agent, which evaluates the same health checks as C(check.yml).
+      - Installs Prometheus and Alertmanager on the hosts in the C(monitoring) group. All endpoints require TLS and a client certificate.
+      - To use an external Prometheus server instead of a monitoring host, set O(monitoring_export_dir) to export the required files.
     author: The holdfast.persistence authors (@holdfast)
     version_added: 0.2.0
     options:
       monitoring_enabled:
         description:
-          - Whether hosts get exporters and C(holdfast-metrics). Set it where a Prometheus elsewhere watches them.
-          - Computed if not given, true if there is a monitoring host.
+          - Whether to install the exporters and C(holdfast-metrics). Enable this if an external Prometheus server monitors the hosts.
+          - Defaults to V(true) if the inventory contains a monitoring host.
         type: bool
       monitoring_scrape_interval:
-        description: Seconds between two scrapes. The alerts allow for it.
+        description: Scrape interval, in seconds. The alerting rules take it into account.
         type: int
         default: 15
       monitoring_runbooks:
-        description: Base URL of the runbooks that alerts refer to. The default is their path in the collection.
+        description: Base URL of the runbooks that alerts refer to. Defaults to the path of the runbooks in the collection.
         type: str
         default: docs/runbooks
       monitoring_retention_days:
-        description: Days for which Prometheus keeps metrics.
+        description: Number of days that Prometheus retains metrics.
         type: int
         default: 15
       monitoring_retention_gibibytes:
-        description: Room in GiB that metrics may take; the oldest go first.
+        description: Maximum disk space for metrics, in GiB. The oldest data is deleted first.
         type: int
         default: 8
       monitoring_external_labels:
-        description: Labels that Prometheus gives to what it sends elsewhere, for example C(site).
+        description: Labels that Prometheus adds to data sent to external systems, for example C(site).
         type: dict
         default: {}
       monitoring_remote_write:
-        description: Where Prometheus sends its metrics, too, in the words of its option C(remote_write).
+        description: Remote write endpoints, in the format of the Prometheus C(remote_write) setting.
         type: list
         elements: dict
         default: []
       monitoring_email_to:
-        description: Addresses that get alerts by e-mail. They need O(monitoring_smtp).
+        description: Email addresses to send alerts to. Requires O(monitoring_smtp).
         type: list
         elements: str
         default: []
       monitoring_smtp:
-        description: Who sends the e-mails; C(host) and C(from) are needed.
+        description: SMTP settings for email alerts. C(host) and C(from) are required.
         type: dict
         default: {}
         options:
@@ -54,38 +54,39 @@ argument_specs:
             description: Mail server and port, for example C(mail.example.org:587).
             type: str
           from:
-            description: Address of the sender.
+            description: Sender address.
             type: str
           user:
-            description: Login. No login if not given.
+            description: SMTP user name. If omitted, no authentication is used.
             type: str
           password:
-            description: Password of the login.
+            description: SMTP password.
             type: str
             no_log: true
       monitoring_webhooks:
-        description: URLs that get alerts by POST, as Alertmanager's webhooks do.
+        description: Webhook URLs to which Alertmanager posts alerts.
         type: list
         elements: str
         default: []
       monitoring_receiver:
-        description: More ways to tell people of alerts, in the words of Alertmanager's receivers, for example C(slack_configs).
+        description: Additional notification integrations in Alertmanager receiver format, for example C(slack_configs).
         type: dict
         default: {}
       monitoring_watchdog_url:
         description:
-          - URL of a dead man's switch. It gets the alert C(Watchdog) every five minutes and calls people when that stops.
-          - Without it nobody notices that the monitoring host itself is gone.
+          - URL of a dead man's switch service, which receives the C(Watchdog) alert every five minutes and notifies you if it stops arriving.
+          - Without it, a failure of the monitoring host goes undetected.
         type: str
         default: ""
       monitoring_export_dir:
         description:
-          - Folder on the controller that gets scrape configuration, alerts, authority and a certificate for a Prometheus elsewhere.
-            Empty for none.
+          - Directory on the controller in which to write the scrape configuration, alerting rules, CA certificate and client certificate for an
+            external Prometheus server. An empty string disables the export.
         type: path
         default: ""
       monitoring_scrapers:
-        description: Addresses or networks of a Prometheus elsewhere, to which O(holdfast.persistence.host#role:main:host_firewall) opens the ports of metrics.
+        description:
+          - Addresses or networks of external Prometheus servers. O(holdfast.persistence.host#role:main:host_firewall) allows them to access the metrics ports.
         type: list
         elements: str
         default: []

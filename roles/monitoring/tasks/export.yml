@@ -1,6 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-- name: export | Create the folders for a Prometheus and a Grafana elsewhere
+- name: export | Create the export directories
   ansible.builtin.file:
     path: "{{ item }}"
     state: directory
@@ -12,7 +12,7 @@
   vars:
     ansible_become: false
 
-- name: export | Write what a Prometheus elsewhere needs
+- name: export | Export the scrape configuration and alerting rules
   ansible.builtin.copy:
     content: "{{ item.content }}"
     dest: "{{ cluster_plan.monitoring.export_dir }}/{{ item.name }}"
@@ -25,14 +25,14 @@
       content: "{{ lookup('ansible.builtin.template', 'alerts.yml.j2') }}"
   loop_control:
     label: "{{ item.name }}"
-  # In check mode the folder is still missing.
+  # In check mode, the directory has not been created.
   when: not (ansible_check_mode and __monitoring_export_folder is changed)
   delegate_to: localhost
   run_once: true
   vars:
     ansible_become: false
 
-- name: export | Write the dashboards for Grafana
+- name: export | Export the Grafana dashboards
   ansible.builtin.copy:
     content: "{{ item.content }}"
     dest: "{{ cluster_plan.monitoring.export_dir }}/dashboards/{{ item.path }}"
@@ -47,9 +47,9 @@
   vars:
     ansible_become: false
 
-- name: export | Copy what a Prometheus elsewhere trusts and shows
+- name: export | Export the CA and client certificates
   ansible.builtin.copy:
-    # In check mode certificates that are not issued yet are still missing.
+    # In check mode, the certificates may not have been issued yet.
     content: "{{ lookup('ansible.builtin.file', item, rstrip=false) if item is ansible.builtin.exists or not ansible_check_mode else '' }}"
     dest: "{{ cluster_plan.monitoring.export_dir }}/{{ item | basename }}"
     mode: "0600"

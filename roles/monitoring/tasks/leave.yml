@@ -1,11 +1,11 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# This host's alerts would be based on an obsolete inventory. Its data stays.
+# A former monitoring host would raise alerts based on an obsolete inventory. Its data is kept.
 - name: leave | Stop Prometheus and Alertmanager, and delete their configuration
   holdfast.persistence._service:
     absent_units: [prometheus.service, prometheus-alertmanager.service]
     absent_paths: ["{{ __monitoring_folder }}", /etc/systemd/system/prometheus-alertmanager.service.d/holdfast.conf]
 
-- name: leave | Delete the file that marks Prometheus as the collection's
+- name: leave | Delete the file that marks Prometheus as managed
   holdfast.persistence._service:
     absent_paths: [/etc/systemd/system/prometheus.service.d/holdfast.conf]

@@ -4,6 +4,6 @@
   ansible.builtin.include_tasks: "{{ 'configure.yml' if cluster_plan.monitoring.enabled else 'remove.yml' }}"
   when: cluster_plan.monitoring.enabled or cluster_plan.monitoring.has_exporters
 
-- name: Prepare an external Prometheus
+- name: Export the configuration for an external Prometheus server
   ansible.builtin.include_tasks: export.yml
   when: cluster_plan.monitoring.export_dir | length > 0

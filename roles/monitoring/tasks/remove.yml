@@ -1,7 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# A host may have exporters that belong to someone else.
-- name: remove | Remove what the role has installed
+# The host may run exporters that the collection does not manage.
+- name: remove | Remove the monitoring components
   when: cluster_plan.monitoring.has_exporters
   block:
     - name: remove | Stop the exporters, Prometheus and Alertmanager, and delete their files
@@ -10,13 +10,13 @@
         absent_units: >-
           {{ cluster_plan.monitoring.exporter_units | map(attribute='name') + cluster_plan.monitoring.obsolete_units
              + ['prometheus.service', 'prometheus-alertmanager.service'] }}
-        # The collected data is deleted only with the cluster.
+        # Collected metrics are deleted only when the cluster is destroyed.
         absent_paths: >-
           {{ cluster_plan.monitoring.exporter_files | map(attribute='path') + cluster_plan.monitoring.obsolete_files
              + [__monitoring_passwords, __monitoring_textfiles ~ '/holdfast.prom', __monitoring_folder]
              + ['/etc/systemd/system/prometheus.service.d/holdfast.conf', '/etc/systemd/system/prometheus-alertmanager.service.d/holdfast.conf']
              + (['/var/lib/prometheus/metrics2', '/var/lib/prometheus/alertmanager'] if __options.confirm_destroy | default('') else []) }}
 
-    - name: remove | Delete the file that marks the exporters as the collection's
+    - name: remove | Delete the file that marks the exporters as managed
       holdfast.persistence._service:
         absent_paths: [/etc/holdfast/web.yml]

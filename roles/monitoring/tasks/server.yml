@@ -6,7 +6,7 @@
       - {path: "{{ __monitoring_folder }}"}
       - {path: "{{ __monitoring_folder }}/web.yml", template: web.yml.j2, vars: {pem: monitoring.pem}}
       - {path: "{{ __monitoring_folder }}/alerts.yml", template: alerts.yml.j2, validate: [promtool, check, rules, "%s"]}
-      # These two belong to the user, because the units have no supplementary groups with PrivateUsers=.
+      # These two files are owned by prometheus, because units with PrivateUsers= have no supplementary groups.
       - path: "{{ __monitoring_folder }}/prometheus.yml"
         template: prometheus.yml.j2
         owner: prometheus
@@ -43,7 +43,7 @@
         defer: [restart, reload]
   register: __monitoring_configured
 
-# Of two monitoring hosts, one keeps running.
+# With two monitoring hosts, one always remains available.
 - name: server | Restart or reload on one host at a time
   holdfast.persistence._service:
     units: "{{ __monitoring_configured.deferred }}"

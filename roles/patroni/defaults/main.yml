@@ -1,6 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# Failover: how fast, and how much may be lost.
+# Failover timing and durability.
 patroni_timing: fast
 patroni_synchronous_mode: quorum
 patroni_synchronous_mode_strict: false
@@ -13,7 +13,7 @@ patroni_watchdog_device: /dev/watchdog
 patroni_etcd_leader_away: true
 patroni_follow: true
 
-# What Patroni doesn't see: a server that takes no connection, a file system that takes no write. Seconds, and MiB.
+# The guard detects faults that Patroni misses, such as a hung server or an unwritable file system. Times are in seconds and sizes in MiB.
 patroni_guard: true
 patroni_guard_interval: 1
 patroni_guard_timeout: 3
@@ -24,16 +24,16 @@ patroni_guard_minimum_memory: 1024
 patroni_guard_stop_timeout: 8
 patroni_guard_rest: 30
 
-# What powers the host of a silent primary off, so that another leads at once. Words; {host} and {address} are filled in. Seconds.
+# Fencing powers off an unresponsive primary to speed up failover. {host} and {address} are substituted in the arguments. Times are in seconds.
 patroni_fencing_command: []
 patroni_fencing_silence: 2
 patroni_fencing_timeout: 30
 
-# Another site: what this cluster follows, and which networks may follow this one.
+# Replication between sites.
 patroni_standby_cluster: {}
 patroni_replication_networks: []
 
-# Where data lives, and how a new cluster is made.
+# Data directories and initialization.
 patroni_data_dir: "/var/lib/postgresql/{{ cluster_platform.postgresql.version }}/{{ cluster_name }}"
 patroni_wal_dir: ""
 patroni_initdb:
@@ -41,7 +41,7 @@ patroni_initdb:
   - locale: C.UTF-8
   - data-checksums
 
-# Size. Memory in MiB that PostgreSQL may plan with on this host, 0 for all of it; memory settings are computed from it.
+# Sizing. Memory parameters are derived from patroni_memory (in MiB, or 0 for all of the host's memory).
 patroni_memory: 0
 patroni_workload: auto
 patroni_storage: ssd
@@ -58,12 +58,12 @@ patroni_purge: true
 patroni_reporting: false
 patroni_tags: {}
 
-# Who may connect, from where: over TLS only.
+# Client access. TLS is always required.
 patroni_application_networks: []
 patroni_client_certificates: true
 patroni_hba: []
 
-# What is in it.
+# Database objects.
 patroni_users: []
 patroni_databases: []
 patroni_logical_slots: []
@@ -71,7 +71,7 @@ patroni_extensions_extra: []
 patroni_event_stores: []
 patroni_akka: []
 
-# How it runs.
+# Runtime settings.
 patroni_query_statistics: true
 patroni_log_level: INFO
 patroni_start_timeout: 300

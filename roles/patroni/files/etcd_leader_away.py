@@ -1,10 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """Wake the other members when this host's Patroni member becomes the leader, and move etcd's leadership off this host.
 
-An etcd leader that dies restarts every lease, so a host that is both PostgreSQL's primary and etcd's leader costs a second ttl
-when it is lost. A member that lost the race for the lock may sleep until its next turn before it follows, and commits wait for it:
-it is woken. Started as root, by Patroni's callback through a path unit, and by a timer for elections of etcd in between:
-etcd 3.5.28 and later let only its root user see and move the leadership.
+Losing the etcd leader resets all etcd leases, so failover takes an extra ttl if one host is both the primary and the etcd leader.
+The other members are woken because a member that lost the leader race may not start replicating until its next HA cycle, blocking commits.
+
+Patroni's callback triggers this script through a path unit, and a timer covers later etcd elections. It runs as root, because etcd 3.5.28
+and later allow only the etcd root user to query and transfer leadership.
 """
 
 from __future__ import annotations
@@ -30,7 +31,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.rest 
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 
 PASSWORD = "/etc/holdfast/etcd-root-password"
-# What the callback leaves: this host is becoming primary, but Patroni may take a moment to say so itself.
+# Created by the callback during promotion, possibly before Patroni's REST API reports the new role.
 TRIGGER = "/run/postgresql/holdfast-primary"
 TRIGGER_SECONDS = 10
 REQUEST_SECONDS = 2.0
@@ -38,14 +39,14 @@ PAUSE_SECONDS = 0.5
 
 
 def patroni_at(config: Mapping[str, Any], url: str = "") -> Client:
-    """Return a connection to this host's Patroni, or to another member's URL. Raises PatroniError."""
+    """Return a client for the local Patroni member, or for the given URL. Raises PatroniError."""
     rest = config["restapi"]
     where = url or f"https://{rest['connect_address']}"
     return Client(where, rest["cafile"], rest["certfile"], REQUEST_SECONDS, login=login_of(config))
 
 
 def is_leader(patroni: Client, wait: float) -> bool:
-    """Return whether this member of Patroni holds the leader lock, or comes to hold it within wait seconds. Raises PatroniError."""
+    """Return whether this member holds the leader lock or acquires it within `wait` seconds. Raises PatroniError."""
     deadline = time.monotonic() + wait
     while True:
         try:
@@ -54,7 +55,7 @@ def is_leader(patroni: Client, wait: float) -> bool:
         except UntrustedError:
             raise
         except PatroniError as error:
-            # No answer: Patroni is not running, so this host leads nothing.
+            # No response means that Patroni is not running, so this host is not the leader.
             if error.status not in (None, 503):
                 raise
         if time.monotonic() >= deadline:
@@ -63,7 +64,7 @@ def is_leader(patroni: Client, wait: float) -> bool:
 
 
 def wake_others(config: Mapping[str, Any]) -> None:
-    """Wake the other members of Patroni. Raises PatroniError and Refusal where this one does not tell who they are."""
+    """Wake the other Patroni members. Raises PatroniError or Refusal if the member list cannot be retrieved."""
     patroni = patroni_at(config)
     call = waking.call_of(patroni.get("/config"))
     urls = [member.api_url.removesuffix("/patroni") for member in parse_cluster(patroni.get("/cluster")).members]
@@ -71,7 +72,7 @@ def wake_others(config: Mapping[str, Any]) -> None:
 
 
 def etcd_at(host: str, store: Mapping[str, Any], password: str) -> EtcdClient:
-    """Return a connection to one member of etcd, as root: each member has tokens of its own. Raises EtcdError."""
+    """Log in to one etcd member as root, because auth tokens are specific to each member. Raises EtcdError."""
     url = f"{store.get('protocol', 'https')}://{host}"
     client = EtcdClient(Connection((url,), store["cacert"], store["cert"], "root", password, REQUEST_SECONDS))
     client.log_in()
@@ -79,9 +80,9 @@ def etcd_at(host: str, store: Mapping[str, Any], password: str) -> EtcdClient:
 
 
 def move(config: Mapping[str, Any], password: str) -> str:
-    """Move the leadership if this host has it; return what was done, nothing where there was nothing to do.
+    """Transfer etcd leadership if this host is the leader. Return a log message, or an empty string if nothing changed.
 
-    Raises EtcdError, and Refusal where the leadership should move and cannot.
+    Raises EtcdError, or Refusal if leadership cannot be transferred.
     """
     store = config["etcd3"]
     own_address = agent.address_of(config["restapi"]["connect_address"])
@@ -93,7 +94,7 @@ def move(config: Mapping[str, Any], password: str) -> str:
 
 
 def main() -> int:
-    """Run; return the exit status."""
+    """Run the script and return the exit status."""
     triggered = os.path.lexists(TRIGGER)
     if triggered:
         os.unlink(TRIGGER)
@@ -107,7 +108,7 @@ def main() -> int:
         with open(PASSWORD, encoding="utf-8") as stream:
             done = move(config, stream.read().strip())
     except (EtcdError, PatroniError, Refusal, OSError) as error:
-        print(f"etcd's leadership was not moved off this host: {error}", file=sys.stderr)
+        print(f"cannot move etcd's leadership off this host: {error}", file=sys.stderr)
         return 1
     if done:
         print(done)

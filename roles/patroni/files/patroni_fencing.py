@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Power the silent host of PostgreSQL's primary off and let another member lead at once, in place of after the lease's time.
+"""Power off an unresponsive primary, so that failover does not have to wait for the leader lock to expire.
 
-Runs beside every member. Where nothing of the leader's host answers for a while, a majority of the other members says so in etcd;
-one of them runs the command that was declared. Only where that confirms that the power is off, and the host is still silent,
-the dead member's lease is ended, so that its leader key goes. In any doubt nothing is done, and Patroni waits for the lease.
+This agent runs on every member and votes in etcd when the leader's host stops responding. Once a majority of the other members agree, one
+of them runs the configured fencing command. The leader lock is released only if the command succeeds and the host is still unreachable.
+In all other cases, Patroni waits for the lock to expire as usual.
 """
 
 from __future__ import annotations
@@ -35,15 +35,15 @@ REQUEST_SECONDS = 1.0
 REVOKE_SECONDS = 20.0
 VOTE_SECONDS = 5
 ELECTION_SECONDS = 5.0
-# By this number routes are known as this program's own (/etc/iproute2/rt_protos has none of it).
+# Protocol number that marks this agent's routes. It is unassigned in /etc/iproute2/rt_protos.
 ROUTES = "199"
-# A host that failed to fence keeps the others from trying for as long.
+# Additional time for which a failed fencing attempt blocks other members from retrying.
 SPARE_SECONDS = 60
 ANSWERS = (0, errno.ECONNREFUSED, errno.ECONNRESET)
 
 
 def answers(address: str, ports: list[int], seconds: float) -> bool:
-    """Return whether anything listens or refuses there: both come from a host that is on."""
+    """Return whether any port accepts or refuses a connection. Either response shows that the host is powered on."""
     family = socket.AF_INET6 if ":" in address else socket.AF_INET
     with selectors.DefaultSelector() as waiting:
         links = [socket.socket(family) for _port in ports]
@@ -57,7 +57,7 @@ def answers(address: str, ports: list[int], seconds: float) -> bool:
                 for key, _events in waiting.select(left):
                     waiting.unregister(key.fileobj)
                     link = next(link for link in links if link is key.fileobj)
-                    # What the network says of a host that it cannot find is no answer of the host.
+                    # Errors such as "no route to host" come from the network, not from the host.
                     if link.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR) in ANSWERS:
                         return True
         finally:
@@ -75,17 +75,21 @@ def routes(*words: str) -> None:
 
 @contextlib.contextmanager
 def unreachable(address: str) -> Iterator[None]:
-    """Let connections to a host that is off fail at once meanwhile.
+    """Add a temporary unreachable route, so that connections to the fenced host fail immediately.
 
-    Patroni asks the dead leader's host, too, before it takes the lock, and waits two seconds for an answer
-    (fetch_nodes_statuses of 3.0 to 4.1).
+    Otherwise, Patroni waits two seconds for the old leader to respond before acquiring the lock
+    (fetch_nodes_statuses in 3.0 to 4.1).
     """
     family, length = ("-6", 128) if ":" in address else ("-4", 32)
     route = ("unreachable", f"{address}/{length}")
     try:
         routes(family, "route", "replace", *route)
     except OSError as error:
-        print(f"the election waits for {address}: {error}", file=sys.stderr, flush=True)
+        print(
+            f"cannot mark {address} as unreachable, so the election will be delayed: {error}",
+            file=sys.stderr,
+            flush=True,
+        )
         yield
         return
     try:
@@ -95,7 +99,7 @@ def unreachable(address: str) -> Iterator[None]:
 
 
 class Fencing:
-    """Looks, votes, acts. Raises OSError, EtcdError and PatroniError, after which the next look continues."""
+    """Monitors the leader, votes and fences. Methods raise OSError, EtcdError and PatroniError, and are retried on the next cycle."""
 
     def __init__(self, settings: dict[str, Any]) -> None:
         self._settings = settings
@@ -107,7 +111,7 @@ class Fencing:
         self._lease = ""
         self._last_message = ""
         self._keys: Keys | None = None
-        # etcd may be without a leader when the host dies: looking at the host does not wait for it.
+        # The host failure may also leave etcd without a leader, so read etcd in the background to avoid delaying the probes.
         self._worker = ThreadPoolExecutor(max_workers=1)
         self._reading: Any = None
 
@@ -117,9 +121,9 @@ class Fencing:
         return self._keys
 
     def _read(self) -> tuple[fencing.Leader | None, str]:
-        """Return who leads, and the address of that member's host, none for a name that was not declared.
+        """Return the leader and its address. The address is empty if the leader is not a configured member.
 
-        Both go to a command that root runs, so the store, to which every member writes, only says which of the declared ones it is.
+        Both are passed to a command run as root. Any member can write to etcd, so its value is used only to select a configured member.
         """
         leader = self._leader(self._store())
         if leader is None or leader.name == self._name:
@@ -127,7 +131,7 @@ class Fencing:
         return leader, self._settings["members"].get(leader.name, "")
 
     def turn(self) -> None:
-        """Look once and do what follows from it."""
+        """Run one monitoring cycle."""
         if self._reading is None:
             self._reading = self._worker.submit(self._read)
         leader = self._memory.leader
@@ -144,13 +148,13 @@ class Fencing:
             self._last_message = ""
 
     def _log(self, text: str) -> None:
-        """Tell the journal what is new."""
+        """Log a message unless it repeats the previous one."""
         if text != self._last_message:
             print(text, flush=True)
         self._last_message = text
 
     def _vote(self, keys: Keys, leader: fencing.Leader) -> dict[str, str]:
-        """Say in etcd that the leader is silent; return who says so."""
+        """Vote in etcd to fence the leader, and return all votes."""
         if not self._lease or not keys.renew(self._lease):
             self._lease = keys.grant(VOTE_SECONDS)
         keys.put(fencing.VOTES + self._name, leader.lease, self._lease)
@@ -163,13 +167,13 @@ class Fencing:
         own_first = sorted(urls, key=lambda name: name != self._name)
         view = agent.ask_members(self._config, [urls[name] for name in own_first], REQUEST_SECONDS)
         if reason := fencing.obstacle(view.cluster, self._name, leader, view.synchronous, votes):
-            self._log(f"{leader.name} is silent; it is not powered off, {reason}")
+            self._log(f"{leader.name} is unreachable but will not be fenced: {reason}")
             return
-        # One order for one lease, whatever comes of it: the token stays until it ends.
+        # Keep the token until it expires, whatever the outcome, so that the same leader is not fenced repeatedly.
         token = keys.grant(int(self._settings["timeout"]) + SPARE_SECONDS)
-        if not keys.create(fencing.TOKEN + leader.lease, f"{self._name} powers {leader.name} off", token):
+        if not keys.create(fencing.TOKEN + leader.lease, f"{self._name} is fencing {leader.name}", token):
             keys.revoke(token)
-            self._log(f"{leader.name} is silent; another member powers it off, or tried to a moment ago")
+            self._log(f"{leader.name} is unreachable; another member is fencing it or recently tried to")
             return
         if self._leader(keys) == leader:
             self._fence(leader, keys)
@@ -180,27 +184,29 @@ class Fencing:
         return fencing.Leader(found.value, found.lease) if found else None
 
     def _fence(self, leader: fencing.Leader, keys: Keys) -> None:
-        """Run the command and end the lease where that is safe."""
-        print(f"{leader.name} ({self._address}) is silent: powering it off", flush=True)
+        """Run the fencing command, and release the leader lock if it is safe to do so."""
+        print(f"{leader.name} ({self._address}) is unreachable: powering it off", flush=True)
         begun = time.monotonic()
         status, said = self._run(leader)
-        # Whatever of it answers now was sent after the command had ended.
+        # Probe again, so that any response is known to have been sent after the command finished.
         answered = status == 0 and answers(self._address, self._settings["ports"], 2 * ANSWER_SECONDS)
         after = patiently(lambda: self._leader(keys), REVOKE_SECONDS)
         if reason := fencing.refusal(status, answered, leader, after):
-            print(f"the lease of {leader.name} is not ended: {reason}. {said}".strip(), file=sys.stderr, flush=True)
+            print(
+                f"not releasing the leader lock of {leader.name}: {reason}. {said}".strip(), file=sys.stderr, flush=True
+            )
             return
         with unreachable(self._address):
-            # etcd's leader may have died with the host: it is asked again until there is another one.
+            # The fenced host may have been the etcd leader, so retry until a new one is elected.
             patiently(lambda: keys.revoke(leader.lease), REVOKE_SECONDS)
             print(
-                f"{leader.name} is off, its lease is ended, {time.monotonic() - begun:.1f} s after the order",
+                f"powered off {leader.name} and released its leader lock in {time.monotonic() - begun:.1f} s",
                 flush=True,
             )
             self._await_other(leader, keys)
 
     def _await_other(self, leader: fencing.Leader, keys: Keys) -> None:
-        """Wait until somebody else leads, for as long as an election takes."""
+        """Wait up to ELECTION_SECONDS for a new leader."""
         deadline = time.monotonic() + ELECTION_SECONDS
         while (found := patiently(lambda: self._leader(keys), REVOKE_SECONDS)) is None or found == leader:
             if time.monotonic() >= deadline:
@@ -208,7 +214,7 @@ class Fencing:
             time.sleep(POLL_SECONDS)
 
     def _run(self, leader: fencing.Leader) -> tuple[int | None, str]:
-        """Return the command's exit status, None where it didn't end in time, and the last thing it said."""
+        """Run the fencing command, and return its exit status (None on timeout) and last line of stderr."""
         words = fencing.words_of(self._settings["command"], leader.name, self._address)
         try:
             done = subprocess.run(
@@ -222,21 +228,21 @@ class Fencing:
         except subprocess.TimeoutExpired:
             return None, ""
         lines = done.stderr.decode(errors="replace").strip().splitlines()
-        return done.returncode, f"It said: {lines[-1][:200]}" if lines else ""
+        return done.returncode, f"Command output: {lines[-1][:200]}" if lines else ""
 
 
 def main() -> int:
-    """Run until told to end."""
+    """Run until terminated."""
     with open(SETTINGS, encoding="utf-8") as stream:
         settings = json.load(stream)
     signal.signal(signal.SIGTERM, lambda _signal, _frame: sys.exit(0))
     for family in ("-4", "-6"):
-        # What a killed one has left.
+        # Remove any routes left by a previous instance that was killed.
         routes(family, "route", "flush")
     fence = Fencing(settings)
     said = ""
     while True:
-        said = attempted(fence.turn, (EtcdError, PatroniError, OSError), "not done", said)
+        said = attempted(fence.turn, (EtcdError, PatroniError, OSError), "fencing cycle failed", said)
         time.sleep(POLL_SECONDS)
 
 

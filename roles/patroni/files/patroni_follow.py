@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Let this host's replica stream from a new leader as soon as that has the lock.
+"""Repoint the local replica as soon as a new leader acquires the lock.
 
-A member of Patroni that looks while nobody has the lock sleeps two seconds before it looks again (process_unhealthy_cluster of
-3.0 to 4.1), and commits that wait for a replica wait with it. What is written here is what Patroni writes then; should it want
-something else, it puts that right at its next turn. On the leader's host it welcomes replicas that have come.
+A Patroni member that finds no leader sleeps for two seconds before checking again (process_unhealthy_cluster in 3.0 to 4.1), which blocks
+synchronous commits. This agent writes the same settings that Patroni would, and Patroni corrects any difference on its next HA cycle.
+On the leader, the agent writes a WAL record whenever a replica connects (see welcome()).
 """
 
 from __future__ import annotations
@@ -32,16 +32,16 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.refusal impor
 
 SETTINGS = "/etc/holdfast/patroni-follow.json"
 REQUEST_SECONDS = 2.0
-# A leader key is written when another member takes it. After so much silence the watch is begun anew.
+# The leader key changes only when another member acquires it. Restart the watch after this much idle time.
 IDLE_SECONDS = 30.0
 REST_SECONDS = 2.0
-# Another source than the leader was declared for this member.
+# Members with these tags do not stream from the leader.
 OWN_WAY = ("replicatefrom", "nostream")
 
 
 @contextmanager
 def session(server: Mapping[str, Any]) -> Iterator[Any]:
-    """Give a cursor of this host's server that commits each statement. Raises Refusal."""
+    """Yield an autocommit cursor for the local server. Raises Refusal."""
     try:
         with closing(psycopg2.connect(**server, user="postgres", dbname="postgres", connect_timeout=2)) as connection:
             connection.autocommit = True
@@ -51,9 +51,9 @@ def session(server: Mapping[str, Any]) -> Iterator[Any]:
 
 
 def stream_from(server: Mapping[str, Any], host: str, port: int) -> bool:
-    """Point this host's server to another primary; return whether that was to be done. Raises Refusal and OSError.
+    """Point the local replica at the primary at `host` and `port`, and return whether anything changed. Raises Refusal and OSError.
 
-    Parameters: server, host (the folder of its socket) and port; host and port of the primary.
+    `server` contains the local server's socket directory (as host) and port.
     """
     with session(server) as cursor:
         cursor.execute("SELECT current_setting('data_directory'), pg_is_in_recovery()")
@@ -65,23 +65,23 @@ def stream_from(server: Mapping[str, Any], host: str, port: int) -> bool:
 
 
 def welcome(server: Mapping[str, Any], known: frozenset[int]) -> frozenset[int]:
-    """Write one record of WAL on this host's primary if a replica has come. Raises Refusal.
+    """Write a WAL record on the local primary if a new replica has connected, and return the walsender PIDs. Raises Refusal.
 
-    A member that returns may wait for one more record before it takes connections (seen with PostgreSQL 17), and applications need not
-    write any. Once for each replica, as every record costs a cluster at rest a segment in the archive.
-    Parameters: known, the processes that sent WAL at the last look. Returns those of now.
+    A rejoining member may need one more record before it accepts connections (observed on PostgreSQL 17), and applications may be idle.
+    This is done only once per replica, because each record causes an idle cluster to archive a segment.
+    `known` contains the walsender PIDs from the previous check.
     """
     with session(server) as cursor:
         cursor.execute("SELECT pid FROM pg_stat_replication WHERE NOT pg_is_in_recovery()")
         senders = frozenset(pid for (pid,) in cursor.fetchall())
         if senders - known:
-            # A transaction that has nothing but its number waits for no replica.
+            # A transaction that only allocates an XID does not wait for synchronous replication.
             cursor.execute("SELECT pg_current_xact_id()")
     return senders
 
 
 def rewrite(path: str, host: str, port: int) -> bool:
-    """Name the primary in postgresql.conf and its password file; return whether another one was there."""
+    """Set the primary in postgresql.conf and the password file, and return whether it changed."""
     with open(path, encoding="utf-8") as stream:
         found = stream.read()
     wanted = pointed_at(found, host, port)
@@ -96,7 +96,7 @@ def rewrite(path: str, host: str, port: int) -> bool:
 
 
 def replace(path: str, text: str) -> None:
-    """Replace a file that only its owner reads."""
+    """Atomically replace a file, using mode 0600."""
     beside_it = f"{path}.holdfast"
     with open(os.open(beside_it, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), "w", encoding="utf-8") as stream:
         stream.write(text)
@@ -104,21 +104,21 @@ def replace(path: str, text: str) -> None:
 
 
 class Follower:
-    """Watches the leader key. Raises OSError and EtcdError, after which it is watched anew."""
+    """Watches the leader key. Methods raise OSError and EtcdError, after which the caller restarts the watch."""
 
     def __init__(self, server: Mapping[str, Any]) -> None:
         self._server = server
         self._config: dict[str, Any] = {}
         self._keys: Keys | None = None
-        # Who led last; empty until one is known.
+        # The last known leader, or empty until one is seen.
         self._leader = ""
         self._senders = frozenset[int]()
 
     def watch(self) -> None:
-        """See who leads and follow each one that comes after it, until nothing has been heard for a while."""
+        """Handle leader changes until the watch has been idle for IDLE_SECONDS."""
         try:
             if self._keys is None:
-                # Certificates and passwords may be others than the last time.
+                # Certificates and passwords may have been rotated.
                 with open(agent.CONFIG, encoding="utf-8") as stream:
                     self._config = yaml.safe_load(stream)
                 self._keys = agent.keys_of(self._config, REQUEST_SECONDS)
@@ -133,7 +133,7 @@ class Follower:
             try:
                 self._senders = welcome(self._server, self._senders)
             except Refusal as error:
-                print(f"replicas are welcomed at the next look: {error}", flush=True)
+                print(f"cannot check for new replicas, will retry: {error}", flush=True)
 
     def _see(self, keys: Keys, found: Entry | None) -> None:
         if found is None or found.value == self._leader:
@@ -148,19 +148,19 @@ class Follower:
         where = urlsplit(json.loads(member.value)["conn_url"])
         try:
             if stream_from(self._server, str(where.hostname), where.port or 5432):
-                print(f"{found.value} has the lock: streaming from it", flush=True)
+                print(f"streaming from new leader {found.value}", flush=True)
         except Refusal as error:
-            print(f"{found.value} has the lock; this host's server is left to Patroni: {error}", flush=True)
+            print(f"cannot switch to new leader {found.value}, deferring to Patroni: {error}", flush=True)
 
 
 def main() -> int:
-    """Run until told to end."""
+    """Run until terminated."""
     with open(SETTINGS, encoding="utf-8") as stream:
         server = json.load(stream)
     signal.signal(signal.SIGTERM, lambda _signal, _frame: sys.exit(0))
     follower = Follower(server)
-    # After an error etcd, or the way to it, needs a moment.
-    repeated(follower.watch, (EtcdError, OSError), "not watched", REST_SECONDS)
+    # Wait after an error to give etcd or the network time to recover.
+    repeated(follower.watch, (EtcdError, OSError), "cannot watch the leader key", REST_SECONDS)
 
 
 if __name__ == "__main__":

@@ -1,11 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Give up PostgreSQL's leadership where Patroni sees nothing wrong: a server that takes no connection, a disk that takes no write.
+"""Trigger a failover for faults that Patroni cannot detect, such as a hung postmaster or an unwritable disk.
 
-A server that is gone is Patroni's matter, which it sees at its next turn; it is woken to see it at once.
+Patroni handles a crashed server on its next HA cycle, so in that case the guard only wakes it.
 
-Looks at this host's server and file systems all the time. What stays bad is written to etcd; where this host leads and another
-can take over, it stops Patroni here, by force where it has to, so that the lock is free. It starts Patroni again when all has
-been well for a while. Needs no controller, and does nothing on its own where etcd cannot be reached: Patroni gives up then.
+The guard continuously probes the local server and file systems, and records persistent failures in etcd. If this host is the leader and
+another member can take over, it stops Patroni, forcibly if necessary, to release the leader lock. It restarts Patroni once the host has
+stayed healthy for a while. The guard needs no controller. It takes no action if etcd is unreachable, which Patroni handles.
 
 On every member, it also terminates the largest session when the host is about to run out of memory.
 """
@@ -40,10 +40,10 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.programs.atte
 SETTINGS = "/etc/holdfast/patroni-guard.json"
 UNIT = "patroni.service"
 USER = "postgres"
-# Copies of the data directory leave out what is called like that (pg_basebackup, pg_rewind, pgBackRest).
+# pg_basebackup, pg_rewind and pgBackRest skip files with this prefix.
 PROBE = "pgsql_tmp.holdfast-guard"
 PROBE_BYTES = 65536
-# PostgreSQL's message Terminate.
+# The Terminate message of the PostgreSQL protocol.
 GOODBYE = b"X\0\0\0\4"
 MEBIBYTE = 1 << 20
 REQUEST_SECONDS = 2.0
@@ -54,9 +54,9 @@ DISARM = [
     *("systemd-run", "--quiet", "--collect", "--property=Restart=on-failure", "--property=RestartSec=500ms"),
     *("/usr/local/lib/holdfast/watchdog", "disarm"),
 ]
-# What a clock may be set by without harm; daemons that discipline it slew by less within a look.
+# Clock adjustments below this threshold are harmless. NTP daemons slew by less than this between checks.
 CLOCK_STEP_SECONDS = 1.0
-# Keys of a guard that is gone do not stay.
+# A stopped guard's etcd keys expire after this time.
 LEASE_SECONDS = 60
 # Memory is checked often enough to catch queries that grow at this rate.
 MIB_PER_SECOND = 6000
@@ -65,17 +65,17 @@ SICK = "guard/sick/"
 
 
 def now() -> float:
-    """Return seconds since the host started, those asleep included."""
+    """Return the seconds since boot, including time spent suspended."""
     return time.clock_gettime(time.CLOCK_BOOTTIME)
 
 
 def clock() -> float:
-    """Return the time of day less the time that only runs: it changes where the clock is set."""
+    """Return the offset between the wall clock and the boot clock, which changes when the system time is set."""
     return time.time() - now()
 
 
 def connect(path: str, seconds: float) -> guard.Finding:
-    """Ask the server for a connection, as a new client does. Any answer is one, a refusal too."""
+    """Attempt a new connection to PostgreSQL. Any response counts as healthy, even a rejection."""
     subject = "PostgreSQL"
     with socket.socket(socket.AF_UNIX) as link:
         link.settimeout(seconds)
@@ -87,17 +87,19 @@ def connect(path: str, seconds: float) -> guard.Finding:
         except (FileNotFoundError, ConnectionRefusedError):
             return guard.Finding(subject, gone=True)
         except (ConnectionResetError, BrokenPipeError):
-            # It ended while it was asked: the next look tells.
+            # The server exited during the probe. The next check will determine its state.
             pass
         except (TimeoutError, BlockingIOError):
-            return guard.Finding(subject, f"runs but takes no new connection within {seconds:g} s", stuck=True)
+            return guard.Finding(
+                subject, f"is running but did not accept a connection within {seconds:g} s", stuck=True
+            )
     return guard.Finding(subject)
 
 
 def write_probe(folder: str, minimum: int) -> str:
-    """Write a file and wait until it is on the disk; return what is wrong.
+    """Write and fsync a probe file, and return a description of the problem, if any.
 
-    A folder without anything else stays empty: a restore or a base backup is about to fill it, and refuses to find a file there.
+    An otherwise empty directory is left empty, because the probe file would make a pending restore or base backup fail.
     """
     path = os.path.join(folder, PROBE)
     try:
@@ -109,7 +111,7 @@ def write_probe(folder: str, minimum: int) -> str:
         try:
             os.write(handle, os.urandom(PROBE_BYTES))
             os.fsync(handle)
-            # What the probe holds is room, too, which others have to be able to take.
+            # Release the probe's disk space for other writers.
             os.ftruncate(handle, 0)
             space = os.fstatvfs(handle)
         finally:
@@ -119,15 +121,16 @@ def write_probe(folder: str, minimum: int) -> str:
         return ""
     except OSError as error:
         words = {errno.ENOSPC: "is full", errno.EDQUOT: "is full (quota)", errno.EROFS: "is read-only"}
-        return words.get(error.errno or 0, f"takes no writes: {error.strerror}")
+        return words.get(error.errno or 0, f"is not writable: {error.strerror}")
     free = space.f_bavail * space.f_frsize
-    return f"is full: {free // MEBIBYTE} MiB are free" if free < minimum else ""
+    return f"is full: {free // MEBIBYTE} MiB free" if free < minimum else ""
 
 
 class Disk:
-    """A file system, looked at by a process of its own that may stay behind when the disk does not answer.
+    """Probes a file system from a child process, so that a hung disk cannot block the guard.
 
-    It runs as PostgreSQL's user: room that is kept for root is none. apart_from: a folder whose file system is looked at anyway.
+    The child runs as the PostgreSQL user, so space reserved for root does not count. The probe is skipped if the directory is on the
+    same file system as `apart_from`, which is probed separately.
     """
 
     def __init__(self, subject: str, folder: str, minimum: int, apart_from: str = "") -> None:
@@ -144,7 +147,7 @@ class Disk:
         os.close(answer)
 
     def _serve(self, question: int, answer: int) -> None:
-        """Answer each question with a line, until nobody asks."""
+        """Write one result line per probe request until the pipe is closed."""
         status = 1
         try:
             signal.signal(signal.SIGTERM, signal.SIG_DFL)
@@ -160,25 +163,25 @@ class Disk:
             os._exit(status)
 
     def begin(self) -> None:
-        """Ask, unless the last answer is still to come."""
+        """Request a probe unless one is still pending."""
         if not self._waiting:
             os.write(self._ask, b"?")
             self._waiting = True
 
     def end(self, seconds: float) -> guard.Finding:
-        """Return what was found, waiting that long for it."""
+        """Wait up to `seconds` for the probe result and return it."""
         ready, _write, _error = select.select([self._answer], [], [], max(0.0, seconds))
         if not ready:
-            return guard.Finding(self.subject, "completes no write in time", stuck=True)
+            return guard.Finding(self.subject, "timed out on a write", stuck=True)
         self._waiting = False
         text = os.read(self._answer, 4096)
         if not text:
-            raise OSError(f"what looks at {self._folder} has ended")
+            raise OSError(f"the probe process for {self._folder} has exited")
         return guard.Finding(self.subject, text.decode().strip())
 
 
 def device_of(folder: str) -> int:
-    """Return the file system of a folder, 0 where it does not exist yet."""
+    """Return a directory's device ID, or 0 if it does not exist yet."""
     try:
         return os.stat(folder).st_dev
     except FileNotFoundError:
@@ -186,7 +189,7 @@ def device_of(folder: str) -> int:
 
 
 class Host:
-    """Patroni and PostgreSQL of this host, as systemd and the kernel know them: nothing here reads PostgreSQL's disk."""
+    """Controls the local Patroni and PostgreSQL processes through systemd and the kernel, without accessing the data disk."""
 
     def __init__(self, stop_seconds: float) -> None:
         self._stop_seconds = stop_seconds
@@ -207,19 +210,19 @@ class Host:
         self._systemctl("start", "--no-block", UNIT)
 
     def _group(self) -> str:
-        """Return where the kernel lists the unit's processes; PostgreSQL is one of them, as Patroni starts it."""
+        """Return the path to the unit's cgroup.procs, which includes PostgreSQL because Patroni starts it."""
         group = self._systemctl("show", "--property=ControlGroup", "--value", UNIT)
         paths = [f"{root}{group}/cgroup.procs" for root in ("/sys/fs/cgroup", "/sys/fs/cgroup/systemd")]
         return next((path for path in paths if group and os.path.exists(path)), "")
 
     @staticmethod
     def _kill_servers(group: str) -> None:
-        """Kill PostgreSQL. What hangs in the kernel gets no further than there: it never acknowledges anything again."""
+        """Kill PostgreSQL. A process stuck in the kernel dies before returning to user space, so it cannot acknowledge a commit."""
         try:
             with open(group, encoding="ascii") as lines:
                 processes = [int(line) for line in lines]
         except FileNotFoundError:
-            # The last process of the group has ended.
+            # All processes in the cgroup have exited.
             return
         for process in processes:
             if name_of(process) == "postgres":
@@ -227,7 +230,7 @@ class Host:
                     os.kill(process, signal.SIGKILL)
 
     def stopped_within(self, seconds: float) -> bool:
-        """Wait until the unit has stopped; return whether it has."""
+        """Wait up to `seconds` for the unit to stop, and return whether it did."""
         deadline = time.monotonic() + seconds
         while self.state() in ("active", "activating", "deactivating", "reloading"):
             if time.monotonic() >= deadline:
@@ -236,7 +239,7 @@ class Host:
         return True
 
     def stop(self, stuck: bool, watchdog: dict[str, Any]) -> None:
-        """Stop Patroni and PostgreSQL, orderly where that is possible, by force where it lasts too long or is of no use."""
+        """Stop Patroni and PostgreSQL, killing them if they are hung or a clean shutdown times out."""
         group = self._group()
         if stuck:
             self._kill_servers(group)
@@ -247,12 +250,12 @@ class Host:
                 self._systemctl("kill", "--signal=KILL", UNIT)
                 if watchdog.get("mode", "off") != "off":
                     subprocess.run([*DISARM, watchdog["device"]], timeout=30, check=False)
-        # Patroni ends without PostgreSQL where that does not stop.
+        # Patroni can exit while PostgreSQL is still running.
         self._kill_servers(group)
 
 
 def name_of(process: int) -> str:
-    """Return the name of a process, empty if it is gone."""
+    """Return a process's name, or an empty string if it has exited."""
     try:
         with open(f"/proc/{process}/comm", encoding="utf-8", errors="replace") as stream:
             return stream.read().strip()
@@ -263,7 +266,7 @@ def name_of(process: int) -> str:
 def protect_memory(minimum: int, signalled: set[int]) -> None:
     """Terminate the largest session if fewer than `minimum` MiB are available, and wait for the next check. Raises OSError.
 
-    signalled collects the processes of one shortage, so that a session that is slow to exit does not shield the others.
+    `signalled` tracks the PIDs terminated during this shortage, so that a session that is slow to exit is not selected again.
     """
     pause = 0.2
     try:
@@ -277,30 +280,30 @@ def protect_memory(minimum: int, signalled: set[int]) -> None:
                 os.kill(process, signal.SIGTERM)
                 print(f"memory is low: terminating PostgreSQL process {process}, which holds {size} MiB", flush=True)
     finally:
-        # A signalled session needs time to exit, and a failing check must not spin.
+        # A terminated session needs time to exit, and a failing check must not spin.
         time.sleep(pause)
 
 
 def watch_memory(minimum: int) -> None:
-    """Protect memory forever. This needs its own thread, because the other checks can block for seconds."""
+    """Monitor memory indefinitely. This needs its own thread, because the other checks can block for seconds."""
     said, signalled = "", set[int]()
     while True:
         said = attempted(lambda: protect_memory(minimum, signalled), (OSError,), "cannot check memory", said)
 
 
 class Record:
-    """What outlives this program: that it stopped Patroni, and when that was."""
+    """State that survives a guard restart: whether and when the guard stopped Patroni."""
 
     def __init__(self, path: str) -> None:
         self._path = path
         self.phase, self.left = "", ()
-        # A file that a killed guard left half-written says nothing.
+        # Ignore a file left incomplete by a killed guard.
         with contextlib.suppress(FileNotFoundError, ValueError, KeyError), open(path, encoding="utf-8") as stream:
             data = json.load(stream)
             self.phase, self.left = data["phase"], tuple(data["left"])
 
     def write(self, phase: str, left: tuple[float, ...]) -> None:
-        """Keep it. phase: out, returning, or empty for a host that takes part."""
+        """Save the state. `phase` is `out`, `returning`, or empty during normal operation."""
         self.phase, self.left = phase, left
         beside_it = f"{self._path}.new"
         with open(beside_it, "w", encoding="utf-8") as stream:
@@ -309,7 +312,7 @@ class Record:
 
 
 class Surroundings:
-    """What the guard looks at and speaks with."""
+    """The guard's probes and its connections to Patroni and etcd."""
 
     def __init__(self, settings: dict[str, Any], folder: str) -> None:
         self._settings = settings
@@ -329,8 +332,8 @@ class Surroundings:
     def _make_disks(self) -> Iterator[Disk]:
         minimum = self._settings["minimum_free"] * MEBIBYTE
         data = self._settings["data_dir"]
-        yield Disk("the file system of the data", data, minimum)
-        yield Disk("the file system of WAL", os.path.join(data, "pg_wal"), minimum, apart_from=data)
+        yield Disk("the data file system", data, minimum)
+        yield Disk("the WAL file system", os.path.join(data, "pg_wal"), minimum, apart_from=data)
 
     def _inspect(self) -> list[guard.Finding]:
         begun = time.monotonic()
@@ -341,13 +344,13 @@ class Surroundings:
         return found + [disk.end(limit - time.monotonic()) for disk in self._disks]
 
     def _log(self, key: str, text: str) -> None:
-        """Tell the journal what is new."""
+        """Log a message unless its key matches the previous one."""
         if key != self._reported:
             print(text, flush=True)
         self._reported = key
 
     def _read_config(self) -> dict[str, Any]:
-        """Return Patroni's configuration. It is read only where it changed, as passwords do: a disk that hangs must not stop the guard."""
+        """Return Patroni's configuration, rereading it only after a change so that a hung disk does not block the guard."""
         changed = os.stat(agent.CONFIG).st_mtime_ns
         if changed != self._config_time:
             with open(agent.CONFIG, encoding="utf-8") as stream:
@@ -357,15 +360,15 @@ class Surroundings:
         return self._config
 
     def _patroni(self) -> Client:
-        """Return a connection to this host's Patroni."""
+        """Return a client for the local Patroni member."""
         config = self._read_config()
         rest = config["restapi"]
         where = f"https://{rest['connect_address']}"
         return Client(where, rest["cafile"], rest["certfile"], REQUEST_SECONDS, login=login_of(config))
 
     def _wake(self) -> bool:
-        """Let Patroni take its turn now, by a change of the configuration that changes nothing; return whether it does."""
-        # Where it doesn't answer, it is Patroni that ended the server, or there is nobody to wake.
+        """Trigger Patroni's HA loop with a no-op configuration patch, and return whether it succeeded."""
+        # If Patroni does not respond, it either stopped the server deliberately or is not running.
         with contextlib.suppress(PatroniError):
             patroni = self._patroni()
             return waking.wake([patroni], waking.call_of(patroni.get("/config"))) > 0
@@ -380,7 +383,7 @@ class Surroundings:
         return self._keys
 
     def _forget(self) -> None:
-        """Take back what this guard wrote into etcd."""
+        """Remove this guard's keys from etcd."""
         if self._keys is not None and self._lease:
             self._keys.revoke(self._lease)
         self._lease = ""
@@ -391,10 +394,10 @@ class Surroundings:
 
 
 class Guard(Surroundings):
-    """Looks, decides, acts. Raises OSError, EtcdError and PatroniError, after which the next look continues."""
+    """The guard's state machine. Methods raise OSError, EtcdError and PatroniError, and are retried on the next cycle."""
 
     def turn(self) -> None:
-        """Look once and do what follows from it."""
+        """Run one monitoring cycle."""
         self.mind_the_clock()
         found = self._inspect()
         gone = any(finding.gone for finding in found)
@@ -409,28 +412,28 @@ class Guard(Surroundings):
         elif verdict.sick:
             self._be_sick(verdict)
         elif self._reported:
-            self._log("", "all is well again")
+            self._log("", "all health checks are passing again")
             self._forget()
 
     def mind_the_clock(self) -> None:
-        """Wake Patroni where somebody set the clock.
+        """Wake Patroni if the system clock has jumped.
 
-        It counts its turns and its lease by the time of day (schedule_next_run and is_leader of 4.0 and 4.1): set back by an hour
-        it would sleep for one, set forward it takes its lease for over until its next turn.
+        Patroni uses the wall clock for its HA loop and leader lock (schedule_next_run and is_leader in 4.0 and 4.1). If the clock moves
+        back an hour, Patroni sleeps for an hour. If it moves forward, Patroni treats the lock as expired until the next cycle.
         """
         step = clock() - self._clock
         if abs(step) < CLOCK_STEP_SECONDS:
             self._clock += step
         elif self._wake():
             self._clock += step
-            print(f"the clock was set by {step:+.0f} s: Patroni takes its turn now", flush=True)
+            print(f"the system clock jumped by {step:+.0f} s: triggered Patroni's HA loop", flush=True)
 
     def _be_sick(self, verdict: guard.Verdict) -> None:
         keys = self._store()
         keys.put(SICK + self._name, verdict.sick, self._lease)
         leader = keys.get(agent.LEADER)
         if leader is None or leader.value != self._name:
-            self._log(f"sick: {verdict.sick}", f"{verdict.sick}; this host does not lead, so nothing is done")
+            self._log(f"sick: {verdict.sick}", f"{verdict.sick}; taking no action because this host is not the leader")
             return
         token = keys.get(TOKEN)
         try:
@@ -438,29 +441,29 @@ class Guard(Surroundings):
         except PatroniError as error:
             reason = str(error)
         if not reason and token is None and not keys.create(TOKEN, self._name, self._lease):
-            reason = "another host leaves at this moment"
+            reason = "another host is stepping down"
         if reason:
-            self._log(f"stays: {reason}", f"{verdict.sick}; this host keeps the lead, {reason}")
+            self._log(f"stays: {reason}", f"{verdict.sick}; not stepping down: {reason}")
             return
         self._leave(verdict, keys)
 
     def _obstacle(self, keys: Keys, token: str) -> str:
-        """Return why this host must not leave, as far as another member knows. Raises PatroniError where none answers."""
+        """Return why this host must not step down, based on another member's view. Raises PatroniError if none responds."""
         others = [url for name, url in agent.api_urls(keys).items() if name != self._name]
         view = agent.ask_members(self._config, others, REQUEST_SECONDS)
         return guard.obstacle(view.cluster, self._name, view.synchronous, set(keys.list(SICK)), token)
 
     def _leave(self, verdict: guard.Verdict, keys: Keys) -> None:
-        self._log("out", f"{verdict.sick}: stopping Patroni here, so that another host leads")
+        self._log("out", f"{verdict.sick}: stopping Patroni to trigger a failover")
         begun = time.monotonic()
         self._memory = guard.leave(self._memory, now())
         self._record.write("out", self._memory.left)
         self._host.stop(verdict.stuck, watchdog=self._config.get("watchdog", {}))
         self._free(keys)
-        print(f"this host does not lead any more, after {time.monotonic() - begun:.1f} s", flush=True)
+        print(f"stepped down as leader in {time.monotonic() - begun:.1f} s", flush=True)
 
     def _free(self, keys: Keys) -> None:
-        """End the lease of a leader that could not do so itself: Patroni has ended and PostgreSQL was killed."""
+        """Release the leader lock if Patroni exited without doing so. PostgreSQL has already been killed."""
         leader = keys.get(agent.LEADER)
         if leader is not None and leader.value == self._name and leader.lease:
             keys.revoke(leader.lease)
@@ -473,7 +476,7 @@ class Guard(Surroundings):
         else:
             keys.delete(SICK + self._name)
         if self._host.state() == "active":
-            # A guard that was killed while it stopped Patroni, or a person who started it.
+            # Either the guard was killed while stopping Patroni, or an operator started Patroni.
             leader = keys.get(agent.LEADER)
             if leader is not None and leader.value == self._name and verdict.sick:
                 self._host.stop(verdict.stuck, watchdog=self._config.get("watchdog", {}))
@@ -481,7 +484,7 @@ class Guard(Surroundings):
             else:
                 self._record.write("returning", self._memory.left)
         elif guard.may_return(self._memory, self._rules, now()):
-            self._log("returning", "all has been well for long enough: starting Patroni")
+            self._log("returning", "the host has recovered: starting Patroni")
             self._record.write("returning", self._memory.left)
             self._host.start()
 
@@ -495,12 +498,12 @@ class Guard(Surroundings):
                 self._host.start()
             return
         self._record.write("", self._memory.left)
-        self._log("", "this host takes part again")
+        self._log("", "this host has rejoined the cluster")
         self._forget()
 
 
 def main() -> int:
-    """Run until told to end."""
+    """Run until terminated."""
     with open(SETTINGS, encoding="utf-8") as stream:
         settings = json.load(stream)
     signal.signal(signal.SIGTERM, lambda _signal, _frame: sys.exit(0))
@@ -511,7 +514,7 @@ def main() -> int:
     said = ""
     while True:
         begun = time.monotonic()
-        said = attempted(observer.turn, errors, "not done", said)
+        said = attempted(observer.turn, errors, "guard cycle failed", said)
         time.sleep(max(0.1, settings["interval"] - (time.monotonic() - begun)))
 
 

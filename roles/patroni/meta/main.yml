@@ -3,7 +3,7 @@
 galaxy_info:
   role_name: patroni
   author: The holdfast.persistence authors
-  description: PostgreSQL under Patroni - bootstrap, replicas, dynamic configuration, users and databases.
+  description: Bootstraps PostgreSQL with Patroni, and manages replicas, dynamic configuration, users and databases.
   license: Apache-2.0
   min_ansible_version: "2.19"
   platforms:

@@ -21,7 +21,7 @@
     group/holdfast.persistence.patroni: "{{ cluster_plan.patroni.connection }}"
   register: __patroni_cluster
 
-- name: cluster | Start Patroni at boot
+- name: cluster | Enable Patroni at boot
   holdfast.persistence._service:
     units: [{name: patroni.service, enabled: true}]
   when: __patroni_data.new_cluster
@@ -34,9 +34,9 @@
 - name: cluster | Warn if the inventory and the cluster disagree about which site is the primary
   ansible.builtin.debug:
     msg: >-
-      WARNING: {{ 'This is a standby cluster, but patroni_standby_cluster is empty: promote it with promote_cluster.yml, or declare which server it follows.'
-      if __patroni_cluster.standby else 'patroni_standby_cluster is declared, but this cluster leads: take the variable out of the inventory, or use '
-      ~ 'demote_cluster.yml.' }} Nothing was changed about it.
+      WARNING: {{ 'This is a standby cluster, but patroni_standby_cluster is empty. Run promote_cluster.yml, or set the upstream server.'
+      if __patroni_cluster.standby else 'patroni_standby_cluster is set, but this is a primary cluster. Remove the variable from the inventory, or run '
+      ~ 'demote_cluster.yml.' }} The cluster's role was not changed.
   run_once: true
   when: __patroni_cluster.standby != (cluster_plan.patroni.standby_cluster | length > 0)
 

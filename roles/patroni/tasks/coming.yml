@@ -1,12 +1,12 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
 # __patroni_version: the major version. Nothing reads the file until the running version has stopped.
-- name: coming | Resolve the inventory for another version of PostgreSQL
+- name: coming | Resolve the inventory for the target PostgreSQL version
   holdfast.persistence._resolve:
     variables: {__postgresql_version: "{{ __patroni_version | string }}"}
   register: __patroni_resolved
 
-- name: coming | Write Patroni's configuration for another version of PostgreSQL
+- name: coming | Write the Patroni configuration for the target PostgreSQL version
   holdfast.persistence._service:
     files:
       - {path: /var/lib/holdfast/upgrade, mode: "0700"}

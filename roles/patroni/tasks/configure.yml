@@ -14,13 +14,13 @@
     version: "{{ cluster_plan.platform.postgresql.version }}"
     url: "{{ cluster_plan.patroni.local_url }}"
     peers: "{{ cluster_plan.patroni.peer_urls }}"
-    # In a first run all peers are down, and longer timeouts would add up.
+    # On the first run, all peers are down and longer timeouts would add up.
     timeout: 2
   module_defaults:
     group/holdfast.persistence.patroni: "{{ cluster_plan.patroni.connection }}"
   register: __patroni_data
 
-# This is a task of its own, because every member must have seen the bootstrap lock before one of them releases it.
+# This is a separate task, because every member must detect the bootstrap lock before any of them releases it.
 - name: configure | Undo an interrupted bootstrap
   holdfast.persistence._patroni_data_directory:
     <<: *data_directory
@@ -39,10 +39,10 @@
       {{ omit if ansible_check_mode and cluster_plan.host.missing_packages else cluster_plan.platform.postgresql.bin_dir | dirname ~ '/lib' }}
     login_port: "{{ cluster_plan.ports.postgresql }}"
   register: __patroni_validated
-  # The parameters apply to all members, so none gets what one of them cannot start with.
+  # The parameters are cluster-wide, so abort on all members if any member could not start with them.
   any_errors_fatal: true
 
-- name: configure | Configure Patroni and the helper programs
+- name: configure | Configure Patroni and the helper services
   holdfast.persistence._service:
     files:
       # Patroni runs as postgres, which cannot create a directory in one that it does not own.
@@ -57,7 +57,7 @@
       - {path: /usr/local/lib/holdfast/watchdog, src: watchdog, mode: "0755"}
       - {path: /usr/local/lib/holdfast/role-changed, src: role-changed, mode: "0755"}
       - {path: /etc/systemd/system/patroni.service.d/holdfast.conf, template: holdfast.conf.j2}
-      # This comes first, because a member that has only config.yml counts as one from before the tuning.
+      # Write this file first, because a member with only config.yml is assumed to predate the tuning profiles.
       - {path: /etc/holdfast/tuning.json, content: "{{ cluster_plan.patroni.tuning | to_nice_json }}\n"}
       - path: /etc/patroni/config.yml
         template: config.yml.j2
@@ -68,7 +68,7 @@
     units:
       # Restarting Patroni restarts PostgreSQL and can cause a failover, so only update.yml does that.
       - name: patroni.service
-        # After a power failure, Patroni would take a partly initialized data directory for a complete one.
+        # After a power failure, Patroni would mistake a partially initialized data directory for a complete one.
         enabled: "{{ not __patroni_data.new_cluster }}"
         reload_on:
           - /etc/patroni/config.yml

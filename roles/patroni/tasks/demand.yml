@@ -1,14 +1,14 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# The end of an upgrade. A member that demands what another host does not show would lock out a replica, a dump, or the primary's questions
-# in failsafe mode, so nobody demands anything before every host has told.
-- name: demand | Wait until the member shows certificates of users
+# Final step of an upgrade. Requiring credentials that another host does not present yet would block replication, dumps or the primary's failsafe
+# requests, so they are enforced only after every host is ready.
+- name: demand | Wait until the member uses per-user certificates
   community.postgresql.postgresql_query:
     login_unix_socket: /var/run/postgresql
     login_port: "{{ cluster_plan.ports.postgresql }}"
     login_user: postgres
     login_db: postgres
-    # A row where Patroni has read its new configuration, and a replica no longer comes with the server's own certificate.
+    # Returns a row once Patroni has loaded the new configuration and, on a replica, replication no longer uses the server certificate.
     query: >-
       SELECT 1 AS ready WHERE current_setting('ssl_ca_file') = '{{ cluster_plan.tls_dir }}/both-ca.crt'
       AND (NOT pg_is_in_recovery() OR strpos(current_setting('primary_conninfo'), '{{ cluster_plan.patroni.certificate }}') = 0)
@@ -18,7 +18,7 @@
   delay: 1
   when: "'postgresql' in group_names"
 
-- name: demand | See whether dumps log in with a certificate of their own
+- name: demand | Check whether dumps use a dedicated certificate
   ansible.builtin.find:
     paths: /etc/holdfast
     patterns: backup.json
@@ -30,7 +30,7 @@
   ansible.builtin.set_fact:
     __patroni_ready: "{{ __patroni_dumps.matched | default(1) > 0 }}"
 
-# A host that has failed, or that --limit leaves out, is not ready.
+# Hosts that have failed or are excluded by --limit count as not ready.
 - name: demand | Find the hosts that are not ready
   ansible.builtin.set_fact:
     __patroni_unready: >-
@@ -38,15 +38,15 @@
          | reject('in', ansible_play_hosts | map('extract', hostvars) | selectattr('__patroni_ready') | map(attribute='inventory_hostname')) }}
   run_once: true
 
-- name: demand | Show which hosts the others wait for
+- name: demand | Warn about hosts that are not ready
   ansible.builtin.debug:
     msg: >-
-      WARNING: PostgreSQL and Patroni do not demand certificates of users and the password yet, as {{ __patroni_unready | join(', ') }} may not
-      show them: run site.yml on all hosts, without --limit.
+      WARNING: Per-user PostgreSQL certificates and the Patroni REST API password are not enforced yet, because {{ __patroni_unready | join(', ') }}
+      may not be configured to use them. Run site.yml on all hosts, without --limit.
   run_once: true
   when: __patroni_unready | length > 0
 
-- name: demand | Demand certificates of users, and the password of Patroni's REST API
+- name: demand | Enforce per-user certificates and the Patroni REST API password
   when: "'postgresql' in group_names and __patroni_unready | length == 0"
   block:
     - name: demand | Resolve the inventory with the stricter rules
@@ -57,5 +57,5 @@
     - name: demand | Apply the configuration
       ansible.builtin.include_tasks: configure.yml
       vars:
-        # The plan belongs to all roles, so it has no prefix of this one.
+        # The plan is shared by all roles, so it does not use this role's prefix.
         cluster_plan: "{{ __patroni_resolved.plans[inventory_hostname] }}" # noqa: var-naming[no-role-prefix]

@@ -1,6 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-- name: healthy | Wait until every member leads or follows
+- name: healthy | Wait until all members are healthy
   holdfast.persistence.patroni_cluster_info:
     wait: 10
     expect: "{{ cluster_plan.patroni.healthy }}"

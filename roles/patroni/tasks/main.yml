@@ -18,10 +18,10 @@
       ansible.builtin.include_tasks: slots.yml
       when: cluster_plan.patroni.logical_slots | length > 0
 
-- name: Show what check mode cannot inspect
+- name: Report the steps skipped in check mode
   ansible.builtin.debug:
     msg: >-
-      Patroni does not run here yet: would wait for the member, declare the dynamic configuration,
+      Patroni is not running on this host yet. A real run would wait for the member, apply the dynamic configuration, and manage
       {{ cluster_plan.patroni.roles | length }} users and {{ cluster_plan.patroni.databases | length }} databases.
   tags: [patroni]
   when: ansible_check_mode and __patroni_configured.units['patroni.service'].state != 'active'

@@ -38,7 +38,7 @@
     login_port: "{{ cluster_plan.ports.postgresql }}"
   register: __patroni_objects
 
-# Everything else could be correct while the port belongs to another cluster's server.
+# The preceding tasks could succeed even if a server from another cluster were listening on the port.
 - name: objects | Verify the identity of the server
   ansible.builtin.assert:
     that: >-
@@ -47,9 +47,9 @@
     fail_msg: >-
       PostgreSQL on {{ inventory_hostname }} reports {{ __patroni_objects.server }}. Expected the cluster {{ cluster_plan.name }},
       version {{ cluster_plan.platform.postgresql.version }}, TLS on, and {{ __patroni_cluster.leader }} as the only leader.
-      See `patronictl -c /etc/patroni/config.yml list`. If there has been a failover, run the playbook again.
+      See `patronictl -c /etc/patroni/config.yml list`. If a failover occurred, rerun the playbook.
     quiet: true
 
-- name: objects | End the sessions of users that may not log in, and remove absent users
+- name: objects | Terminate the sessions of locked users and remove absent users
   ansible.builtin.include_tasks: retire.yml
   when: (cluster_plan.patroni.locked_users + cluster_plan.patroni.absent_users) | length > 0

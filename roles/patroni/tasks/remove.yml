@@ -1,7 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# This comes first, so that none of them reacts to Patroni stopping.
-- name: remove | Stop and delete the helper programs
+# Stop the helper services first, so that they do not react to the Patroni shutdown.
+- name: remove | Stop and delete the helper services
   holdfast.persistence._service:
     programs: "{{ cluster_plan.patroni.programs | map('combine', {'state': 'absent'}) }}"
 

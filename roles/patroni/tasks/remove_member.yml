@@ -1,18 +1,18 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-- name: remove_member | Wait until Patroni has forgotten {{ remove_node_host }}
+- name: remove_member | Wait until Patroni no longer lists {{ remove_node_host }}
   holdfast.persistence.patroni_cluster_info:
   module_defaults:
     group/holdfast.persistence.patroni: "{{ cluster_plan.patroni.connection }}"
   register: __patroni_forgotten
   until: remove_node_host not in __patroni_forgotten.members | map(attribute='name')
-  # A member is forgotten when its key in etcd expires, after ttl.
+  # The member disappears when its etcd key expires, after ttl seconds.
   retries: "{{ cluster_plan.timing.patroni.ttl * 3 }}"
   delay: 1
   run_once: true
 
-# Patroni 4 keeps the slot of a member that is gone for member_slots_ttl; nobody comes back here. The role declares the setting again.
-- name: remove_member | Keep no more WAL for the removed member
+# Patroni 4 keeps an absent member's slot for member_slots_ttl, but this member will not return. The role restores the setting later.
+- name: remove_member | Stop retaining WAL for the removed member
   holdfast.persistence.patroni_config:
     config:
       member_slots_ttl: 0
@@ -21,7 +21,7 @@
   run_once: true
   when: cluster_plan.platform.patroni.quorum
 
-- name: remove_member | Wait until the member's slot is gone
+- name: remove_member | Wait until the member's replication slot is dropped
   community.postgresql.postgresql_query:
     login_unix_socket: /var/run/postgresql
     login_port: "{{ cluster_plan.ports.postgresql }}"

@@ -3,18 +3,18 @@
 - name: renumber | Apply the configuration
   ansible.builtin.import_tasks: configure.yml
 
-# A running Patroni takes new addresses of etcd from etcd alone (reload_config in dcs/etcd.py of Patroni 4.0): one that lost all members
-# at once never finds them again. A new process does, and takes PostgreSQL over as it runs.
-# Nor does a Patroni reload while it waits for the end of a primary, which takes minutes if the archive has moved too.
-- name: renumber | Bring Patroni to the new addresses
-  # Otherwise one rescued host takes the others into the rescue, and later plays leave those out.
+# A running Patroni discovers new etcd addresses only through etcd (reload_config in dcs/etcd.py, Patroni 4.0), so it cannot reconnect if all etcd
+# members move at the same time. A new Patroni process can, and it adopts the running PostgreSQL server.
+# Patroni also does not reload while waiting for a primary to shut down, which takes minutes if the WAL archive has moved too.
+- name: renumber | Switch Patroni to the new addresses
+  # Otherwise, a failure on one host sends all hosts to the rescue block, and later plays skip the other hosts.
   any_errors_fatal: false
   block:
-    - name: renumber | Use the certificate that names the new address
+    - name: renumber | Load the certificate for the new address
       ansible.builtin.import_tasks: certificate.yml
       when: not ansible_check_mode
 
-    - name: renumber | Wait until Patroni finds etcd
+    - name: renumber | Wait until Patroni connects to etcd
       holdfast.persistence.patroni_cluster_info:
       module_defaults:
         group/holdfast.persistence.patroni: "{{ cluster_plan.patroni.connection }}"
@@ -22,8 +22,8 @@
       delay: 2
       when: not ansible_check_mode
   rescue:
-    # In good order it would stop PostgreSQL; killed, it is started again by systemd.
-    - name: renumber | Begin a new process of a Patroni that keeps the old addresses
+    # A clean shutdown would also stop PostgreSQL. After SIGKILL, systemd restarts only Patroni.
+    - name: renumber | Force a Patroni restart to pick up the new addresses
       ansible.builtin.command:
         argv: [systemctl, kill, --kill-whom=main, --signal=KILL, patroni.service]
       changed_when: true

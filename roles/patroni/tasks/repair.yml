@@ -1,6 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# Parameters that keep PostgreSQL from starting are in etcd, so waiting for the member before correcting them would never end.
+# Parameters stored in etcd may prevent PostgreSQL from starting, so correct them before waiting for the member.
 - name: repair | Query Patroni
   holdfast.persistence._query:
     module: holdfast.persistence.patroni_cluster_info

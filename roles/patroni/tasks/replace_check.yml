@@ -1,6 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-- name: replace_check | Wait until another member leads
+- name: replace_check | Wait for a leader among the remaining members
   holdfast.persistence.patroni_cluster_info:
     wait: "{{ cluster_plan.timing.patroni.ttl * 2 }}"
     expect:
@@ -9,7 +9,7 @@
     group/holdfast.persistence.patroni: "{{ cluster_plan.patroni.connection }}"
   run_once: true
 
-- name: replace_check | See whether the host answers
+- name: replace_check | Check whether Patroni responds on the host to replace
   holdfast.persistence._query:
     module: holdfast.persistence.patroni_cluster_info
     options: "{{ cluster_plan.patroni.connection }}"
@@ -18,11 +18,11 @@
   register: __patroni_lost
   run_once: true
 
-- name: replace_check | Refuse a host whose member answers
+- name: replace_check | Verify that Patroni is down on the host to replace
   ansible.builtin.assert:
     that: __patroni_lost.result | length == 0
     fail_msg: >-
-      Nothing was changed. Patroni on {{ replace_node_host }} still answers, so the host is not lost. If an earlier run was interrupted, continue
-      with site.yml; to rebuild the host from nothing, stop its services first.
+      Nothing was changed. Cannot replace {{ replace_node_host }}: Patroni is still responding on that host. To resume an interrupted replacement, run
+      site.yml. To rebuild the host from scratch, stop its services first.
     quiet: true
   run_once: true

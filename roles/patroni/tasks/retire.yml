@@ -1,7 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# __patroni_retiring: the users of applications that are gone. They are locked and not dropped, because they may own data.
-- name: retire | Lock or remove users, and end the sessions
+# __patroni_retiring: users of removed applications. They are locked instead of dropped, because they may own data.
+- name: retire | Lock or remove users and terminate their sessions
   module_defaults:
     holdfast.persistence._postgresql_retire:
       locked: "{{ cluster_plan.patroni.locked_users }}"
@@ -16,11 +16,11 @@
       register: __patroni_retired
       when: __patroni_cluster.leader == inventory_hostname
 
-    - name: retire | End the sessions on the replicas
+    - name: retire | Terminate the sessions on the replicas
       holdfast.persistence._postgresql_retire:
       when: __patroni_cluster.leader != inventory_hostname
 
-    # A later user of the same name must not get the old password.
+    # A user created later with the same name must not inherit the old password.
     - name: retire | Delete the generated passwords of absent users
       ansible.builtin.file:
         path: "{{ cluster_plan.secrets_dir }}/postgresql_user_{{ item | join }}"

@@ -1,7 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# A server connection keeps the settings that it started with, so a change reaches clients only through new connections.
-- name: settings | Apply the settings of databases and users, and renew the pools' connections
+# Session defaults apply at connection time, so changes take effect only on new server connections.
+- name: settings | Apply database and user settings and recycle pooled connections
   holdfast.persistence.postgresql_session_defaults:
     databases: "{{ cluster_plan.patroni.database_settings }}"
     roles: "{{ cluster_plan.patroni.role_settings }}"
@@ -9,7 +9,7 @@
     pools: >-
       {{ cluster_plan.patroni.pools | combine({'password': lookup('holdfast.persistence._reveal', cluster_plan.pgbouncer_console_password)})
          if cluster_plan.groups.balancer else omit }}
-  # Without the primary, the replicas check that nothing would change.
+  # If the primary is not in the play, the replicas verify that no change is needed.
   when:
     - __patroni_cluster.leader is defined and not __patroni_cluster.standby
     - __patroni_cluster.leader not in ansible_play_hosts | difference([inventory_hostname])

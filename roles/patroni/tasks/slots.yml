@@ -16,7 +16,7 @@
         excluded: "{{ cluster_plan.groups.postgresql | difference(ansible_play_hosts + cluster_plan.hosts_down) }}"
       register: __patroni_slots
 
-    - name: slots | Copy new slots, which restarts one replica at a time
+    - name: slots | Copy new slots and restart one replica at a time
       holdfast.persistence._patroni_slots:
         step: copy
       throttle: 1

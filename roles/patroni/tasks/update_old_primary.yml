@@ -1,6 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# After a replica has taken over.
+# Runs after the switchover.
 - name: update_old_primary | Update the former primary as a replica
   ansible.builtin.include_tasks: update_member.yml
   loop: "{{ __patroni_update_steps | selectattr('leads') }}"

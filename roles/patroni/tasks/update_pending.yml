@@ -1,7 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# Some settings the primary has to have before its replicas may, such as fewer connections: they still wait now.
-- name: update_pending | See whether the primary still waits for a restart
+# Some changes, such as lowering max_connections, must be applied on the primary before the replicas, so they are still pending at this point.
+- name: update_pending | Check whether the primary has a pending restart
   holdfast.persistence.patroni_cluster_info:
     wait: 30
     expect: "{{ cluster_plan.patroni.healthy }}"

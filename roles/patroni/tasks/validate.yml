@@ -1,23 +1,23 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-- name: validate | Warn where quorum commit is missing
+- name: validate | Warn if quorum commit is not supported
   ansible.builtin.debug:
     msg: >-
-      WARNING: Patroni {{ cluster_plan.platform.patroni.version }} has no quorum commit;
-      so `synchronous` is used for patroni_synchronous_mode. That is as safe, but a commit waits for one fixed replica, not for the fastest.
+      WARNING: Patroni {{ cluster_plan.platform.patroni.version }} does not support quorum commit, so patroni_synchronous_mode falls back to
+      `synchronous`. This is equally safe, but commits wait for a specific replica instead of the fastest one.
   run_once: true
   when: cluster_plan.patroni.synchronous_mode == 'quorum' and not cluster_plan.platform.patroni.quorum
 
-- name: validate | Refuse a standby cluster that follows nobody
+- name: validate | Require an upstream host for a standby cluster
   ansible.builtin.assert:
     that: cluster_plan.patroni.standby_cluster.host is defined
     fail_msg: >-
-      patroni_standby_cluster has no host, only {{ cluster_plan.patroni.standby_cluster.keys() | join(', ') }}: name the primary of the other site, or take
-      the variable out of the inventory. Nothing was changed.
+      patroni_standby_cluster is missing the host key (found {{ cluster_plan.patroni.standby_cluster.keys() | join(', ') }}). Set host to the other
+      site's primary, or remove the variable from the inventory. Nothing was changed.
     quiet: true
   when: cluster_plan.patroni.standby_cluster | length > 0
 
-- name: validate | Look at the command that powers hosts off
+- name: validate | Inspect the fencing command
   ansible.builtin.stat:
     path: "{{ cluster_plan.patroni.fencing_program }}"
     get_checksum: false
@@ -25,26 +25,27 @@
   register: __patroni_fencing_found
   when: cluster_plan.patroni.fencing_program | length > 0
 
-- name: validate | Refuse a command that can't be run
+- name: validate | Validate the fencing settings
   ansible.builtin.assert:
     that:
       - __patroni_fencing_found.stat.executable | default(false)
       - cluster_plan.patroni.fencing_program is match('/')
       - cluster_plan.patroni.fencing_silence | float >= 1
     fail_msg: >-
-      patroni_fencing_command begins with '{{ cluster_plan.patroni.fencing_program }}', patroni_fencing_silence is {{ cluster_plan.patroni.fencing_silence }};
-      allowed are the absolute path of a program that {{ inventory_hostname }} can execute, and 1 second or more. Nothing was changed.
+      Invalid fencing settings: patroni_fencing_command starts with '{{ cluster_plan.patroni.fencing_program }}' and patroni_fencing_silence is
+      {{ cluster_plan.patroni.fencing_silence }}. The command must be the absolute path of an executable on {{ inventory_hostname }}, and
+      patroni_fencing_silence must be at least 1 second. Nothing was changed.
     quiet: true
   when: cluster_plan.patroni.fencing_program | length > 0
 
-# PostgreSQL would not start again with the name of a file that is missing.
-- name: validate | Refuse tls_revoked until the tag tls has brought the list
+# PostgreSQL fails to start if the configured CRL file is missing.
+- name: validate | Verify that the tls role has installed the CRL for tls_revoked
   ansible.builtin.slurp:
     src: "{{ cluster_plan.tls_dir }}/revoked.crl"
   when: cluster_plan.tls.revoked | length > 0 and not ansible_check_mode
 
-# No member requires the watchdog until all of them have it.
-- name: validate | Load softdog if necessary, and give Patroni the watchdog device
+# Do not require the watchdog on any member until it is available on all of them.
+- name: validate | Load softdog if necessary and grant Patroni access to the watchdog device
   # The action replaces the script's name throughout the command, so a relative name would also change /dev/watchdog.
   ansible.builtin.script: "{{ [role_path ~ '/files/watchdog', 'required', cluster_plan.patroni.watchdog_device] | map('quote') | join(' ') }}"
   any_errors_fatal: true

@@ -1,6 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# Settings that all members share. Those that need a restart are set from the start where a later change is likely.
+# Cluster-wide parameters. Those that require a restart are set up front if they are likely to be needed later.
 __patroni_parameters:
   max_worker_processes: 8
   max_wal_senders: 10
@@ -11,19 +11,19 @@ __patroni_parameters:
   wal_keep_size: 256MB
   max_wal_size: 2GB
   min_wal_size: 256MB
-  # A replica that is gone must not fill the primary's disk.
+  # Prevent an absent replica from filling the primary's disk.
   max_slot_wal_keep_size: 10GB
-  # Vacuum keeps the rows that replicas still read. A lock conflict delays replay for less than HAProxy tolerates.
+  # Keep vacuum from removing rows that replicas still need, and keep replay delays from lock conflicts below HAProxy's limit.
   hot_standby_feedback: "on"
   max_standby_streaming_delay: 10s
   checkpoint_timeout: 15min
-  # Archiving needs a restart to be turned on, but none to get a command.
+  # Enabling archive_mode requires a restart, but changing archive_command does not.
   archive_mode: "on"
   archive_command: /bin/true
-  # Dead peers are noticed before Patroni's lease ends.
+  # Detect dead peers before the leader lock expires.
   wal_sender_timeout: 15s
   wal_receiver_timeout: 15s
-  # A commit on a new primary waits until a replica has found it.
+  # Commits on a new primary block until a replica has connected.
   wal_retrieve_retry_interval: 250ms
   tcp_keepalives_idle: 10
   tcp_keepalives_interval: 5

@@ -2,10 +2,10 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0
-"""Make a replica from the newest backup, where that is of the primary's own history.
+"""Create a replica from the newest backup if that backup is on the primary's timeline.
 
-Patroni calls this (`create_replica_methods`) with --scope, --role, --datadir and --connstring. Status 1 tells it to take the next
-method, a copy of the primary.
+Patroni calls this script (`create_replica_methods`) with --scope, --role, --datadir and --connstring. On exit status 1, Patroni falls
+back to the next method, which clones the primary.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ INFO_SECONDS = 60
 
 
 def primary(connstring: str) -> tuple[int, int]:
-    """Return system identifier and timeline of the primary. Raises psycopg2.Error."""
+    """Return the primary's system identifier and timeline. Raises psycopg2.Error."""
     connection = psycopg2.connect(
         connstring, connection_factory=psycopg2.extras.PhysicalReplicationConnection, connect_timeout=5
     )
@@ -42,7 +42,7 @@ def primary(connstring: str) -> tuple[int, int]:
 
 
 def refusal(scope: str, connstring: str) -> str:
-    """Return why the newest backup is not taken, or an empty string."""
+    """Return the reason the newest backup cannot be used, or an empty string."""
     try:
         identity = primary(connstring)
         reported = subprocess.run(
@@ -58,14 +58,14 @@ def refusal(scope: str, connstring: str) -> str:
 
 
 def main() -> int:
-    """Run the program."""
-    parser = argparse.ArgumentParser(prog="pgbackrest-replica", description="Make a replica from the newest backup.")
+    """Create the replica and return the exit status."""
+    parser = argparse.ArgumentParser(prog="pgbackrest-replica", description="Create a replica from the newest backup.")
     for name in ("scope", "datadir", "connstring"):
         parser.add_argument(f"--{name}", required=True)
     options, _others = parser.parse_known_args()
     reason = refusal(options.scope, options.connstring)
     if reason:
-        print(f"pgbackrest-replica: not from a backup: {reason}", file=sys.stderr)
+        print(f"pgbackrest-replica: Cannot create the replica from a backup: {reason}", file=sys.stderr)
         return 1
     os.makedirs(options.datadir, mode=0o700, exist_ok=True)
     command = [
@@ -86,7 +86,7 @@ def main() -> int:
         if wal_dir:
             wal_place.place(options.datadir, wal_dir)
     except (Refusal, OSError) as error:
-        print(f"pgbackrest-replica: no place for WAL: {error}", file=sys.stderr)
+        print(f"pgbackrest-replica: Cannot set up the WAL directory: {error}", file=sys.stderr)
         return 1
     return 0
 

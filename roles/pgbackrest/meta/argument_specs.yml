@@ -2,88 +2,88 @@
 # SPDX-License-Identifier: Apache-2.0
 argument_specs:
   main:
-    short_description: Physical backups and WAL of PostgreSQL
+    short_description: Configure PostgreSQL physical backups and WAL archiving
     description:
-      - Configures pgBackRest on the PostgreSQL hosts and on the hosts of the group C(backup), with any number of repositories.
-      - Hosts talk to each other over mutual TLS with certificates of the role C(tls); nothing needs SSH between them.
-      - Which member is primary is found out by pgBackRest at each run, so that nothing is to be set up after a failover.
-      - Without a repository nothing is configured.
+      - Configures pgBackRest with any number of repositories on the PostgreSQL hosts and the hosts in the C(backup) group.
+      - Hosts communicate over mutual TLS with certificates from the C(tls) role. SSH access between hosts is not required.
+      - pgBackRest detects the primary on every run, so no reconfiguration is needed after a failover.
+      - The role does nothing if no repository is defined.
     author: The holdfast.persistence authors (@holdfast)
     version_added: 0.2.0
     options:
       pgbackrest_repositories:
         description:
-          - The repositories. WAL goes to all of them. The position is the number that pgBackRest knows a repository by, so add
-            new ones at the end.
-          - Computed if not given, one of the type V(host) on the first host of the group C(backup), or none where that group is empty.
+          - Backup repositories. WAL is archived to all of them. The list position determines the pgBackRest repository number, so always append new
+            repositories.
+          - Defaults to one V(host) repository on the first host in the C(backup) group, or to no repository if that group is empty.
         type: list
         elements: dict
         options:
           name:
-            description: Name, for messages and for the secret C(pgbackrest_<name>).
+            description: Repository name, used in messages and for the C(pgbackrest_<name>) secret.
             type: str
             required: true
           type:
-            description: V(host) is a folder on a host of the group C(backup); V(disk) one on the PostgreSQL hosts themselves.
+            description: Repository type. V(host) is a directory on a host in the C(backup) group, and V(disk) is a directory on the PostgreSQL hosts.
             type: str
             choices: [host, disk, s3, azure]
             required: true
           host:
             description:
-              - Name of a host of the group C(backup). For the type V(host) the first one if not given.
-              - An object store with a host is reached through that host, so that PostgreSQL hosts have neither its key nor the passphrase.
+              - Name of a host in the C(backup) group. For V(host) repositories, defaults to the first host in the group.
+              - If set for an object store, all access goes through this host, so the PostgreSQL hosts store neither the key nor the passphrase.
             type: str
           path:
-            description: Absolute path of the repository. C(/var/lib/pgbackrest) if not given; in an object store C(/<cluster_name>).
+            description: Absolute path of the repository. Defaults to C(/var/lib/pgbackrest), or C(/<cluster_name>) in an object store.
             type: str
           shared:
-            description: Whether a V(disk) is the same on all PostgreSQL hosts, such as an NFS mount.
+            description: Whether a V(disk) repository is shared by all PostgreSQL hosts, for example over NFS.
             type: bool
           encrypt:
-            description: Whether the content is encrypted (AES-256) before it leaves the host. Can't be changed later. True if not given.
+            description: Whether to use client-side encryption (AES-256). Cannot be changed later. Defaults to V(true).
             type: bool
           passphrase:
-            description: Passphrase of the encryption. If not given, the secret C(pgbackrest_<name>) is made and used; keep a copy elsewhere.
+            description: Encryption passphrase. Defaults to the generated secret C(pgbackrest_<name>). Keep a copy in a separate location.
             type: str
             no_log: true
           locked:
-            description: Whether the object store keeps what somebody deletes or overwrites (docs/backup.md). Preflight warns if not.
+            description: Whether the object store retains deleted or overwritten objects (docs/backup.md). If this is not enabled, preflight issues a warning.
             type: bool
           retention_full:
-            description: Number of full backups to keep, or of days with O(pgbackrest_repositories[].retention_full_type=time). 2 if not given.
+            description: Number of full backups to keep, or the number of days if O(pgbackrest_repositories[].retention_full_type=time). Defaults to 2.
             type: int
           retention_full_type:
-            description: What O(pgbackrest_repositories[].retention_full) counts. V(count) if not given.
+            description: Whether O(pgbackrest_repositories[].retention_full) is a backup count or a time period. Defaults to V(count).
             type: str
             choices: [count, time]
           retention_diff:
-            description: Number of differential backups to keep. All of a kept full backup if not given.
+            description: Number of differential backups to keep. By default, they are kept until their full backup expires.
             type: int
           bundle:
-            description: Whether small files are stored together. True if not given.
+            description: Whether to bundle small files. Defaults to V(true).
             type: bool
           block:
-            description: Whether only changed blocks of a file are stored in differential and incremental backups. True if not given.
+            description: Whether differential and incremental backups store only the changed blocks of a file. Defaults to V(true).
             type: bool
           bucket:
             description: Bucket of an V(s3) repository.
             type: str
           endpoint:
-            description: Name or address of the object store's server.
+            description: Host name or address of the object store.
             type: str
           region:
             description: Region of an V(s3) repository.
             type: str
           key:
-            description: Access key of V(s3), account key or SAS token of V(azure).
+            description: Access key for V(s3), or account key or SAS token for V(azure).
             type: str
             no_log: true
           key_secret:
-            description: Secret access key of V(s3).
+            description: Secret access key for V(s3).
             type: str
             no_log: true
           key_type:
-            description: Kind of key. For V(s3) V(shared), V(auto) or V(web-id), for V(azure) V(shared), V(sas) or V(auto). V(shared) if not given.
+            description: Key type. S3 supports V(shared), V(auto) and V(web-id). Azure supports V(shared), V(sas) and V(auto). Defaults to V(shared).
             type: str
             choices: [shared, auto, web-id, sas]
           account:
@@ -93,68 +93,70 @@ argument_specs:
             description: Container of an V(azure) repository.
             type: str
           uri_style:
-            description: Whether bucket or account are part of the host name or of the path. V(host) if not given.
+            description: Whether the bucket or account name appears in the host name or in the URL path. Defaults to V(host).
             type: str
             choices: [host, path]
           port:
-            description: Port of the object store. 443 if not given.
+            description: Port of the object store. Defaults to 443.
             type: int
           ca_file:
-            description: File on the hosts with the certificates by which the object store is verified. The system's own if not given.
+            description: Path on the hosts to the CA bundle used to verify the object store. Defaults to the system trust store.
             type: str
           options:
-            description: More options of pgBackRest for this repository, without the prefix C(repoN-).
+            description: Additional pgBackRest options for this repository, without the C(repoN-) prefix.
             type: dict
       pgbackrest_backup_standby:
-        description: Whether files are copied from a standby. V(prefer) takes the primary where no standby is up; pgBackRest 2.45 takes it always then.
+        description:
+          - Whether to back up from a standby. V(prefer) falls back to the primary if no standby is available. With pgBackRest 2.45, V(prefer) always
+            uses the primary.
         type: str
         choices: [prefer, always, never]
         default: prefer
       pgbackrest_process_max:
-        description: Number of processes that copy, push and restore.
+        description: Number of parallel processes for backup, archiving and restore.
         type: int
         default: 2
       pgbackrest_compress_type:
-        description: How files and WAL are compressed.
+        description: Compression algorithm for backups and WAL.
         type: str
         choices: [none, gz, lz4, zst, bz2]
         default: zst
       pgbackrest_compress_level:
-        description: How hard it compresses, as a number that the type knows; for C(zst) from 1 to 19.
+        description: Compression level. The range of valid numbers depends on the algorithm, for example 1 to 19 for C(zst).
         type: int
         default: 3
       pgbackrest_start_fast:
-        description: Whether a backup begins with a checkpoint of its own in place of waiting for the next one.
+        description: Whether a backup forces an immediate checkpoint instead of waiting for the next one.
         type: bool
         default: true
       pgbackrest_archive_async:
-        description: Whether WAL is pushed and fetched ahead, by several processes.
+        description: Whether to archive and prefetch WAL asynchronously, using multiple processes.
         type: bool
         default: true
       pgbackrest_archive_timeout:
-        description: After how many seconds a WAL segment that is not full is archived; the most that can be lost with all members.
+        description: Number of seconds after which a partially filled WAL segment is archived. This limits data loss if all members are lost.
         type: int
         default: 60
       pgbackrest_archive_get_queue_max:
-        description: How much WAL is fetched ahead, with unit; the most that O(pgbackrest_spool_dir) takes.
+        description: Maximum amount of WAL to prefetch, with a unit. This limits the size of O(pgbackrest_spool_dir).
         type: str
         default: 128MiB
       pgbackrest_archive_push_queue_max:
         description:
-          - How much WAL may wait on the primary, with unit, before it is DROPPED so that the disk doesn't fill. What is dropped is missing
-            from the archive, and point-in-time recovery past it needs a new backup.
-          - Empty never drops WAL.
+          - Maximum amount of unarchived WAL on the primary, with a unit. Beyond this limit, WAL is DROPPED to keep the disk from filling up. This
+            leaves a gap in the archive, and point-in-time recovery past the gap requires a new backup.
+          - If empty, WAL is never dropped.
         type: str
         default: ""
       pgbackrest_archive_get_io_timeout:
-        description: How many seconds a replica waits for a repository that does not answer, as a promotion asks it for history first.
+        description: Number of seconds that a replica waits for an unresponsive repository. This affects promotion, which first fetches the timeline history.
         type: int
         default: 10
       pgbackrest_spool_dir:
-        description: Folder on the PostgreSQL hosts for what is on its way.
+        description: Spool directory for asynchronous archiving on the PostgreSQL hosts.
         type: path
         default: /var/spool/pgbackrest
       pgbackrest_options:
-        description: More options of pgBackRest for the section C([global]). They come last.
+        description: Additional pgBackRest options, appended to the C([global]) section.
         type: dict
         default: {}

@@ -3,7 +3,7 @@
 galaxy_info:
   role_name: pgbackrest
   author: The holdfast.persistence authors
-  description: Physical backups and WAL of PostgreSQL - repositories on a backup host, a disk, S3 and Azure Blob.
+  description: Configures PostgreSQL physical backups and WAL archiving to a backup host, a disk, S3 or Azure Blob Storage.
   license: Apache-2.0
   min_ansible_version: "2.19"
   platforms:

@@ -1,8 +1,8 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
 # __pgbackrest_expire_others: if defined, all earlier backups are deleted once the new one is complete.
-# A repository on the PostgreSQL hosts themselves: each replica would make the primary's backup once more.
-- name: full_backup | Ask whether this host's PostgreSQL is the primary
+# If the repository is on the PostgreSQL hosts, skip the replicas, which would duplicate the primary's backup.
+- name: full_backup | Check whether this host is the primary
   community.postgresql.postgresql_query:
     login_unix_socket: /var/run/postgresql
     login_port: "{{ cluster_plan.ports.postgresql }}"
@@ -12,13 +12,13 @@
   register: __pgbackrest_role
   when: "'postgresql' in group_names and cluster_plan.pgbackrest.own_repositories | length > 0"
 
-- name: full_backup | Make a full backup in each repository of this host
+- name: full_backup | Take a full backup in each of the host's repositories
   ansible.builtin.command:
     cmd: >-
       runuser --user postgres -- pgbackrest --stanza={{ cluster_plan.name | quote }} --repo={{ item }} --type=full
       {{ '--expire-auto --repo{0}-retention-full=1 --repo{0}-retention-full-type=count'.format(item) if __pgbackrest_expire_others is defined else '' }}
       {{ cluster_plan.pgbackrest.without_down | map('quote') | join(' ') }} backup
-    # The user postgres can't enter root's home, where the connection starts.
+    # The connection starts in root's home directory, which the postgres user cannot access.
     chdir: /
   loop: "{{ cluster_plan.pgbackrest.own_repositories }}"
   changed_when: true

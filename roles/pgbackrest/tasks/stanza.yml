@@ -1,6 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# On PostgreSQL hosts only for the repositories that no backup host has, and only where the primary is.
+# Among the PostgreSQL hosts, only the primary creates the stanza, and only in repositories that no backup host manages.
 - name: stanza | Create the stanza in every repository
   holdfast.persistence.pgbackrest_stanza:
     stanza: "{{ cluster_plan.name }}"

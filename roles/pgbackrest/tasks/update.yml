@@ -1,18 +1,18 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-- name: update | Look at the packages, and at the server that runs
+- name: update | Check for package updates and outdated processes
   holdfast.persistence._package_status:
     programs: [{name: pgbackrest-server.service, packages: "{{ cluster_plan.pgbackrest.packages }}"}]
     upgrades: "{{ __pgbackrest_upgrades | default(__options.update_packages) }}"
   register: __pgbackrest_status
 
-- name: update | Show what is updated, and why
+- name: update | Show the update plan
   ansible.builtin.debug:
     msg: "{{ inventory_hostname }}: {{ __pgbackrest_status.reasons | join(', ') }}"
   changed_when: ansible_check_mode
   when: __pgbackrest_status.reasons | length > 0
 
-- name: update | Upgrade the packages, the servers run on
+- name: update | Upgrade the packages without restarting the server
   ansible.builtin.apt:
     name: "{{ __pgbackrest_status.newer }}"
     state: latest # noqa: package-latest
@@ -20,7 +20,7 @@
     lock_timeout: 300
   when: __pgbackrest_status.newer | length > 0
 
-- name: update | See whether the server runs an old program now
+- name: update | Check whether the server is running an outdated binary
   holdfast.persistence._package_status:
     programs: [{name: pgbackrest-server.service, packages: "{{ cluster_plan.pgbackrest.packages }}"}]
     upgrades: false
@@ -32,6 +32,6 @@
     state: restarted
   when: __pgbackrest_upgraded.outdated | length > 0
 
-- name: update | Prove that WAL still arrives
+- name: update | Verify WAL archiving
   ansible.builtin.import_tasks: verify.yml
   when: __pgbackrest_status.reasons | length > 0 and not ansible_check_mode

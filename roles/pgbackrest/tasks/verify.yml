@@ -1,10 +1,10 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
 # `check` switches the WAL segment and waits until it is archived, which check mode must not do.
-# Of two checks that switch at the same moment, one can wait for a segment that nothing fills, so backup hosts and members take turns.
-# `raw` saves a Python process on every host, which would cost more than the check.
+# With concurrent checks, one can end up waiting for a segment that is never filled, so backup hosts and members are checked separately.
+# `raw` avoids starting Python on every host, which would take longer than the check itself.
 - name: verify | Check that WAL reaches the backup host's repositories and that every member is reachable
-  # Error 82 is the timeout of that wait. archive_timeout and backups also switch segments, so the check gets a second attempt.
+  # Error 82 is an archive timeout. Retry once, because archive_timeout and backups also switch segments.
   ansible.builtin.raw: >-
     run() { env --chdir=/ runuser --user postgres -- pgbackrest --stanza={{ cluster_plan.name | quote }} --log-level-console=warn check; };
     run || { [ $? = 82 ] && run; }
@@ -12,8 +12,8 @@
   throttle: 1
   when: cluster_plan.pgbackrest.can_check and 'backup' in group_names and not ansible_check_mode
 
-# On a replica that reads a repository directly but does not know the primary, `check` always fails with error 27 (pgBackRest 2.55.1).
-- name: verify | Check that every member reaches every repository
+# On a replica with direct repository access and no primary configured, `check` always fails with error 27 (pgBackRest 2.55.1).
+- name: verify | Check that all members can access all repositories
   ansible.builtin.raw: >-
     run() { env --chdir=/ runuser --user postgres -- pgbackrest --stanza={{ cluster_plan.name | quote }} --log-level-console=warn "$@"; };
     run check || { [ $? = 27 ] && for number in {{ cluster_plan.pgbackrest.repositories | map(attribute='number') | join(' ') }};

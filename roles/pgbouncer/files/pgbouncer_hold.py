@@ -1,10 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Hold the pools of this host's PgBouncer for a bounded time, for a switchover.
+"""Keep the local PgBouncer paused during a switchover, for a limited time.
 
-Pauses, or waits armed until somebody else pauses, says so to systemd, then looks until the members of Patroni and this host's
-HAProxy agree on a new primary, and resumes.
-It resumes without one when the time is over, when it is asked to stop, and when it cannot continue: nobody else has to be alive.
-`pgbouncer-hold --release` resumes what a hold paused; systemd runs it after the hold, however that ended.
+The script pauses the pools (or, if armed, waits for an external pause) and notifies systemd. It resumes them once Patroni and the local
+HAProxy agree on a new primary. It also resumes on a timeout, a stop request or an error, without depending on any other host.
+systemd runs `pgbouncer-hold --release` afterward to resume any pools left paused, regardless of how the script exited.
 """
 
 from __future__ import annotations
@@ -54,7 +53,7 @@ def stop(_signal: int, _frame: FrameType | None) -> None:
 
 
 def write(path: str, value: Any) -> None:
-    """Replace a file of the folder."""
+    """Atomically replace a JSON file."""
     beside = f"{path}.new"
     with open(beside, "w", encoding="utf-8") as stream:
         json.dump(value, stream)
@@ -62,7 +61,7 @@ def write(path: str, value: Any) -> None:
 
 
 def ready() -> None:
-    """Tell systemd that the pools are paused (man 3 sd_notify)."""
+    """Notify systemd that the unit is ready (sd_notify(3))."""
     address = os.environ.get("NOTIFY_SOCKET", "")
     if address:
         with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as notify:
@@ -71,23 +70,23 @@ def ready() -> None:
 
 
 class Pools:
-    """PgBouncer of this host. Raises Refusal."""
+    """The local PgBouncer instance. Methods raise Refusal."""
 
     def __init__(self, config: dict[str, Any]) -> None:
         self._socket, self._user = config["socket"], config["user"]
 
     def paused(self) -> bool | None:
-        """Return whether the pools are paused; None where PgBouncer can't tell: then a pause is refused by itself."""
+        """Return whether the pools are paused, or None if unknown. PgBouncer rejects a second PAUSE in any case."""
         with connect(self._socket, self._user, ANSWER_SECONDS) as console:
             return is_paused(console)
 
     def single(self) -> list[str]:
-        """Return the databases that are paused by themselves."""
+        """Return the individually paused databases."""
         with connect(self._socket, self._user, ANSWER_SECONDS) as console:
             return sorted(paused(console.rows("SHOW DATABASES")))
 
     def pause(self, seconds: float) -> None:
-        """Pause; raises Refusal when transactions or logins last longer than that. Sessions are ended when they have not."""
+        """Pause the pools and disconnect session clients. Raises Refusal if transactions or logins do not finish within `seconds`."""
         deadline = time.monotonic() + seconds
         with connect(self._socket, self._user, seconds) as console:
 
@@ -96,10 +95,10 @@ class Pools:
                 return console.rows(command)
 
             if ended := pause_all(ask, Refusal):
-                print(f"ended the sessions of {', '.join(ended)}")
+                print(f"disconnected session clients from {', '.join(ended)}")
 
     def wait_paused(self, deadline: float) -> bool:
-        """Wait until somebody pauses; return whether somebody did, or may have where PgBouncer can't tell."""
+        """Wait for an external pause and return whether one occurred. Assume it did if PgBouncer cannot report its state."""
         with connect(self._socket, self._user, ANSWER_SECONDS) as console:
             while not stopping.is_set() and time.monotonic() < deadline:
                 if is_paused(console) is not False:
@@ -108,13 +107,13 @@ class Pools:
         return False
 
     def resume(self, before: list[str]) -> bool:
-        """Resume, but for databases that were paused by themselves before; return whether there was something to resume."""
+        """Resume all databases except those in `before`, and return whether anything was resumed."""
         with connect(self._socket, self._user, ANSWER_SECONDS) as console:
             single = resume_single(console.rows, before, Refusal)
             return resume_all(console) or bool(single)
 
     def busy(self) -> str:
-        """Return which pools still work for a client."""
+        """Describe the non-session pools that still have active server connections."""
         with connect(self._socket, self._user, ANSWER_SECONDS) as console:
             pools = parse_pools(console.rows("SHOW POOLS"))
         busy = [
@@ -126,7 +125,7 @@ class Pools:
 
 
 class Watch:
-    """Looks who leads and where this host's HAProxy sends connections."""
+    """Monitors the Patroni leader and the local HAProxy routes."""
 
     def __init__(self, config: dict[str, Any]) -> None:
         self._old = config["leader"]
@@ -142,7 +141,7 @@ class Watch:
         try:
             return leads(self._clients[name].get("/primary"))
         except PatroniError:
-            # It says that it is not a primary, or says nothing.
+            # The member is not a primary or did not respond.
             return False
 
     def route(self) -> bool:
@@ -164,23 +163,23 @@ class Watch:
         try:
             return routes(parse_stats(ask(self._haproxy, "show stat", ANSWER_SECONDS)), self._backend)
         except (OSError, Refusal) as error:
-            print(f"HAProxy does not tell its servers: {error}", file=sys.stderr)
+            print(f"cannot read HAProxy server status: {error}", file=sys.stderr)
             return []
 
     def _publish(self, step: Step) -> None:
-        """Tell HAProxy what its next checks would find."""
+        """Set the server health in HAProxy without waiting for its next health check."""
         commands = [f"set server {self._backend}/{step.up} health up"] if step.up else []
         commands += [f"set server {self._backend}/{name} health down" for name in step.down]
         try:
             for command in commands:
                 if answer := ask(self._haproxy, command, ANSWER_SECONDS).strip():
-                    print(f"HAProxy, {command}: {answer}", file=sys.stderr)
+                    print(f"HAProxy command '{command}' returned: {answer}", file=sys.stderr)
         except OSError as error:
-            print(f"HAProxy does not take commands, its checks will find out: {error}", file=sys.stderr)
+            print(f"cannot update HAProxy, relying on its health checks: {error}", file=sys.stderr)
 
 
 def wait(watch: Watch | None, deadline: float) -> str:
-    """Wait until the pools can continue; return why."""
+    """Wait until the pools can resume, and return the reason."""
     stopping.wait(min(DEMOTION_SECONDS, deadline - time.monotonic()))
     while not stopping.is_set():
         if time.monotonic() >= deadline:
@@ -192,7 +191,7 @@ def wait(watch: Watch | None, deadline: float) -> str:
 
 
 def begin(pools: Pools, config: dict[str, Any], report: dict[str, Any]) -> float | None:
-    """Pause, or wait until somebody does; return when it began, None where nobody did. Raises Refusal."""
+    """Pause the pools or wait for an external pause. Return its start time, or None if none occurred. Raises Refusal."""
     begun = time.monotonic()
     if config["arm"] > 0:
         report["state"] = "armed"
@@ -203,7 +202,7 @@ def begin(pools: Pools, config: dict[str, Any], report: dict[str, Any]) -> float
         pools.pause(config["pause_timeout"])
     except Refusal as error:
         raise Refusal(
-            f"not paused within {config['pause_timeout']:g} s, connections still at work: {pools.busy()} ({error})"
+            f"timed out after {config['pause_timeout']:g} s with active connections: {pools.busy()} ({error})"
         ) from error
     report.update(state="paused", pause_took=round(time.monotonic() - begun, 3))
     write(REPORT, report)
@@ -212,11 +211,11 @@ def begin(pools: Pools, config: dict[str, Any], report: dict[str, Any]) -> float
 
 
 def hold(config: dict[str, Any], report: dict[str, Any]) -> None:
-    """Pause, wait, resume; keep the report. Raises Refusal and PatroniError."""
+    """Pause the pools, wait, and resume them, updating `report`. Raises Refusal and PatroniError."""
     pools = Pools(config)
     watch = Watch(config) if config["leader"] else None
     if pools.paused():
-        raise Refusal("the pools are paused already, by somebody else (RESUME on the console, or pgbouncer_pool)")
+        raise Refusal("the pools are already paused (resume them on the admin console or with pgbouncer_pool)")
     before = pools.single()
     write(MARK, before)
     begun: float | None = None
@@ -234,7 +233,7 @@ def hold(config: dict[str, Any], report: dict[str, Any]) -> None:
 
 
 def release() -> int:
-    """Resume what a hold left paused; return the exit status."""
+    """Resume any pools left paused by a hold, and return the exit status."""
     if not os.path.exists(MARK):
         return 0
     with open(CONFIG, encoding="utf-8") as config, open(MARK, encoding="utf-8") as mark:
@@ -250,7 +249,7 @@ def release() -> int:
 
 
 def main() -> int:
-    """Run; return the exit status."""
+    """Run the script and return the exit status."""
     if sys.argv[1:] == ["--release"]:
         return release()
     signal.signal(signal.SIGTERM, stop)

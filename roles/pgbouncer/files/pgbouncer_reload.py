@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""systemctl reload of pgbouncer.service: PgBouncer reads its settings.
+"""Handle `systemctl reload pgbouncer` by reloading the configuration or replacing the process.
 
-Where pgbouncer-takeover asks for it, a new process of the program on disk takes the new connections in its place, and the old one ends
-with its last client. Runs as the service's control process, whose word systemd takes for who the main process is.
+If pgbouncer-takeover has requested a replacement, a new process starts from the installed binary and accepts new connections, while the old
+one exits after its last client disconnects. This script runs as the service's control process, so systemd allows it to change MAINPID.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ import sys
 import time
 from pathlib import Path
 
-# Names the process that a new one is to replace. It is root's: this program only reads it.
+# Contains the PID of the process to replace. The file is owned by root, and this script only reads it.
 REQUEST = Path("/run/holdfast/pgbouncer-takeover")
 SERVE = Path("/usr/local/lib/holdfast/pgbouncer/pgbouncer-serve")
 LISTEN_SECONDS = 10.0
@@ -25,7 +25,7 @@ DRAIN_POLL_SECONDS = 5.0
 
 
 def is_asked_for(pid: int) -> bool:
-    """Return whether a new process is to replace this one."""
+    """Return whether a takeover has been requested for this PID."""
     try:
         return REQUEST.read_text(encoding="ascii").strip() == str(pid)
     except FileNotFoundError:
@@ -33,26 +33,26 @@ def is_asked_for(pid: int) -> bool:
 
 
 def start(serve: Path) -> int:
-    """Start a new process as nobody's child, so that systemd becomes its parent; return its number."""
+    """Start a detached process that is reparented to systemd, and return its PID."""
     inner = 'PGBOUNCER_TAKES_OVER=yes setsid "$0" > /dev/null & echo $!'
     return int(subprocess.run(["/bin/sh", "-c", inner, serve], stdout=subprocess.PIPE, check=True).stdout)
 
 
 def wait_listening(console: Path, pid: int) -> str:
-    """Wait until the new process has its console; return what went wrong, nothing where it listens."""
+    """Wait for the new process's console socket. Return an error message, or an empty string on success."""
     deadline = time.monotonic() + LISTEN_SECONDS
     while not console.is_socket():
         if not Path(f"/proc/{pid}").exists():
-            return "the new process ended"
+            return "the new process exited"
         if time.monotonic() >= deadline:
             os.kill(pid, signal.SIGQUIT)
-            return f"the new process does not listen after {LISTEN_SECONDS:g} s"
+            return f"the new process is not listening after {LISTEN_SECONDS:g} s"
         time.sleep(POLL_SECONDS)
     return ""
 
 
 def notify_systemd(pid: int) -> None:
-    """Say who the main process is now (man 3 sd_notify), and wait until systemd has read it (BARRIER=1)."""
+    """Send the new MAINPID to systemd and wait until it has been processed (BARRIER=1 in sd_notify(3))."""
     address = os.environ["NOTIFY_SOCKET"].replace("@", "\0", 1)
     reader, writer = os.pipe()
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as notify:
@@ -65,7 +65,7 @@ def notify_systemd(pid: int) -> None:
 
 
 def end_in_time(old: int, seconds: float) -> None:
-    """Disconnect the old process' last clients, each after its transaction, when the time is over. On the side."""
+    """Fork a child that, after `seconds`, disconnects the old process's remaining clients as their transactions finish."""
     if os.fork():
         return
     os.setsid()
@@ -80,12 +80,12 @@ def end_in_time(old: int, seconds: float) -> None:
 
 
 def console_of(folder: Path, pid: int) -> Path:
-    """Return the socket of a process' console."""
+    """Return the console socket path for a PID."""
     return folder / str(pid) / f".s.PGSQL.{os.environ['PGBOUNCER_PORT']}"
 
 
 def publish(folder: Path, pid: int) -> None:
-    """Let the known path lead to the console of that process, in one step."""
+    """Atomically point the console symlink at this process's socket."""
     beside = folder / "console.new"
     beside.unlink(missing_ok=True)
     beside.symlink_to(console_of(folder, pid))
@@ -93,25 +93,25 @@ def publish(folder: Path, pid: int) -> None:
 
 
 def take_over(folder: Path, old: int) -> int:
-    """Let a new process take over; return the exit status."""
+    """Hand over to a new process and return the exit status."""
     new = start(SERVE)
     if problem := wait_listening(console_of(folder, new), new):
-        print(f"{problem}, the old one continues", file=sys.stderr)
+        print(f"{problem}; keeping the old process", file=sys.stderr)
         return 1
     publish(folder, new)
     notify_systemd(new)
-    # TERM, which PgBouncer before 1.23 does not have for this: no new connections, wait for clients.
+    # In PgBouncer 1.23 and later, SIGTERM stops accepting connections and waits for clients. Older versions need another signal.
     os.kill(old, signal.Signals[f"SIG{os.environ['PGBOUNCER_DRAIN_SIGNAL']}"])
     end_in_time(old, float(os.environ["PGBOUNCER_DRAIN_SECONDS"]))
     return 0
 
 
 def main() -> int:
-    """Run; return the exit status."""
+    """Run the script and return the exit status."""
     folder, pid = Path(os.environ["RUNTIME_DIRECTORY"]), int(os.environ["MAINPID"])
     if is_asked_for(pid):
         return take_over(folder, pid)
-    # A process that an earlier release started has not done so.
+    # A process started by an earlier release has not created the symlink.
     publish(folder, pid)
     os.kill(pid, signal.SIGHUP)
     return 0

@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Give this host's pools new connections when a setting of a database or a role has changed, whoever changed it.
+"""Replace the local pools' server connections whenever a database or role setting changes.
 
-A connection to PostgreSQL keeps the settings of its start, and the plans of the statements that PgBouncer has prepared in it.
-A migration asks for new ones by `SELECT holdfast.renew_pools()`, which changes a setting of its database: so every balancer sees the wish
-when the migration commits, and one that was away sees it later.
+A connection retains its initial settings and the plans of its prepared statements. A migration can request new connections with
+`SELECT holdfast.renew_pools()`, which changes a database setting. Every load balancer detects the change when the migration commits,
+or when it comes back online.
 """
 
 from __future__ import annotations
@@ -26,13 +26,12 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.programs.atte
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 
 SETTINGS = "/etc/holdfast/pgbouncer-renew.json"
-# What was stored when the pools were last right. Gone after a boot, like the pools' connections.
+# The settings as of the last renewal. Like the pooled connections, this file does not survive a reboot.
 SEEN = "/run/holdfast-pgbouncer-renew/seen.json"
-# As whom PgBouncer and this program run.
 POLL_SECONDS = 1.0
 REST_SECONDS = 2.0
 CONNECT_SECONDS = 5
-# Certificates and the password may be others than before.
+# Reconnect periodically to pick up rotated certificates and passwords.
 CONNECTION_SECONDS = 300.0
 
 Rows: TypeAlias = list[Any]
@@ -52,16 +51,16 @@ def connect(settings: Mapping[str, Any]) -> Any:
 
 
 def read(connection: Any) -> Rows:
-    """Return the settings of databases and roles."""
+    """Return the database and role settings."""
     with connection.cursor() as cursor:
         cursor.execute(QUERY)
-        # As they are read back.
+        # Round-trip through JSON so that the rows compare equal to the saved state.
         found: Rows = json.loads(json.dumps(cursor.fetchall()))
     return sorted(found)
 
 
 class Renewer:
-    """Compares what is stored with what the pools' connections have."""
+    """Detects settings that have changed since the pools were last renewed."""
 
     def __init__(self, settings: Mapping[str, Any], seen: str = SEEN) -> None:
         self._settings, self._path = settings, seen
@@ -71,7 +70,7 @@ class Renewer:
                 self._seen = json.load(stream)
 
     def watch(self) -> None:
-        """Look again and again, for as long as a connection is used. Raises OSError, Refusal and the driver's errors."""
+        """Poll for changes on one connection for CONNECTION_SECONDS. Raises OSError, Refusal and driver errors."""
         with closing(connect(self._settings)) as connection:
             deadline = time.monotonic() + CONNECTION_SECONDS
             while time.monotonic() < deadline:
@@ -79,13 +78,13 @@ class Renewer:
                 time.sleep(POLL_SECONDS)
 
     def see(self, found: Rows) -> None:
-        """Renew the pools of databases whose settings have changed; remember them when that is done. Raises Refusal and OSError."""
+        """Renew the pools of databases whose settings have changed, then save the settings. Raises Refusal and OSError."""
         if found == self._seen:
             return
         databases = affected(parse(self._seen), parse(found))
         with connect_console(self._settings["console"], "", CONNECT_SECONDS) as console:
             names = renew(console.rows, databases)
-        print(f"settings changed, new connections for {', '.join(names) or 'no pool'}", flush=True)
+        print(f"settings changed, reconnected {', '.join(names) or 'no pools'}", flush=True)
         with open(f"{self._path}.new", "w", encoding="utf-8") as stream:
             json.dump(found, stream)
         os.replace(f"{self._path}.new", self._path)
@@ -93,12 +92,12 @@ class Renewer:
 
 
 def main() -> int:
-    """Run until told to end."""
+    """Run until terminated."""
     with open(SETTINGS, encoding="utf-8") as stream:
         renewer = Renewer(json.load(stream))
     signal.signal(signal.SIGTERM, lambda _signal, _frame: sys.exit(0))
-    # After an error the primary, or the way to it, needs a moment.
-    repeated(renewer.watch, (psycopg2.Error, Refusal, OSError), "not watched", REST_SECONDS)
+    # Wait after an error to give the primary or the network time to recover.
+    repeated(renewer.watch, (psycopg2.Error, Refusal, OSError), "cannot check for setting changes", REST_SECONDS)
 
 
 if __name__ == "__main__":

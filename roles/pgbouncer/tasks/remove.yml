@@ -1,6 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-- name: remove | Stop PgBouncer and delete the configuration and helper programs
+- name: remove | Stop PgBouncer and delete the configuration and helper scripts
   holdfast.persistence._service:
     programs: "{{ cluster_plan.pgbouncer.programs | map('combine', {'state': 'absent'}) }}"
     absent_units: [pgbouncer.service]

@@ -3,12 +3,12 @@
 galaxy_info:
   role_name: plan
   author: The holdfast.persistence authors
-  description: Private to the collection. Applies the role cluster unless the playbook has already resolved the inventory.
+  description: Internal role. Applies the cluster role unless the playbook has already resolved the inventory.
   license: Apache-2.0
   min_ansible_version: "2.19"
   platforms:
     - name: Debian
       versions: [bookworm, trixie]
 dependencies: []
-# A plan can lose its facts between two roles of a play.
+# The plan's facts can be invalidated between two roles in the same play.
 allow_duplicates: true

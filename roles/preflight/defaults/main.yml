@@ -1,10 +1,10 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# What an operator knowingly accepts.
+# Exceptions and thresholds for the preflight rules.
 preflight_skip_rules: []
 preflight_extra_groups: []
 preflight_extra_variables: []
 preflight_free_mib: 2048
 
-# Whether the result holds the problems as data, beside the list for people.
+# Whether to also return the problems as structured data.
 preflight_details: false

@@ -2,36 +2,36 @@
 # SPDX-License-Identifier: Apache-2.0
 argument_specs:
   main:
-    short_description: Refuse unsafe inventories and hosts before anything changes
+    short_description: Validate the inventory and hosts before making changes
     description:
-      - Looks at every host in one read-only task and judges the whole inventory on the controller.
-      - All problems are listed in one failure, each with its place, what is allowed and what to do. Nothing is changed.
+      - Inspects every host in a single read-only task, then validates the entire inventory on the controller.
+      - Reports all problems together, each with its location, the expected value and a remedy. This role makes no changes.
     author: The holdfast.persistence authors (@holdfast)
     version_added: 0.1.0
     options:
       preflight_skip_rules:
         description:
-          - Names of rules whose problems are accepted, such as C(etcd_single). The name stands at the end of each problem.
+          - Names of rules to skip, such as C(etcd_single). The rule name is shown at the end of each reported problem.
         type: list
         elements: str
         default: []
       preflight_extra_groups:
         description:
-          - Groups of the inventory that belong to somebody else. Groups that contain one of the collection's groups, that are
-            contained in one, or whose hosts all have a role here need not be listed.
+          - Inventory groups that are unrelated to this collection. You do not need to list parents or children of the collection's groups, or groups
+            that contain only cluster hosts.
         type: list
         elements: str
         default: []
       preflight_extra_variables:
-        description: Variables that begin like a role's but belong to somebody else.
+        description: Variables that start with a role prefix but are unrelated to this collection.
         type: list
         elements: str
         default: []
       preflight_free_mib:
-        description: Least free room on each file system that holds data, in MiB.
+        description: Minimum free space on each data file system, in MiB.
         type: int
         default: 2048
       preflight_details:
-        description: Whether the result holds the problems as data, for programs that read it, beside the list for people.
+        description: Whether to return the problems as structured data in addition to the human-readable report.
         type: bool
         default: false

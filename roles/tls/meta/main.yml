@@ -3,7 +3,7 @@
 galaxy_info:
   role_name: tls
   author: The holdfast.persistence authors
-  description: The cluster's certificate authority, and a certificate for every service of every host.
+  description: Manages the cluster's certificate authorities, and issues a certificate for each service on each host.
   license: Apache-2.0
   min_ansible_version: "2.19"
   platforms:

@@ -1,10 +1,10 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-- name: check | See that every server uses the certificates that are on disk
+- name: check | Verify that all servers use the installed certificates
   holdfast.persistence._tls_check:
     endpoints: "{{ cluster_plan.tls.endpoints }}"
     ca_cert: "{{ cluster_plan.ca_cert }}"
-    # The action makes throw-away certificates of each authority in this folder: which of them a server takes shows whom it trusts.
+    # The action issues a temporary certificate from each CA in this directory to test which CAs a server trusts.
     folder: "{{ cluster_plan.tls.folder if cluster_plan.tls.provider == 'internal' else '' }}"
     organization: "{{ cluster_plan.name }}"
     patience: "{{ cluster_plan.tls.check_patience }}"

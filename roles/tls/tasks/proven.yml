@@ -1,7 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# The next step drops what the last one kept, so it is refused until this record exists: a killed or limited run can't lock hosts out.
-- name: proven | Record on the controller that every host has taken the step
+# The next step discards what the previous step kept, so it requires this record. This prevents an interrupted or --limit run from locking out hosts.
+- name: proven | Record that all hosts have completed the rotation step
   holdfast.persistence._tls_rotation:
     folder: "{{ cluster_plan.tls.folder }}"
     organization: "{{ cluster_plan.name }}"

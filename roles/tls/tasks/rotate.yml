@@ -1,18 +1,17 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-- name: rotate | Refuse what cannot be rotated here
+- name: rotate | Require the internal provider for CA rotation
   ansible.builtin.assert:
     that: cluster_plan.tls.provider == 'internal' or tls_rotation_step == 'leaves'
     fail_msg: >-
-      Nothing was changed. tls_provider is 'own', so an authority of your own issues the certificates: put both authorities into
-      {{ cluster_plan.tls.folder }}/ca.crt, run
-      this playbook without rotate_certificates_ca, then put the new certificates there and run the playbook again, then remove the old authority
-      and run the playbook a third time.
+      Nothing was changed. Cannot rotate the CA automatically, because tls_provider is 'own'. First, add both the old and the new CA to
+      {{ cluster_plan.tls.folder }}/ca.crt and run this playbook without rotate_certificates_ca. Next, place the new certificates in that directory
+      and rerun the playbook. Finally, remove the old CA and run the playbook a third time.
     quiet: true
   run_once: true
 
-# Only files change here. The hosts get them from the role's main entry, one after the other.
-- name: rotate | Take the step on the controller
+# This changes only files on the controller. The role's main tasks then distribute them to one host at a time.
+- name: rotate | Perform the rotation step on the controller
   holdfast.persistence._tls_rotation:
     folder: "{{ cluster_plan.tls.folder }}"
     organization: "{{ cluster_plan.name }}"

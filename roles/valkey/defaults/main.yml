@@ -1,11 +1,11 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# Instances of a host, and the shape of the cluster they make.
+# Instances per host and cluster topology.
 valkey_mode: cluster
 valkey_instances: "{{ [{'port': 7001}] if valkey_mode == 'replication' else [{'port': 7001}, {'port': 7002}] }}"
 valkey_replicas: 1
 
-# Who may log in, next to admin and replication. Passwords that are not given are generated.
+# Users in addition to admin and replication. Omitted passwords are generated.
 valkey_users: []
 valkey_user_rules: "~* &* +@all -@admin -@dangerous +info +role -function|flush -function|delete -function|restore -function|kill -script|flush -script|kill"
 valkey_previous_passwords: {}
@@ -38,7 +38,7 @@ valkey_dead_hosts: []
 valkey_replica_buffer: 512mb 128mb 60
 valkey_backlog_size: 64mb
 
-# The network, and everything else that the server can be told.
+# Networking and additional server settings.
 valkey_bind: "* -::*"
 valkey_client_certificates: false
 valkey_settings: {}

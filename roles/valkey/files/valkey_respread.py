@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Let a replica of this host take over where one host holds too many of the Valkey cluster's primaries.
+"""Promote a local replica if too many of the Valkey cluster's primaries run on one host.
 
-After a failover one host may hold a majority of the primaries; when that host dies next, nobody is left to elect. A timer
-runs this on every host, without any controller. It acts only in a cluster that has been healthy and unchanged for a while.
+A failover can leave a majority of the primaries on one host. If that host then fails, no election is possible. A timer runs this
+script on every host, independently of the Ansible controller. It only acts once the cluster has been healthy and stable for a while.
 """
 
 from __future__ import annotations
@@ -39,17 +39,17 @@ def places(config: dict[str, Any]) -> respread.Places:
 
 
 def load(path: str) -> respread.Memory:
-    """Return what the last look left."""
+    """Load the state saved by the previous run."""
     try:
         with open(path, encoding="utf-8") as stream:
             return respread.Memory(**json.load(stream))
     except (FileNotFoundError, ValueError, TypeError):
-        # The first look since the host started, or a file that a killed look left: begin to count anew.
+        # This is the first run since boot, or an interrupted run left an invalid file. Restart the quiet period.
         return respread.Memory()
 
 
 def save(path: str, memory: respread.Memory) -> None:
-    """Keep memory for the next look."""
+    """Save the state for the next run."""
     beside = f"{path}.new"
     with open(beside, "w", encoding="utf-8") as stream:
         json.dump({"signature": memory.signature, "since": memory.since}, stream)
@@ -57,7 +57,7 @@ def save(path: str, memory: respread.Memory) -> None:
 
 
 def connect(config: dict[str, Any]) -> list[LocalServer]:
-    """Return connections to this host's instances that run."""
+    """Connect to the running local instances."""
     found = []
     for path in config["sockets"]:
         try:
@@ -70,7 +70,7 @@ def connect(config: dict[str, Any]) -> list[LocalServer]:
 
 
 def view_of(server: LocalServer) -> View:
-    """Return the cluster as a server sees it."""
+    """Return a server's view of the cluster."""
     return parse_nodes(server.call("CLUSTER", "NODES"))
 
 
@@ -79,17 +79,17 @@ def take_over(server: LocalServer) -> None:
     info = server.info("replication")
     silence = int(info.get("master_last_io_seconds_ago", -1))
     if info.get("master_link_status") != "up" or not 0 <= silence <= LINK_SILENCE_SECONDS:
-        raise Refusal("the replica's link to its primary is not up")
+        raise Refusal("The replication link is down.")
     server.call("CLUSTER", "FAILOVER")
     deadline = time.monotonic() + TAKEOVER_SECONDS
     while not view_of(server).myself.is_primary:
         if time.monotonic() > deadline:
-            raise Refusal(f"the replica did not take over within {TAKEOVER_SECONDS} s")
+            raise Refusal(f"The replica was not promoted within {TAKEOVER_SECONDS} s.")
         time.sleep(POLL_SECONDS)
 
 
 def run(config: dict[str, Any], memory_path: str) -> str:
-    """Look and act. Returns what was done, empty for nothing. Raises Refusal, OSError."""
+    """Promote a replica if necessary. Return a log message, or an empty string if nothing changed. Raises Refusal, OSError."""
     servers = connect(config)
     views = [view_of(server) for server in servers]
     if not servers or len(views) < len(config["sockets"]) or len({view.signature for view in views}) > 1:
@@ -100,7 +100,7 @@ def run(config: dict[str, Any], memory_path: str) -> str:
         views[0], places(config), load(memory_path), replicas=config["replicas"], now=now, quiet=config["quiet"]
     )
     save(memory_path, decision.memory)
-    # Only the replica itself knows its marks: a slot on its way waits until it has arrived.
+    # Open slots only appear in the replica's own view. Postpone the promotion until their migration is complete.
     mine = {view.myself.id: server for view, server in zip(views, servers, strict=True) if not view.myself.marks}
     server = mine.get(decision.promote)
     if server is None:
@@ -109,18 +109,18 @@ def run(config: dict[str, Any], memory_path: str) -> str:
     old, new = (views[0].by_id[node] for node in (decision.primary, decision.promote))
     return (
         f"{new.address}:{new.bus_port - respread.BUS_OFFSET} took over from"
-        f" {old.address}:{old.bus_port - respread.BUS_OFFSET}, so that primaries are spread"
+        f" {old.address}:{old.bus_port - respread.BUS_OFFSET} to rebalance primaries across hosts."
     )
 
 
 def main() -> int:
-    """Run; return the exit status."""
+    """Run the script and return the exit status."""
     with open(sys.argv[1] if len(sys.argv) > 1 else CONFIG, encoding="utf-8") as stream:
         config = json.load(stream)
     try:
         done = run(config, os.path.join(os.environ["RUNTIME_DIRECTORY"], "memory.json"))
     except (Refusal, OSError) as error:
-        print(f"primaries were not spread: {error}", file=sys.stderr)
+        print(f"Cannot rebalance primaries: {error}", file=sys.stderr)
         return 1
     if done:
         print(done)

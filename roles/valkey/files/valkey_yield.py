@@ -1,12 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Hold the start of a Valkey primary back until its replica leads, if the primary may have lost its last writes.
+"""Delay the startup of a Valkey primary that may have lost recent writes until a replica has been promoted.
 
-    valkey-yield starting CONFIGURATION     before the server starts
-    valkey-yield stopped CONFIGURATION      after it has ended; systemd tells how (EXIT_CODE, EXIT_STATUS)
-    valkey-yield sentinel CONFIGURATION     before the server's Sentinel starts; generates its file
-    valkey-yield spare CONFIGURATION        succeeds if that Sentinel can be restarted now; HOSTS_DOWN is the number of hosts that are down
+    valkey-yield starting CONFIGURATION     run before the server starts
+    valkey-yield stopped CONFIGURATION      run after the server exits; reads EXIT_CODE and EXIT_STATUS from systemd
+    valkey-yield sentinel CONFIGURATION     generate the Sentinel configuration file before Sentinel starts
+    valkey-yield spare CONFIGURATION        check that Sentinel can be restarted now; HOSTS_DOWN is the number of hosts that are down
 
-The unit of each instance runs the first two. `starting` also protects nodes.conf from a power failure, and repairs the AOF after one.
+Each instance's systemd unit runs the first two. `starting` also protects nodes.conf from a power failure, and repairs the AOF after one.
 It logs in to the replicas as the replication user. In replication mode, it takes the server's role from the Sentinels.
 """
 
@@ -38,16 +38,16 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.nodes 
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.sentinel import observe
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.topology import Node, parse_info
 
-# Lies among an instance's data from an orderly end to the next start. Neither a kill nor a power loss leaves it.
+# Clean shutdown marker in the data directory, removed at the next start. It is absent after a kill or power failure.
 MARK = "shut-down"
 NODES = "nodes.conf"
 PROTECTED = "cluster/nodes.conf"
-# Nothing tells this program of an election: it asks the replicas again after so long.
+# There is no notification of an election, so the replicas are polled at this interval.
 POLL_SECONDS = 0.2
 ANSWER_SECONDS = 1.0
 GROUP = "/etc/holdfast/valkey-yield.json"
 SENTINEL_SETTINGS = "/etc/valkey/sentinel-holdfast.conf"
-# After this long the start fails, so that the boot can finish, and systemd tries again.
+# Startup fails after this timeout so that it does not block the boot. systemd then retries.
 ATTEMPT_SECONDS = 60
 BLOCK_BYTES = 65536
 # From linux/fs.h, for amd64 and arm64 (ioctl_iflags(2)).
@@ -69,7 +69,7 @@ def login(settings: Mapping[str, str], sentinel_port: int = 0) -> Options:
 
 
 def replication_info(endpoint: Endpoint, settings: Mapping[str, str]) -> dict[str, str]:
-    """Return the fields of a server's INFO REPLICATION, or only `error` if it does not answer."""
+    """Return a server's INFO REPLICATION fields, or only `error` if it is unreachable."""
     try:
         with contextlib.closing(Client(endpoint, login(settings))) as client:
             return parse_info(client.call("INFO", "replication"))
@@ -78,7 +78,7 @@ def replication_info(endpoint: Endpoint, settings: Mapping[str, str]) -> dict[st
 
 
 def wait(successors: Sequence[Node], settings: Mapping[str, str]) -> str:
-    """Wait until a replica has been promoted or none can be, and return which it was."""
+    """Wait until a replica has been promoted or none can be, and return a message describing the outcome."""
     patience = yielding.patience(settings)
     deadline = time.monotonic() + patience
     while True:
@@ -87,12 +87,12 @@ def wait(successors: Sequence[Node], settings: Mapping[str, str]) -> str:
             return outcome
         if time.monotonic() > deadline:
             errors = "".join(f" ({info['error']})" for info in replicas.values() if "error" in info)
-            return f"No replica was promoted in {patience:g} s{errors}. The server starts with the data that it has."
+            return f"No replica was promoted in {patience:g} s{errors}. Starting with the local data."
         time.sleep(POLL_SECONDS)
 
 
 def trim_zeros(path: str) -> int:
-    """Remove the zero bytes at the end of an incremental AOF, and return their number. Raises OSError.
+    """Remove trailing zero bytes from an incremental AOF, and return the number removed. Raises OSError.
 
     After a power failure, ext4 can have a file's new size without the appended data. Valkey 8.1.1 loads a truncated AOF, but
     rejects this one with "Bad file format". Every complete command ends with a line feed, so none is removed.
@@ -149,7 +149,7 @@ class Member:
         return os.path.join(self._settings["dir"], name)
 
     def prepare_server(self, complete: bool) -> None:
-        """Wait until the server may start, and generate its file. complete: its data has every acknowledged write."""
+        """Wait until the server can start, and generate its configuration. complete: every acknowledged write is on disk."""
         primary = self._await_primary(complete)
         print("Starting as the primary." if primary == self._node else f"Starting as a replica of {primary}.")
         text = f"include /etc/valkey/valkey-{self._node.port}.conf\n"
@@ -180,21 +180,21 @@ class Member:
             time.sleep(POLL_SECONDS)
 
     def prepare_sentinel(self) -> None:
-        """Generate Sentinel's file."""
+        """Generate the Sentinel configuration file."""
         path, myself = self._path(startup.STATE), Endpoint(self._node.address, self._fleet.options.sentinel_port)
         with open(SENTINEL_SETTINGS, encoding="utf-8") as stream:
             text = startup.sentinel_file(stream.read(), read_text(path), self._name, self._nodes, myself)
         replace_file(path, text, mode=0o600)
 
     def require_spare_sentinel(self) -> None:
-        """Fail unless the other Sentinels can do without this one."""
+        """Fail unless this Sentinel can be restarted safely."""
         replication.require_spare_sentinel(
             observe(self._fleet, self._nodes), self._node, int(os.environ.get("HOSTS_DOWN", "0"))
         )
 
 
 def starting(settings: Mapping[str, str]) -> None:
-    """Return when the server may start. Raises Refusal, OSError."""
+    """Block until the server can start safely. Raises Refusal, OSError."""
     if clustered := mode_of(settings) == "cluster":
         protect_nodes_file(settings["dir"])
     for path in glob.glob(os.path.join(settings["dir"], "*", "*.incr.aof")):
@@ -206,7 +206,9 @@ def starting(settings: Mapping[str, str]) -> None:
     if not clustered:
         Member(settings).prepare_server(whole)
     elif not whole and not identity.problem(nodes) and (successors := yielding.successors(identity.view_of(nodes))):
-        print("This primary may lack its last writes. Its start waits until a replica has taken over.", flush=True)
+        print(
+            "This primary may have lost recent writes. Delaying startup until a replica has been promoted.", flush=True
+        )
         print(wait(successors, settings))
     with contextlib.suppress(FileNotFoundError):
         os.unlink(mark)
@@ -214,13 +216,13 @@ def starting(settings: Mapping[str, str]) -> None:
 
 
 def stopped(settings: Mapping[str, str]) -> None:
-    """Leave the mark if the server ended in order. Raises OSError."""
+    """Create the marker file if the server shut down cleanly. Raises OSError."""
     if (os.environ.get("EXIT_CODE"), os.environ.get("EXIT_STATUS")) == ("exited", "0"):
         replace_file(os.path.join(settings["dir"], MARK), "", mode=0o640)
 
 
 def main() -> int:
-    """Run; return the exit status."""
+    """Run the script and return the exit status."""
     steps: dict[str, Callable[[Mapping[str, str]], None]] = {
         "starting": starting,
         "stopped": stopped,

@@ -2,14 +2,13 @@
 # SPDX-License-Identifier: Apache-2.0
 argument_specs:
   main:
-    short_description: A Valkey cluster
+    short_description: Deploy a Valkey cluster
     description:
-      - Runs any number of Valkey instances on each host of the group C(valkey) and makes one cluster of all of them.
+      - Runs any number of Valkey instances on each host in the C(valkey) group and joins them into one cluster.
       - With O(valkey_mode=replication), runs one primary with replicas and Sentinel instead.
-      - Clients, replication and the cluster bus speak TLS and nothing else. The user C(default) is off.
-      - Configuration, users, passwords and certificates of running servers change without a restart and without a dropped
-        connection wherever the server can do that; what needs a restart is announced by check mode and rolled otherwise,
-        shard after shard, replicas first.
+      - TLS is required for clients, replication and the cluster bus. The C(default) user is disabled.
+      - Whenever possible, changes to settings, users, passwords and certificates are applied without a restart or dropped connections. Other changes
+        trigger a rolling restart, one shard at a time and replicas first. Check mode reports the required restarts.
     author: The holdfast.persistence authors (@holdfast)
     version_added: 0.1.0
     options:
@@ -17,14 +16,14 @@ argument_specs:
         description:
           - V(cluster) shards the keys over at least three primaries.
           - V(replication) runs one primary, a replica on every other host, and a Sentinel on each host. Most job queues need this mode.
-          - Set it for the group C(all). Changing it requires a backup and a restore.
+          - Set this in the C(all) group. Changing the mode requires a backup and restore.
         type: str
         choices: [cluster, replication]
         default: cluster
       valkey_instances:
         description:
-          - Instances of this host.
-          - Computed if not given, with the ports 7001 and 7002 in cluster mode, and 7001 in replication mode.
+          - Valkey instances to run on this host.
+          - Defaults to instances on ports 7001 and 7002 in cluster mode, and on port 7001 in replication mode.
         type: list
         elements: dict
         options:
@@ -33,31 +32,31 @@ argument_specs:
             type: int
             required: true
           maxmemory:
-            description: Memory for data, for example V(2gb). By default the instance takes an equal part of O(valkey_memory_fraction).
+            description: Memory limit for data, for example V(2gb). Defaults to an equal share of O(valkey_memory_fraction).
             type: str
           weight:
-            description: Share of the hash slots that the instance gets as a primary, relative to the others' weights.
+            description: Relative weight that determines the instance's share of the hash slots when it is a primary.
             type: float
           role:
-            description: Role that the instance takes if there is a choice.
+            description: Preferred role of the instance.
             type: str
             choices: [primary, replica]
           slots:
-            description: Hash slots that the instance owns as a primary in any case, for example V(0-99 1000).
+            description: Hash slots pinned to the instance when it is a primary, for example V(0-99 1000).
             type: str
           state:
-            description: V(absent) gives the instance's slots to the others and takes it out of the cluster; it keeps running.
+            description: V(absent) migrates the instance's slots to other nodes and removes it from the cluster. The server keeps running.
             type: str
             choices: [present, absent]
           settings:
-            description: Server settings of this instance alone.
+            description: Server settings that apply only to this instance.
             type: dict
       valkey_replicas:
-        description: Replicas of each primary. Each runs on another host than its primary.
+        description: Number of replicas per primary. A replica never runs on the same host as its primary.
         type: int
         default: 1
       valkey_users:
-        description: ACL users of applications.
+        description: ACL users for applications.
         type: list
         elements: dict
         default: []
@@ -67,32 +66,32 @@ argument_specs:
             type: str
             required: true
           password:
-            description: Password. By default it is generated and kept as C(valkey_user_NAME) in C(cluster_secrets_dir).
+            description: Password of the user. By default, it is generated and stored as C(valkey_user_NAME) in C(cluster_secrets_dir).
             type: str
             no_log: true
           rules:
-            description: Rules in the words of C(ACL SETUSER). By default O(valkey_user_rules).
+            description: ACL rules, in C(ACL SETUSER) syntax. Defaults to O(valkey_user_rules).
             type: str
       valkey_user_rules:
         description:
-          - Rules of users that have none of their own. All keys and channels, all commands but the operator's, and those that delete or end the
-            functions and scripts of all users.
+          - ACL rules for users that do not define any. The default allows all keys, channels and commands, except for administrative commands and
+            those that delete or kill shared functions and scripts.
         type: str
         default: "~* &* +@all -@admin -@dangerous +info +role -function|flush -function|delete -function|restore -function|kill -script|flush -script|kill"
       valkey_previous_passwords:
         description:
-          - Passwords that stay valid beside the current one, a list by user name; for C(admin) and C(replication) too.
-          - Put the old password here when a password changes, remove it when all clients have the new one.
+          - Lists of passwords that remain valid alongside the current one, keyed by user name. Also applies to C(admin) and C(replication).
+          - When you change a password, list the old one here until all clients use the new one.
         type: dict
         default: {}
       valkey_memory_fraction:
         description:
-          - Part of the host's memory that the data of all its instances together may take.
-          - Fork for saves, replication buffers and fragmentation take memory beyond that.
-          - Computed if not given, 0.2 on a host of the group C(postgresql), else 0.6.
+          - Fraction of the host's memory available for data, across all instances.
+          - Background saves, replication buffers and fragmentation use additional memory.
+          - Defaults to 0.2 on hosts in the C(postgresql) group, and 0.6 otherwise.
         type: float
       valkey_maxmemory_policy:
-        description: What a full instance does. V(noeviction) refuses writes and never drops data; V(allkeys-lru) and the others make a cache.
+        description: Eviction policy at the memory limit. V(noeviction) rejects writes and never drops data. V(allkeys-lru) and the other policies suit caches.
         type: str
         default: noeviction
         choices:
@@ -106,12 +105,12 @@ argument_specs:
           - volatile-ttl
       valkey_client_memory:
         description:
-          - Memory that the connections of all clients may take together, in bytes or as a part of the instance's limit; V(0) for any.
-          - Beyond that the server closes the connection that takes most.
+          - Maximum total memory for client connections, in bytes or as a percentage of the instance's memory limit. V(0) means no limit.
+          - When the limit is exceeded, the server closes the connection that uses the most memory.
         type: str
         default: 50%
       valkey_save:
-        description: RDB save points, each in seconds and changes. An empty list means none.
+        description: RDB save points, each given as a number of seconds and a number of changes. An empty list disables them.
         type: list
         elements: str
         default:
@@ -119,97 +118,96 @@ argument_specs:
           - 300 10
           - 60 10000
       valkey_appendonly:
-        description: Whether each write goes to an append-only file too.
+        description: Whether to enable append-only file (AOF) persistence.
         type: bool
         default: true
       valkey_appendfsync:
-        description: When the append-only file is forced to disk.
+        description: Fsync policy for the append-only file.
         type: str
         default: everysec
         choices: [always, everysec, "no"]
       valkey_node_timeout:
-        description: Milliseconds without an answer after which a node counts as failing. A failover takes up to one and a half of it and one to two seconds.
+        description:
+          - Number of milliseconds that a node must be unreachable to be considered failing. Failover takes up to 1.5 times this value, plus one to two seconds.
         type: int
         default: 5000
       valkey_require_full_coverage:
-        description: Whether all shards refuse queries as soon as one shard is down.
+        description: Whether the entire cluster rejects queries when any shard is down.
         type: bool
         default: false
       valkey_replica_migration:
-        description: Whether servers move replicas to primaries that have none by themselves, without regard to hosts and zones.
+        description: Whether Valkey automatically migrates replicas to orphaned primaries. This ignores host and zone placement.
         type: bool
         default: false
       valkey_min_replicas_to_write:
-        description: Connected replicas that a primary needs to take writes.
+        description: Minimum number of connected replicas required for a primary to accept writes.
         type: int
         default: 0
       valkey_migration:
         description:
-          - How slots move. V(atomic) lets the servers move whole ranges (Valkey 9.0 and later), V(keys) moves key by key, V(auto)
-            takes the first where it can.
+          - Slot migration method. V(atomic) migrates entire slot ranges on the server side (Valkey 9.0 and later), V(keys) migrates key by key, and
+            V(auto) uses atomic migration when possible.
         type: str
         choices: [auto, keys, atomic]
         default: auto
       valkey_migration_keys_per_second:
-        description: Most keys moved in a second; V(0) is no limit. Moves key by key.
+        description: Maximum number of keys to migrate per second. V(0) means no limit. Setting a limit implies key-by-key migration.
         type: int
         default: 0
       valkey_migration_max_p99:
-        description: Milliseconds that the servers' 99th percentile may take while slots move; V(0) is no limit. Moves key by key.
+        description: Maximum p99 server latency during slot migration, in milliseconds. V(0) means no limit. Setting a limit implies key-by-key migration.
         type: float
         default: 0
       valkey_migration_max_key_mib:
-        description: Size in MiB of the largest key that may be moved, because moving a key blocks its server; V(0) for any.
+        description: Maximum size of a key to migrate, in MiB. Migrating a key blocks the server. V(0) means no limit.
         type: int
         default: 64
       valkey_migration_check_room:
-        description: Whether slots stay where C(maxmemory) of their new owner has no room for the keys. V(false) is for caches that evict.
+        description: Whether to migrate slots only if their keys fit within the target's C(maxmemory). Set this to V(false) for caches that evict keys.
         type: bool
         default: true
       valkey_respread:
         description:
-          - Whether a timer on the hosts moves primaries by planned failover when one host holds so many of them that its loss
-            would leave no majority, as after a failover. It needs no controller.
+          - Whether a timer on the hosts rebalances primaries with planned failovers if the loss of a single host would leave the cluster without a majority of
+            its primaries. This imbalance can arise after a failover. The timer runs independently of the controller.
         type: bool
         default: true
       valkey_respread_after:
-        description: Seconds for which the cluster has to have been healthy and unchanged before a primary is moved.
+        description: Number of seconds that the cluster must be healthy and stable before a primary is moved.
         type: int
         default: 20
       valkey_leaving_hosts:
         description:
-          - Hosts of the group whose instances give their slots to the others and leave the cluster. C(remove_node.yml) sets
-            it; the instances keep running.
+          - Hosts whose instances are drained of slots and removed from the cluster. The servers keep running. Set by C(remove_node.yml).
         type: list
         elements: str
         default: []
       valkey_dead_hosts:
         description:
-          - Hosts of the group that are gone for good; the cluster has forgotten their instances. C(remove_node.yml) and
-            C(replace_node.yml) set it.
+          - Permanently failed hosts whose instances have been removed from the cluster. Set by C(remove_node.yml) and C(replace_node.yml).
         type: list
         elements: str
         default: []
       valkey_replica_buffer:
-        description: Hard limit, soft limit and seconds over the soft limit after which a primary gives up a slow replica.
+        description: Output buffer limits at which a primary disconnects a slow replica, given as hard limit, soft limit and seconds above the soft limit.
         type: str
         default: 512mb 128mb 60
       valkey_backlog_size:
-        description: Size of the backlog from which a replica that was away for a moment catches up without a full copy.
+        description: Size of the replication backlog, which allows a briefly disconnected replica to catch up without a full resynchronization.
         type: str
         default: 64mb
       valkey_bind:
-        description: Addresses to listen on, in the words of C(valkey.conf); a minus allows that an address is missing.
+        description: Addresses to listen on, in C(valkey.conf) syntax. A leading C(-) marks an address as optional.
         type: str
         default: "* -::*"
       valkey_client_certificates:
         description:
-          - Whether Valkey demands a certificate of clients (C(tls_clients)) on top of the password.
-          - Valkey has one list of authorities for clients and the cluster bus, which asks for no password. So this opens the bus to every
-            client's certificate, and preflight refuses it where C(host_firewall) does not close the bus ports.
+          - Whether Valkey requires a client certificate (C(tls_clients)) in addition to a password.
+          - Valkey trusts the same CAs for clients and for the cluster bus, which has no password authentication. Any client certificate would
+            therefore grant access to the bus, so preflight rejects this option unless C(host_firewall) protects the bus ports.
         type: bool
         default: false
       valkey_settings:
-        description: Any other settings of the servers, by the names of C(valkey.conf). They win over everything above.
+        description: Additional C(valkey.conf) settings. They override all other options.
         type: dict
         default: {}

@@ -3,7 +3,7 @@
 galaxy_info:
   role_name: valkey
   author: The holdfast.persistence authors
-  description: Several Valkey instances a host, one cluster over all hosts - TLS, ACL users, memory, persistence, changes applied live.
+  description: Deploys a Valkey cluster with multiple instances per host, TLS, ACL users, memory limits, persistence and online reconfiguration.
   license: Apache-2.0
   min_ansible_version: "2.19"
   platforms:

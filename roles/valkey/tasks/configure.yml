@@ -7,7 +7,7 @@
     settings: "{{ cluster_plan.valkey.settings }}"
     acl: "{{ lookup('holdfast.persistence._template', 'users.acl.j2') }}"
     password: "{{ lookup('holdfast.persistence._reveal', cluster_plan.valkey_admin_password) }}"
-    # The servers still know the password from before the rotation, and the module has to log in to change it.
+    # During a rotation, the module must log in with the old password to set the new one.
     previous_passwords: "{{ lookup('holdfast.persistence._reveal', cluster_plan.valkey.other_admin_passwords) }}"
     replication_password: "{{ lookup('holdfast.persistence._reveal', cluster_plan.valkey_replication_password) }}"
     version: "{{ cluster_plan.platform.valkey.version }}"

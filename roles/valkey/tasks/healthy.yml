@@ -1,6 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# __valkey_patience: for how many seconds nodes may come back.
+# __valkey_patience: number of seconds to wait for the nodes to recover.
 - name: healthy | Wait until Valkey is available and every replica is synchronized
   holdfast.persistence.valkey_replication_check:
     nodes: "{{ cluster_plan.valkey.nodes }}"

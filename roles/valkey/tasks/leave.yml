@@ -1,7 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# Before the host goes away. A replica that leads stays the primary: valkey-respread spreads them again when all hosts are back.
-- name: leave | Hand over to replicas on other hosts
+# Runs before the host goes down. There is no failback: valkey-respread rebalances the primaries once all hosts are up again.
+- name: leave | Fail over to replicas on other hosts
   holdfast.persistence.valkey_failover:
     host: "{{ cluster_plan.address }}"
     port: "{{ item.port }}"
@@ -13,7 +13,7 @@
     label: "{{ item.port }}"
   when: cluster_plan.valkey.mode == 'cluster'
 
-- name: leave | Switch over if this host has the primary
+- name: leave | Switch over if this host runs the primary
   holdfast.persistence.valkey_switchover:
     nodes: "{{ cluster_plan.valkey.members }}"
     balancers: "{{ cluster_plan.valkey.balancers }}"

@@ -47,6 +47,6 @@
 
 # The timer needs a cluster. On hosts whose servers were already running, service.yml has installed it,
 # but a rolling upgrade stops it again.
-- name: Keep the primaries spread over the hosts
+- name: Enable automatic rebalancing of primaries
   ansible.builtin.import_tasks: respread.yml
   when: not __valkey_configured.running or __valkey_restart_steps | length > 0

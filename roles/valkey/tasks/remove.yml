@@ -1,7 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# The programs stop first, because valkey-respread could promote a replica that is about to be deleted.
-- name: remove | Delete the helper programs
+# Stop the helper services first, because valkey-respread could promote a replica that is about to be deleted.
+- name: remove | Delete the helper services
   holdfast.persistence._service:
     programs: "{{ [cluster_plan.valkey.respread_program, cluster_plan.valkey.yield_program] | map('combine', {'state': 'absent'}) }}"
 

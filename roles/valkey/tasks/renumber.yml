@@ -1,13 +1,13 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-- name: renumber | Write and apply the configuration, with the address that the instances announce
+- name: renumber | Configure the instances to announce the new address
   ansible.builtin.import_tasks: configure.yml
 
-- name: renumber | Run the instances
+- name: renumber | Start the instances
   ansible.builtin.import_tasks: service.yml
 
-# The bus knows addresses only, so nodes that all moved at once never find each other by themselves.
-- name: renumber | Bring the nodes together at their new addresses
+# The cluster bus uses only IP addresses, so nodes cannot rediscover each other if they all move at the same time.
+- name: renumber | Reconnect the nodes at their new addresses
   holdfast.persistence.valkey_meet:
     nodes: "{{ cluster_plan.valkey.nodes }}"
   module_defaults:

@@ -1,5 +1,5 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-- name: respread | Install the timer that spreads the primaries over the hosts
+- name: respread | Install the valkey-respread timer
   holdfast.persistence._service:
     programs: ["{{ cluster_plan.valkey.respread_program }}"]

@@ -1,8 +1,8 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# One step of a rolling restart. All hosts walk through all steps together; the step's own host acts. Whatever fails here ends
-# the play for all; the next run of the same playbook finds what still waits and continues.
-- name: restart_instance | One step
+# One step of a rolling restart. All hosts iterate in lockstep, and only the selected host runs the tasks. Any failure aborts the play on all hosts.
+# Rerunning the playbook resumes with the pending restarts.
+- name: restart_instance | Restart the instance
   any_errors_fatal: true
   when: inventory_hostname == __valkey_step.host
   module_defaults:
@@ -11,7 +11,7 @@
       host: "{{ cluster_plan.address }}"
       port: "{{ __valkey_step.port }}"
   block:
-    - name: restart_instance | Begin only while the cluster is healthy
+    - name: restart_instance | Verify that the cluster is healthy
       ansible.builtin.import_tasks: healthy.yml
       vars:
         __valkey_patience: 60
@@ -30,12 +30,12 @@
         name: "valkey-server@{{ __valkey_step.port }}.service"
         state: restarted
 
-    - name: restart_instance | Wait until the instance is in sync and the cluster healthy
+    - name: restart_instance | Wait until the instance is in sync and the cluster is healthy
       ansible.builtin.import_tasks: healthy.yml
       vars:
         __valkey_patience: 300
 
-    # Primaries stay where the placement wants them: hosts would otherwise gather replicas with every restart.
+    # Restore the planned placement. Otherwise, each restart would skew the distribution of primaries across hosts.
     - name: restart_instance | Fail back to the restarted instance
       holdfast.persistence.valkey_failover:
         target: "{{ cluster_plan.address | holdfast.persistence.uri_host }}:{{ __valkey_step.port }}"

@@ -1,17 +1,17 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-- name: rolling_restart | Show which instances restart, in this order, and why
+- name: rolling_restart | Show the restart plan
   ansible.builtin.debug:
-    msg: "{{ item.name }}: {{ item.why | join(', ') }}{{ ' (a replica leads its shard meanwhile)' if item.hand_over else '' }}"
+    msg: "{{ item.name }}: {{ item.why | join(', ') }}{{ ' (fails over to a replica during the restart)' if item.hand_over else '' }}"
   loop: "{{ __valkey_restart_steps }}"
   loop_control:
     label: "{{ item.name }}"
   changed_when: ansible_check_mode
   run_once: true
 
-# A replica of a newer version that took over meanwhile would leave the old primary, which can't read its data, without a shard.
-# The timer is started again after the last restart, at the latest by the run that finishes an interrupted one.
-- name: rolling_restart | Stop the timer that spreads primaries
+# If the timer promoted an upgraded replica, the old primary could not read its data format and would be unable to rejoin the shard.
+# The timer is started again after the last restart, or by the next run if this one is interrupted.
+- name: rolling_restart | Stop the valkey-respread timer
   holdfast.persistence._service:
     units:
       - name: valkey-respread.timer
@@ -20,7 +20,7 @@
     - not ansible_check_mode
     - __valkey_restart_steps | map(attribute='why') | flatten is contains('program')
 
-- name: rolling_restart | Restart one after the other, and stop at the first that does not come back in sync
+- name: rolling_restart | Restart one instance at a time
   ansible.builtin.include_tasks: restart_instance.yml
   loop: "{{ __valkey_restart_steps }}"
   loop_control:
@@ -28,7 +28,7 @@
     label: "{{ __valkey_step.name }}"
   when: not ansible_check_mode
 
-- name: rolling_restart | Configure what the new program takes and the old one did not
+- name: rolling_restart | Apply settings that require the new Valkey version
   ansible.builtin.include_tasks: configure.yml
   when:
     - not ansible_check_mode

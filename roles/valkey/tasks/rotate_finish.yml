@@ -1,14 +1,14 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-- name: rotate_finish | Prove the new passwords before the old ones end
+- name: rotate_finish | Verify the new passwords before revoking the old ones
   ansible.builtin.import_tasks: rotate_prove.yml
 
-# The servers' users are written from these files, so the old passwords end here first, and on the servers by the next task.
+# The ACL is generated from these files, so delete the old passwords here first. The next task removes them from the servers.
 - name: rotate_finish | Delete the old passwords
   holdfast.persistence._password_rotation:
     engine: valkey
     step: finish
   run_once: true
 
-- name: rotate_finish | Make the servers accept only the new passwords
+- name: rotate_finish | Revoke the old passwords on the servers
   ansible.builtin.import_tasks: configure.yml

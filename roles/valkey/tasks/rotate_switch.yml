@@ -1,6 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-- name: rotate_switch | Make the new passwords current on the controller
+- name: rotate_switch | Activate the new passwords on the controller
   holdfast.persistence._password_rotation:
     engine: valkey
     step: switch
@@ -12,5 +12,5 @@
 - name: rotate_switch | Switch the timer to the new password
   ansible.builtin.import_tasks: respread.yml
 
-- name: rotate_switch | Prove that the new password works
+- name: rotate_switch | Verify the new password
   ansible.builtin.import_tasks: rotate_prove.yml

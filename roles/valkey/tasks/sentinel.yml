@@ -1,6 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-- name: sentinel | Create the state of a new Sentinel
+- name: sentinel | Initialize the Sentinel state
   holdfast.persistence._valkey_sentinel:
     name: "{{ cluster_plan.name }}"
     nodes: "{{ cluster_plan.valkey.endpoints }}"

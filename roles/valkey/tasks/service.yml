@@ -1,7 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# A server starts as a stranger without its nodes.conf, and not at all with a damaged one.
-- name: service | Make a lost or damaged nodes.conf of this host's instances again
+# Without nodes.conf, a server starts with a new node ID. With a corrupt nodes.conf, it fails to start.
+- name: service | Rebuild missing or corrupt nodes.conf files
   holdfast.persistence._valkey_identity:
     address: "{{ cluster_plan.address }}"
     ports: "{{ cluster_plan.valkey.ports }}"
@@ -11,7 +11,7 @@
   when: cluster_plan.valkey.mode == 'cluster' and not __valkey_configured.intact | default(false)
 
 # valkey-yield keeps a primary that was killed from starting until a replica has been promoted.
-- name: service | Start the host's instances, and stop the one that the package has created
+- name: service | Start the instances and stop the package's default instance
   holdfast.persistence._service:
     programs:
       - "{{ cluster_plan.valkey.yield_program }}"

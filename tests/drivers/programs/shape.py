@@ -68,7 +68,7 @@ def side_by_side(act: Callable[[int], None]) -> None:
 
 
 class Client:
-    """A driver. A subclass says how it does what applications do; a connection that broke is made anew."""
+    """Base class for drivers. Subclasses implement the application operations. Broken connections are reopened."""
 
     # How the driver writes its first argument.
     mark = "%s"

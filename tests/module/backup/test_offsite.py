@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Copies in the clear, carried by the real rclone to a folder: only the holder of the key makes one that is fetched.
+"""Test unencrypted offsite copies with rclone and a local directory. Only copies created with the key can be fetched.
 
 tests/e2e/test_offsite.py uploads them to S3 and Azure Blob.
 """
@@ -44,7 +44,7 @@ def test_a_copy_with_its_keyed_digest_is_good_and_comes_back_as_it_was(tmp_path)
     assert not store.inspect(str(tmp_path / "back"), "logical", LABEL, deep=True).problems
 
 
-@pytest.mark.parametrize(("key", "words"), [("theirs", "has a wrong manifest.hmac"), ("", "has no manifest.hmac")])
+@pytest.mark.parametrize(("key", "words"), [("theirs", "has an invalid manifest.hmac"), ("", "has no manifest.hmac")])
 def test_a_whole_copy_of_somebody_else_is_fetched_on_trust_alone(tmp_path, key, words):
     upload(tmp_path, key, "other")
     far = place(tmp_path, "ours")
@@ -57,7 +57,7 @@ def test_a_whole_copy_of_somebody_else_is_fetched_on_trust_alone(tmp_path, key, 
 def test_the_keyed_digest_of_one_content_fits_no_other(tmp_path):
     upload(tmp_path, "ours", "true")
     upload(tmp_path, "", "other")
-    with pytest.raises(Refusal, match="has a wrong"):
+    with pytest.raises(Refusal, match="has an invalid"):
         place(tmp_path, "ours").get("logical", LABEL, str(tmp_path / "back"))
 
 

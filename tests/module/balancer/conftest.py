@@ -33,7 +33,7 @@ def haproxy(suite: str) -> str:
 
 @pytest.fixture(scope="module")
 def certificates(tmp_path_factory: pytest.TempPathFactory) -> pathlib.Path:
-    """A folder with ca.crt, both-ca.crt and haproxy.pem; any certificate will do, only the syntax of the configuration is judged."""
+    """Return a directory with ca.crt, both-ca.crt and haproxy.pem. Any certificate works, because only syntax is validated."""
     folder = tmp_path_factory.mktemp("tls")
     key, certificate = folder / "key", folder / "ca.crt"
     made = run(
@@ -55,5 +55,5 @@ def render(suite: str, certificates: pathlib.Path, folder: pathlib.Path, **varia
 
 @pytest.fixture(scope="module")
 def rendered(suite: str, certificates: pathlib.Path, tmp_path_factory: pytest.TempPathFactory) -> pathlib.Path:
-    """A folder with the files of the roles haproxy and pgbouncer."""
+    """Return a directory with the files rendered by the haproxy and pgbouncer roles."""
     return render(suite, certificates, tmp_path_factory.mktemp(suite))

@@ -227,7 +227,7 @@ def test_a_leader_that_stops_gets_no_connection(
 def test_a_certificate_that_has_run_out_shows_while_haproxy_runs(
     haproxy: str, rendered: pathlib.Path, tmp_path: pathlib.Path, authority: Authority
 ) -> None:
-    """With a resumed TLS session a member would look at the certificate only when HAProxy starts anew."""
+    """With TLS session resumption, a member would verify the certificate only after HAProxy restarts."""
     # Time in which a busy machine starts HAProxy, too. A certificate knows whole seconds only.
     end = (datetime.datetime.now(datetime.UTC) + datetime.timedelta(seconds=20)).replace(microsecond=0)
     authority.issue("haproxy", end)

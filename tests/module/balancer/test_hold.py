@@ -17,7 +17,7 @@ from ports import free_ports
 
 from .conftest import ROOT
 
-# Seconds, with room for a busy machine: HAProxy's own repetitions after a refusal would take 2.5 s.
+# Seconds, including a margin for busy machines. HAProxy's built-in retries after a refused connection would take 2.5 s.
 SOON = 1.5
 CONFIGURATION = """
 global

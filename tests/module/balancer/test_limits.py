@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Full ports leave room for the check that holds the virtual address, and few descriptors keep no HAProxy from starting."""
+"""Test that saturated ports do not block the virtual IP health check, and that HAProxy starts with a low file descriptor limit."""
 
 from __future__ import annotations
 
@@ -71,7 +71,7 @@ def running(haproxy: str, folder: pathlib.Path, descriptors: int) -> Iterator[No
             process.terminate()
 
 
-def test_full_ports_leave_room_for_the_check(
+def test_saturated_ports_do_not_block_the_health_check(
     suite: str, haproxy: str, certificates: pathlib.Path, tmp_path: pathlib.Path
 ) -> None:
     ports = configure(suite, certificates, tmp_path, LIMIT)

@@ -53,16 +53,16 @@ def test_a_member_joins_votes_loses_its_data_and_leaves(etcd: Etcd) -> None:
     assert run_module("etcd_member", left)["changed"]
     assert not run_module("etcd_member", left)["changed"]
     assert etcd.peers["d"] not in etcd.members()
-    assert "does not know it" in fail_module("etcd_member", joined)
+    assert "has etcd data but is not a member" in fail_module("etcd_member", joined)
 
 
 def test_what_would_break_the_quorum_is_refused(etcd: Etcd) -> None:
     etcd.found(["a", "b", "c"])
     before = etcd.members()
-    assert "1 more may be lost" in fail_module("etcd_member", etcd.asked("c", "absent"))
+    assert "must tolerate losing 1 more" in fail_module("etcd_member", etcd.asked("c", "absent"))
     etcd.stop("c")
-    assert "1 more may be lost" in fail_module("etcd_member", etcd.asked("b", "absent"), check=True)
-    assert "they can decide" in fail_module("etcd_member", etcd.asked("b", "absent", spare=0))
+    assert "must tolerate losing 1 more" in fail_module("etcd_member", etcd.asked("b", "absent"), check=True)
+    assert "must keep quorum" in fail_module("etcd_member", etcd.asked("b", "absent", spare=0))
     assert etcd.members() == before
     assert run_module("etcd_member", etcd.asked("c", "absent", spare=0))["changed"]
     assert etcd.decides()

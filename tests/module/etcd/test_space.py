@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A real etcd cluster at its quota gets its room back, whatever was interrupted before."""
+"""Test reclaiming space in a real etcd cluster that has reached its quota, including after an interrupted attempt."""
 
 from __future__ import annotations
 
@@ -48,13 +48,13 @@ def test_a_full_cluster_takes_writes_again(etcd: Etcd, options: dict[str, Any]) 
     assert not etcd.decides()
     reported = run_module("etcd_space", options, check=True)
     assert reported["changed"] and not etcd.decides()
-    # What an operator does first: alone it does not last. A member's store may have a page more room than those of the others.
+    # Operators usually disarm the alarm first, but it returns. One member's database may have one more free page than the others.
     assert etcd.control("alarm", "disarm").returncode == 0
     fill(etcd, "/more")
     assert not etcd.decides()
 
     done = run_module("etcd_space", options)
-    assert done["steps"][0] == "compact the history" and done["steps"][-1] == "disarm the alarm NOSPACE"
+    assert done["steps"][0] == "compact the history" and done["steps"][-1] == "disarm the NOSPACE alarm"
     assert max(done["sizes"].values()) < 1024**2
     assert etcd.decides() and etcd.control("alarm", "list").stdout == ""
     assert not run_module("etcd_space", options)["changed"]
@@ -72,7 +72,7 @@ def test_keys_that_are_left_keep_the_alarm_and_are_told(etcd: Etcd, options: dic
     fill(etcd, "/foreign/{}")
     # A quota of half the size stands for keys that take more of it; how full pages are is the store's matter.
     tight = options | {"quota_mebibytes": QUOTA // 2}
-    assert "what is left are keys" in fail_module("etcd_space", tight)
+    assert "live keys still use" in fail_module("etcd_space", tight)
     assert "NOSPACE" in etcd.control("alarm", "list").stdout
     assert etcd.control("del", "/foreign/", "--prefix").returncode == 0
     assert run_module("etcd_space", options)["changed"]

@@ -25,7 +25,7 @@ def run(server, module, name, folder, journal, *, check=False, **more):
 
 
 @pytest.mark.parametrize("journal", JOURNALS)
-def test_a_journal_comes_back_whole_and_a_second_run_adds_nothing(server, tmp_path, journal):
+def test_journal_import_is_complete_and_idempotent(server, tmp_path, journal):
     server.make("source", journal)
     server.make("target", journal, rows=False)
     made = run(server, "akka_export", "source", tmp_path, journal)
@@ -103,8 +103,9 @@ def test_an_actor_that_went_its_own_way_is_refused_or_left_out(server, tmp_path)
     )
     before = server.tables("target")
     options = server.arguments("target", tmp_path, "a", mapping="postgresql")
-    assert "another event under the same number: account-0000. Nothing was written" in fail_module(
-        "akka_import", options
+    assert (
+        "a different event with the same sequence number. Affected IDs: account-0000. Nothing was written"
+        in fail_module("akka_import", options)
     )
     done = run(server, "akka_import", "target", tmp_path, journal, on_conflict="skip")
     assert [text.partition(":")[0] for text in done["skipped"]] == ["account-0000"]
@@ -128,7 +129,9 @@ def test_deleted_events_do_not_come_back(server, tmp_path):
     server.run("target", f"UPDATE journal SET deleted = true WHERE persistence_id = '{name}'")
     before = server.tables("target")
     options = server.arguments("target", tmp_path, "a", mapping="default")
-    assert f"lacks earlier ones of the archive: {name}. Nothing was written" in fail_module("akka_import", options)
+    assert f"is missing earlier ones from the archive. Affected IDs: {name}. Nothing was written" in fail_module(
+        "akka_import", options
+    )
     assert server.tables("target") == before
 
 
@@ -138,14 +141,14 @@ def test_deleted_events_do_not_come_back(server, tmp_path):
         (
             "akka-sql-1.5.73/default-plain",
             "postgresql",
-            "there is no table akka_journal.event_journal, which the mapping postgresql has",
+            "Table akka_journal.event_journal, required by the postgresql mapping, does not exist",
         ),
         (
             "akka-sql-1.5.73/postgresql-plain",
             "default",
-            "there is no table public.journal, which the mapping default has",
+            "Table public.journal, required by the default mapping, does not exist",
         ),
-        ("marten-9.58.0/guid", "default", "there is no table public.journal"),
+        ("marten-9.58.0/guid", "default", "Table public.journal, required by"),
     ],
 )
 def test_what_is_no_journal_is_refused_in_words(server, tmp_path, store, mapping, words):
@@ -162,7 +165,7 @@ def test_a_table_that_is_no_journal_and_an_archive_of_another_kind_are_refused(s
     server.make("events", "marten-9.58.0/guid")
     server.export("events", tmp_path, "b")
     server.make("target", "akka-sql-1.5.73/default-plain", rows=False)
-    assert "is an archive of marten, not of akka: events_import.yml imports that kind" in fail_module(
+    assert "is of kind marten, not akka. Import it with events_import.yml" in fail_module(
         "akka_import", server.arguments("target", tmp_path, "b")
     )
 
@@ -198,7 +201,7 @@ def test_the_tables_of_the_legacy_plugin_go_out_and_in(server, tmp_path):
     assert len(server.tables("target")["akka_journal.metadata"]) > 0
 
 
-def test_an_import_that_is_killed_is_finished_by_the_next(server, tmp_path):
+def test_killed_import_resumes_on_the_next_run(server, tmp_path):
     journal = "akka-sql-1.5.73/default-plain"
     server.make("source", journal)
     server.run(

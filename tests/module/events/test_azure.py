@@ -88,7 +88,7 @@ def move(server, tmp_path, request):
 @pytest.mark.parametrize("ids", SETS)
 @pytest.mark.parametrize("mapping", MAPPINGS)
 def test_the_same_writes_are_the_same_rows(server, tmp_path, mapping, ids):
-    """The judge is a journal in PostgreSQL that the same actors wrote through Akka.Persistence.Sql."""
+    """The reference is a PostgreSQL journal written by the same actors through Akka.Persistence.Sql."""
     move = Move(server, tmp_path, mapping, ids)
     server.make("judge", f"akka-sql-1.5.73/{mapping}-{ids}")
     found, done = move.run()
@@ -193,7 +193,7 @@ def test_other_events_than_were_read_are_refused(move):
     table = {"default": "journal", "postgresql": "akka_journal.event_journal"}[move.mapping]
     move.server.run("target", f"DELETE FROM {table} WHERE persistence_id = 'account-0001' AND {names.number} = 4")
     move.read()
-    assert "1 actors have another number of events than the source: account-0001" in fail_module(
+    assert "1 actors have an event count that differs from the source: account-0001" in fail_module(
         "akka_import", move.arguments()
     )
 
@@ -201,8 +201,8 @@ def test_other_events_than_were_read_are_refused(move):
 def test_what_is_no_journal_and_what_would_be_lost_is_refused(move):
     row = next(row for row in move.account.table if row.payload)
     for change, words in (
-        ({"payload": b"no envelope"}, "no envelope"),
-        ({"adapter": "v2"}, "has the manifest v2 of an event adapter"),
+        ({"payload": b"not an Akka.Persistence envelope"}, "not an Akka.Persistence envelope"),
+        ({"adapter": "v2"}, "has the event adapter manifest v2"),
     ):
         move.account.table = [row._replace(**change)]
         with pytest.raises(azure_read.Refusal, match=words):

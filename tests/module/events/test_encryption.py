@@ -46,7 +46,7 @@ def test_a_journal_comes_back(server, tmp_path):
     server.make("target", JOURNAL, rows=False)
     key = new_key()
     run_module("akka_export", server.arguments("source", tmp_path, "a", recipients=[key.recipient]))
-    assert "no identity is given" in fail_module("akka_import", server.arguments("target", tmp_path, "a"))
+    assert "no identity was provided" in fail_module("akka_import", server.arguments("target", tmp_path, "a"))
     run_module("akka_import", server.arguments("target", tmp_path, "a", ordering="keep", identity=key.identity))
     assert server.tables("target") == server.tables("source")
 
@@ -56,12 +56,16 @@ def test_another_key_is_refused_before_anything_is_written(server, store):
     server.make("target", STORE, rows=False)
     before, key = server.tables("target"), new_key()
     store.export("source", recipients=(key.recipient,))
-    for identity, words in (("", "no identity"), (new_key().identity, "not open"), (key.recipient, "not open")):
-        with pytest.raises(Refusal, match=f"encrypted for {key.recipient}, and .*{words}") as refused:
+    for identity, words in (
+        ("", "no identity"),
+        (new_key().identity, "cannot decrypt"),
+        (key.recipient, "cannot decrypt"),
+    ):
+        with pytest.raises(Refusal, match=f"encrypted for {key.recipient}, (and|but) .*{words}") as refused:
             store.load("target", identity=identity)
         assert "SECRET" not in str(refused.value)
     assert server.tables("target") == before
-    with pytest.raises(Refusal, match="made with another recipients"):
+    with pytest.raises(Refusal, match="with different options: recipients"):
         store.export("source")
 
 
@@ -70,7 +74,7 @@ def test_what_is_no_public_key_is_refused_and_not_repeated(server, store):
     key = new_key()
     private = key.identity.split()[-1]
     reported = fail_module("event_store_export", server.arguments("source", store.folder, "a", recipients=[private]))
-    assert "recipient 1 is not a public key of age" in reported
+    assert "Recipient 1 is not an age public key" in reported
     assert private not in reported
     mistyped = key.recipient[:-1] + ("q" if key.recipient[-1] != "q" else "p")
     with pytest.raises(Refusal, match=r"checksum.*Nothing was written"):
@@ -93,5 +97,5 @@ def test_a_file_that_lacks_its_end_is_not_read_whole(tmp_path):
     psql.compress(str(path), produce, 1, recipients=[key.recipient])
     assert read() == rows
     path.write_bytes(path.read_bytes()[:-100])
-    with pytest.raises(Refusal, match="whole"):
+    with pytest.raises(Refusal, match=r"failed to (decrypt|decompress)"):
         read()

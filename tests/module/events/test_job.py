@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The job of a backup host: archives in the catalogue, proved by drills, deleted by the rule, and brought back."""
+"""Test the backup host's event archive job: catalog entries, restore drills, retention and restores."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ USER = "daemon" if os.geteuid() == 0 else pwd.getpwuid(os.geteuid()).pw_name
 
 @pytest.fixture
 def folder():
-    """A folder that the user of a drill's server may enter, which pytest's own are not."""
+    """Provide a directory that the drill server's user can access, unlike pytest's temporary directories."""
     with tempfile.TemporaryDirectory(prefix="holdfast-events-") as made:
         Path(made).chmod(0o755)
         yield Path(made)
@@ -44,7 +44,7 @@ def folder():
 def host(server, folder, monkeypatch):
     """A backup host whose cluster is one server; what a drill runs belongs to nobody in particular."""
     monkeypatch.setattr(contexts, "LOCKS", str(folder / "locks"))
-    # As the role makes it: a drill's server works in a folder below.
+    # Match the role's layout, in which the drill server runs in a subdirectory.
     (folder / "backup").mkdir()
     (folder / "backup").chmod(0o711)
     leader = Member("node1", "leader", "running", host="127.0.0.1")
@@ -91,7 +91,7 @@ def proved(host, monkeypatch):
     return drill.run({"events": events_drill.drill}, host, entry)
 
 
-def test_a_drill_proves_every_kind_of_archive(server, host, monkeypatch):
+def test_drill_verifies_every_archive_type(server, host, monkeypatch):
     for shape in ("archived", "tagged", "tenants"):
         server.make("source", f"{NEW}/{shape}")
         job.make(host, {"database": "source", "archive": shape})
@@ -120,7 +120,7 @@ def test_a_drill_finds_a_stream_with_a_gap(server, host, monkeypatch):
         "DELETE FROM events.mt_events WHERE seq_id = (SELECT min(seq_id) FROM events.mt_events WHERE version = 2)",
     )
     job.make(host, {"database": "source", "archive": "gap"})
-    with pytest.raises(Refusal, match=r"not proved: events \S+-gap: no gaps \(1 are otherwise\)"):
+    with pytest.raises(Refusal, match=r"Verification failed: events \S+-gap: no gaps \(1 violations\)"):
         proved(host, monkeypatch)
 
 
@@ -131,7 +131,9 @@ def test_whole_days_before_this_one(server, host, monkeypatch):
     monkeypatch.setattr(clock, "now", lambda: noon)
     server.run("source", f"UPDATE events.mt_events SET timestamp = '{noon - timedelta(days=1)}' WHERE seq_id <= 10")
     server.run("source", f"UPDATE events.mt_events SET timestamp = '{noon}' WHERE seq_id > 10")
-    assert runner.run(host, parsed(options={"database": "source", "days": 1}), ENGINES).message == "10 events of source"
+    assert (
+        runner.run(host, parsed(options={"database": "source", "days": 1}), ENGINES).message == "10 events from source"
+    )
 
 
 def test_an_archive_comes_back_by_its_name(server, host):
@@ -147,12 +149,12 @@ def test_an_archive_comes_back_by_its_name(server, host):
 @pytest.mark.parametrize(
     ("desired", "words"),
     [
-        ({"archive": "a"}, "the database of the store is not named"),
-        ({"database": "a", "archive": "A b"}, "allowed are up to 63 lower case letters"),
-        ({"database": "a", "archive": "a", "kind": "kafka"}, "kind is 'kafka'; allowed are marten, akka"),
-        ({"database": "a", "archive": "a", "format": "csv"}, "format is 'csv'; allowed are archive, jsonl"),
+        ({"archive": "a"}, "The database option is required"),
+        ({"database": "a", "archive": "A b"}, "Use up to 63 lowercase letters"),
+        ({"database": "a", "archive": "a", "kind": "kafka"}, "Unknown kind 'kafka'. Choose from marten, akka"),
+        ({"database": "a", "archive": "a", "format": "csv"}, "Unknown format 'csv'. Choose from archive, jsonl"),
         ({"database": "a", "archive": "a", "since": "then"}, "since is 'then'"),
-        ({"database": "a", "archive": "a", "kind": "akka", "mapping": "odd"}, "mapping is 'odd'"),
+        ({"database": "a", "archive": "a", "kind": "akka", "mapping": "odd"}, "Unknown mapping 'odd'"),
         ({"database": "nowhere", "archive": "a"}, "failed on every member: node1: .*does not exist"),
     ],
 )

@@ -8,7 +8,7 @@ from event_stores import STORES
 
 
 @pytest.mark.parametrize("store", STORES)
-def test_a_store_comes_back_whole_and_a_second_run_adds_nothing(server, tmp_path, store):
+def test_store_import_is_complete_and_idempotent(server, tmp_path, store):
     server.make("source", store)
     server.make("target", store, rows=False)
     assert server.export("source", tmp_path)["changed"]

@@ -14,7 +14,7 @@ def test_progress_stays_behind_with_documents_that_lie_in_another_schema(server,
     store.export("source")
     done = store.load("target")
     assert server.query("target", PROJECTIONS) == []
-    assert "the archive has no documents of projections" in done.documents
+    assert "the archive has no projection documents" in done.documents
     server.run("target", "INSERT INTO events.mt_event_progression (name, last_seq_id) VALUES ('Order:All', 90)")
     assert not store.load("target").changed
     assert server.query("target", PROJECTIONS) == [("Order:All", 90)]
@@ -25,7 +25,7 @@ def test_progress_stays_behind_with_documents_that_lie_in_another_schema(server,
     [
         ("INSERT INTO events.mt_event_progression (name, last_seq_id) VALUES ('Mail:All', 50)", "(Mail:All at 50)"),
         ("UPDATE events.mt_events SET id = gen_random_uuid() WHERE seq_id = 5", "streams were skipped"),
-        (OWN_EVENT.format(number=1), "the store has events that the archive lacks"),
+        (OWN_EVENT.format(number=1), "the store has events that are not in the archive"),
     ],
     ids=["progress", "skipped", "own event"],
 )

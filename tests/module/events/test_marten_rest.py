@@ -124,7 +124,7 @@ def test_a_carried_table_gets_the_rows_that_it_lacks_or_is_refused_by_name(serve
     store.export("source", carry=("mt_news",))
     server.run("target", OWN_EVENT.format(number=500) + "INSERT INTO events.mt_news (body) VALUES ('[2]')")
     before = server.tables("target")
-    with pytest.raises(Refusal, match="table mt_news: the store has other rows under the same keys"):
+    with pytest.raises(Refusal, match="table mt_news: the store has different rows with the same keys"):
         store.load("target", mode=mode)
     assert server.tables("target") == before
     assert store.load("target", mode=mode, on_conflict="skip").skipped[0].startswith("mt_news: ")
@@ -138,6 +138,6 @@ def test_a_carried_table_gets_the_rows_that_it_lacks_or_is_refused_by_name(serve
 def test_a_carried_table_that_names_numbers_of_events_is_not_appended(server, store):
     pair(server, "guid", "CREATE TABLE events.mt_notes (seq_id bigint);", "INSERT INTO events.mt_notes VALUES (5)")
     store.export("source", carry=("mt_notes",))
-    with pytest.raises(Refusal, match="table mt_notes: its column seq_id"):
+    with pytest.raises(Refusal, match="table mt_notes: its seq_id column"):
         store.load("target", mode="append")
     assert server.query("target", "SELECT count(*) FROM events.mt_events") == [(0,)]

@@ -24,7 +24,7 @@ from run_module import fail_module, start
 
 
 @pytest.mark.parametrize("shape", ["guid", "tagged", "archived", "tenants", "source"])
-def test_two_ranges_of_time_make_the_whole_and_the_second_alone_is_refused(server, store, shape):
+def test_two_time_ranges_restore_all_events_and_the_second_requires_the_first(server, store, shape):
     server.make("source", f"{NEW}/{shape}")
     server.make("target", f"{NEW}/{shape}", rows=False)
     moment = middle(server, "source")
@@ -32,7 +32,7 @@ def test_two_ranges_of_time_make_the_whole_and_the_second_alone_is_refused(serve
     assert first.archive.cut == 0
     assert second.archive.cut > 0
     assert first.archive.totals["events"] + second.archive.totals["events"] == len(store.events("source"))
-    with pytest.raises(Refusal, match="begins in the middle of"):
+    with pytest.raises(Refusal, match="starts in the middle of"):
         store.load("target", "second")
     store.load("target", "first")
     done = store.load("target", "second")
@@ -63,7 +63,7 @@ def test_a_cut_stream_in_a_store_that_has_others_is_refused_or_skipped(server, s
         f"DELETE FROM events.mt_events WHERE stream_id = '{stream}'; DELETE FROM events.mt_streams WHERE id = '{stream}'",
     )
     before = server.tables("target")
-    with pytest.raises(Refusal, match=f"lacks earlier events of it, which the store lacks, too: stream {stream}"):
+    with pytest.raises(Refusal, match=f"missing from both the archive and the store. Affected streams: {stream}"):
         store.load("target", "second")
     assert server.tables("target") == before
     done = store.load("target", "second", on_conflict="skip")
@@ -73,7 +73,7 @@ def test_a_cut_stream_in_a_store_that_has_others_is_refused_or_skipped(server, s
 
 
 @pytest.mark.parametrize("shape", ["guid", "tagged", "metadata", "tenants", "archived"])
-def test_append_draws_new_numbers_in_the_same_order_in_a_store_that_lives(server, store, shape):
+def test_append_to_a_live_store_renumbers_events_in_order(server, store, shape):
     server.make("source", f"{NEW}/{shape}")
     server.make("target", f"{NEW}/{shape}", rows=False)
     # The store has had numbers that are gone: what is appended goes above them.
@@ -102,7 +102,7 @@ def test_another_event_under_the_same_version_is_refused_or_left_out(server, sto
     # An application has gone on in both: the stores have parted.
     server.run("target", "UPDATE events.mt_events SET id = gen_random_uuid() WHERE seq_id = 5")
     before = server.tables("target")
-    with pytest.raises(Refusal, match="the store has another event under the same version: stream"):
+    with pytest.raises(Refusal, match=r"the store has a different event with the same version\. Affected streams"):
         store.load("target")
     done = store.load("target", on_conflict="skip")
     assert len(done.skipped) == 1
@@ -119,7 +119,7 @@ def test_a_number_that_another_event_has_is_refused_with_the_way_out(server, sto
         "INSERT INTO events.mt_events (seq_id, id, stream_id, version, data, type, timestamp) VALUES "
         "(7, gen_random_uuid(), '00000000-0000-0000-0000-000000000001', 1, '{}', 'x', now());",
     )
-    with pytest.raises(Refusal, match=r"other events under sequence numbers of archive a \(7\).*mode append"):
+    with pytest.raises(Refusal, match=r"already uses sequence numbers from archive a \(7\).*mode=append"):
         store.load("target")
     assert store.load("target", mode="append").inserted == 86
 
@@ -130,8 +130,8 @@ def test_a_number_that_another_event_has_is_refused_with_the_way_out(server, sto
         ("guid", "string", "identity: the archive has UUIDs"),
         ("guid", "conjoined", "tenancy: the archive has single-tenant events"),
         ("guid", "archived", "partitions: the archive has no partitions"),
-        ("conjoined", "source", "lacks the column correlation_id of the archive"),
-        ("tagged", "guid", "it has no table mt_event_tag_customer"),
+        ("conjoined", "source", "is missing column correlation_id"),
+        ("tagged", "guid", "table mt_event_tag_customer is missing"),
     ],
 )
 def test_a_store_of_another_shape_is_refused_in_words(server, store, archived, other, words):
@@ -144,25 +144,25 @@ def test_a_store_of_another_shape_is_refused_in_words(server, store, archived, o
     assert server.tables("target") == before
 
 
-def test_daemons_and_writers_are_named_and_nothing_is_written(server, store):
+def test_active_daemons_and_writers_are_reported_and_block_the_import(server, store):
     server.make("source", f"{NEW}/guid")
     server.make("target", f"{NEW}/guid", rows=False)
     store.export("source")
     with server.connect("target") as daemon:
         daemon.execute("SET application_name = 'orders-daemon'")
         daemon.execute("SELECT pg_advisory_lock(822875848)")
-        with pytest.raises(Refusal, match=r"a daemon seems to lead.*orders-daemon.*lock 822875848"):
+        with pytest.raises(Refusal, match=r"daemon appears to be active.*orders-daemon.*lock 822875848"):
             store.load("target")
         assert store.load("target", accept_locks=(822875848,), check=True).inserted == 86
     with server.connect("target") as writer:
         writer.execute("SET application_name = 'orders'")
         writer.execute("BEGIN")
         writer.execute("INSERT INTO events.mt_streams (id, version) VALUES (gen_random_uuid(), 0)")
-        with pytest.raises(Refusal, match=r"an application writes events now: process \d+ \(postgres, orders"):
+        with pytest.raises(Refusal, match=r"An application is writing events: process \d+ \(postgres, orders"):
             store.load("target")
         writer.execute("ROLLBACK")
     server.run("target", "INSERT INTO events.mt_event_progression (name, last_seq_id) VALUES ('Order:All', 40)")
-    with pytest.raises(Refusal, match=r"projections that have seen some \(Order:All at 40\)"):
+    with pytest.raises(Refusal, match=r"recorded projection progress \(Order:All at 40\)"):
         store.load("target")
     assert server.query("target", "SELECT count(*) FROM events.mt_events") == [(0,)]
 
@@ -175,7 +175,7 @@ def test_numbers_that_a_function_of_32_bits_can_not_give_are_refused(server, sto
         "target", "CREATE FUNCTION events.mt_quick_append_events() RETURNS int[] LANGUAGE sql AS $$ SELECT ARRAY[1] $$"
     )
     store.export("source")
-    with pytest.raises(Refusal, match="counts in 32 bits"):
+    with pytest.raises(Refusal, match="is limited to 32 bits"):
         store.load("target")
     assert store.load("target", mode="append").inserted == 86
 
@@ -216,7 +216,7 @@ def test_an_event_whose_stream_is_nowhere_is_refused(server, store):
     ((stream,),) = server.query("source", "SELECT stream_id FROM events.mt_events ORDER BY seq_id LIMIT 1")
     server.run("source", f"DELETE FROM events.mt_streams WHERE id = '{stream}'")
     store.export("source")
-    with pytest.raises(Refusal, match=f"has events of stream {stream}, but neither the archive nor the store has"):
+    with pytest.raises(Refusal, match=f"events for stream {stream}, which is in neither the archive nor the store"):
         store.load("target")
     # Streams have come, so the store is no longer empty: now PostgreSQL names the key.
     with pytest.raises(Refusal, match=rf"fkey_mt_events_stream_id.*\({stream}\) is not present"):
@@ -236,7 +236,7 @@ def test_keys_are_dropped_and_built_again_in_one_transaction(server, store):
     store.load("target", rebuild_keys=True)
     assert server.query("target", keys) == before
     assert server.tables("target") == server.tables("source")
-    with pytest.raises(Refusal, match="keys are rebuilt in empty stores only"):
+    with pytest.raises(Refusal, match="rebuild_keys requires an empty store"):
         store.load("target", rebuild_keys=True)
 
 
@@ -252,7 +252,7 @@ def test_only_the_owner_rebuilds_keys(server, store):
     store.export("source")
     found, path = export.load(str(store.folder), export.require(str(store.folder), "a"))
     importer = dataclasses.replace(store.reach("target"), user="importer")
-    with pytest.raises(Refusal, match="rebuild_keys needs the owner of the tables"):
+    with pytest.raises(Refusal, match="rebuild_keys requires the importing user to own the tables"):
         load.load(importer, found, path, DesiredState("events", rebuild_keys=True))
     # What facts of Marten demand of an import's role is enough for all else.
     assert load.load(importer, found, path, DesiredState("events")).inserted == 86
@@ -266,7 +266,7 @@ def test_unknown_tables_are_refused_by_name_or_carried(server, store):
         server.make(name, f"{NEW}/guid", rows=rows)
         server.run(name, "CREATE TABLE events.mt_news (id int PRIMARY KEY, body text)")
     server.run("source", r"INSERT INTO events.mt_news VALUES (1, E'a\tb\nc\\d')")
-    with pytest.raises(Refusal, match="does not know: mt_news"):
+    with pytest.raises(Refusal, match="unrecognized tables: mt_news"):
         store.export("source")
     store.export("source", carry=("mt_news",))
     store.load("target")
@@ -278,7 +278,7 @@ def test_unknown_columns_are_carried_or_refused_by_name(server, store):
         server.make(name, f"{NEW}/guid", rows=rows)
     server.run("source", "ALTER TABLE events.mt_events ADD COLUMN \"Odd name\" text DEFAULT 'x'")
     store.export("source")
-    with pytest.raises(Refusal, match="mt_events lacks the column Odd name of the archive"):
+    with pytest.raises(Refusal, match="mt_events is missing column Odd name"):
         store.load("target")
     server.run("target", 'ALTER TABLE events.mt_events ADD COLUMN "Odd name" text')
     store.load("target")
@@ -299,7 +299,7 @@ def test_json_lines_are_for_people_and_not_for_imports(server, store):
     assert [line["data"] for line in lines] == [
         row[0] for row in server.query("source", "SELECT data FROM events.mt_events ORDER BY seq_id")
     ]
-    with pytest.raises(Refusal, match="has the format jsonl, which is an output"):
+    with pytest.raises(Refusal, match="is in jsonl format, which is intended for inspection"):
         store.load("target")
 
 
@@ -312,7 +312,7 @@ def test_one_tenant_goes_out_and_in_alone(server, store):
         of_tenant = "SELECT * FROM events.mt_events WHERE tenant_id = 'süd' ORDER BY seq_id"
         assert server.query("target", of_tenant) == server.query("source", of_tenant)
         assert server.query("target", "SELECT DISTINCT tenant_id FROM events.mt_events") == [("süd",)]
-        with pytest.raises(Refusal, match="the store has no tenant nobody; it has Tenant-3, north, süd"):
+        with pytest.raises(Refusal, match=r"Unknown tenant nobody\. Available tenants: Tenant-3, north, süd"):
             store.export("source", f"{shape}-2", tenants=["nobody"])
 
 
@@ -336,7 +336,7 @@ def test_an_export_reads_one_part_at_a_time_on_a_primary_that_others_use(server,
             assert export.workers_of(holder) == 1
 
 
-def test_a_killed_export_goes_on_and_takes_what_has_changed_anew(server, store):
+def test_killed_export_resumes_and_exports_changed_data_again(server, store):
     server.make("source", f"{NEW}/guid")
     grow(server, "source", 20_000)
     order = Order("a", "events", part=1_000)
@@ -385,7 +385,7 @@ def dying(after):
 
 
 @pytest.mark.full
-def test_imports_that_are_killed_ten_times_end_with_every_event_once(server, store):
+def test_import_killed_ten_times_writes_each_event_exactly_once(server, store):
     server.make("source", f"{NEW}/guid")
     grow(server, "source", 30_000)
     store.export("source", part=3_000)
@@ -473,7 +473,7 @@ def test_an_application_that_appends_meanwhile_loses_nothing(server, store):
     ]
 
 
-def test_a_damaged_archive_is_refused_before_anything_is_written(server, store):
+def test_corrupt_archive_is_rejected_before_any_write(server, store):
     server.make("source", f"{NEW}/guid")
     server.make("target", f"{NEW}/guid", rows=False)
     made = store.export("source")
@@ -482,7 +482,7 @@ def test_a_damaged_archive_is_refused_before_anything_is_written(server, store):
     content[len(content) // 2] ^= 1
     path.write_bytes(bytes(content))
     words = fail_module("event_store_import", server.arguments("target", store.folder, "a"))
-    assert "events-000001.copy.zst has another content than was written (SHA-256)" in words
+    assert "events-000001.copy.zst does not match its SHA-256 checksum" in words
     os.unlink(path)
     assert "events-000001.copy.zst is missing" in fail_module(
         "event_store_import", server.arguments("target", store.folder, "a")
@@ -493,18 +493,18 @@ def test_a_damaged_archive_is_refused_before_anything_is_written(server, store):
 def test_an_archive_of_that_name_and_another_order_is_refused(server, store):
     server.make("source", f"{NEW}/guid")
     store.export("source")
-    with pytest.raises(Refusal, match=r"archive a exists already .*, made with another selection"):
+    with pytest.raises(Refusal, match=r"Archive a already exists .* with different options: selection"):
         store.export("source", since="2026-01-01T00:00:00Z")
-    with pytest.raises(Refusal, match="there is no archive b in"):
+    with pytest.raises(Refusal, match="Archive b was not found in"):
         store.load("source", "b")
 
 
 def test_a_schema_without_a_store_is_refused(server, store):
     server.make("source")
-    with pytest.raises(Refusal, match="there is no schema events"):
+    with pytest.raises(Refusal, match="Schema events does not exist"):
         store.export("source")
     server.run("source", "CREATE SCHEMA events; CREATE TABLE events.mt_events (id int)")
-    with pytest.raises(Refusal, match="schema events has no mt_streams: it holds no event store"):
+    with pytest.raises(Refusal, match="Schema events has no mt_streams, so it is not a Marten event store"):
         store.export("source")
 
 
@@ -536,7 +536,7 @@ def test_imports_into_a_schema_come_one_after_the_other(server, store):
     store.export("source")
     with Session(store.reach("target")) as other:
         other.ask("SELECT pg_advisory_lock(hashtext('holdfast-import'), hashtext('events'))")
-        with pytest.raises(Refusal, match="another import into schema events runs"):
+        with pytest.raises(Refusal, match="Another import into schema events is running"):
             store.load("target", mode="append")
     assert store.load("target", mode="append").changed
     assert not store.load("target", mode="append").changed

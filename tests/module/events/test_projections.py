@@ -19,5 +19,5 @@ def test_a_projection_is_named_only_while_it_leaves_an_event_waiting(server, sto
     earlier = "now() - interval '1 hour'"
     assert found(f"mt_events SET timestamp = {earlier}") == []
     assert found(f"mt_event_progression SET last_seq_id = 10, last_updated = now() WHERE name = '{name}'") == []
-    assert found(f"mt_event_progression SET last_updated = {earlier}") == [f"the projection {name} stands at event 10"]
+    assert found(f"mt_event_progression SET last_updated = {earlier}") == [f"projection {name} is stalled at event 10"]
     assert found("mt_events SET timestamp = now()") == []

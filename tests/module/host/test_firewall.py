@@ -87,18 +87,18 @@ def trial(folder: Path, steps: str) -> subprocess.CompletedProcess[str]:
         pytest.param("change 3001; confirm; change 3002; sh timer; change 3002; confirm; stands", 3002, id="mended"),
     ],
 )
-def test_the_last_rules_that_worked_are_in_force_also_after_a_boot(tmp_path: Path, steps: str, port: int) -> None:
+def test_last_working_rules_persist_across_a_reboot(tmp_path: Path, steps: str, port: int) -> None:
     done = trial(tmp_path, f"{steps}; nft list ruleset; nft flush ruleset; nft --file rules; nft list ruleset")
     assert done.stdout.count(f"tcp dport {{ 2379, {port} }} drop") == 2, done.stderr
 
 
-def test_a_host_that_had_no_rules_has_none(tmp_path: Path) -> None:
+def test_rollback_restores_an_empty_ruleset(tmp_path: Path) -> None:
     done = trial(tmp_path, "change 3001; sh timer; nft list ruleset")
     assert (done.returncode, done.stdout) == (0, ""), done.stderr
 
 
 @pytest.mark.parametrize("later", ["true", "sh timer"])
-def test_the_next_run_sees_rules_that_were_not_confirmed(tmp_path: Path, later: str) -> None:
+def test_next_run_detects_unconfirmed_rules(tmp_path: Path, later: str) -> None:
     done = trial(tmp_path, f"change 3001; confirm; stands; change 3002; {later}; stands || echo others")
     assert done.stdout == "others\n", done.stderr
 

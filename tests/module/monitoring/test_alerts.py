@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Prometheus itself judges the alerts: each fires for what it names, ends with it, and none speaks in a planned switchover."""
+"""Evaluate the alerts with Prometheus. Each must fire and resolve with its condition, and none may fire in a planned switchover."""
 
 from __future__ import annotations
 

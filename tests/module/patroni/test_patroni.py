@@ -134,7 +134,7 @@ def merge(config: dict[str, Any], patch: dict[str, Any]) -> None:
 
 @pytest.fixture(scope="session")
 def files(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """A folder with ca.crt and member.pem of one authority, and stranger.crt, stranger.pem of another."""
+    """Return a directory with ca.crt and member.pem from one CA, and stranger.crt and stranger.pem from another."""
     folder = tmp_path_factory.mktemp("tls")
     now = datetime.datetime.now(datetime.UTC)
     for authority_file, leaf_file in (("ca.crt", "member.pem"), ("stranger.crt", "stranger.pem")):
@@ -198,8 +198,8 @@ def test_config_purge_removes_what_is_not_declared_but_not_the_pause(
 @pytest.mark.parametrize(
     ("config", "said"),
     [
-        ({"loop_wait": 12}, "12 + 2 * 5 = 22 s, allowed is at most ttl = 20 s"),
-        ({"ttl": 15}, "ttl is 15 s, allowed is 20 s or more"),
+        ({"loop_wait": 12}, "12 + 2 * 5 = 22 s, which exceeds ttl = 20 s"),
+        ({"ttl": 15}, "ttl is 15 s but must be at least 20 s"),
         ({"failsave_mode": True}, "did you mean failsafe_mode?"),
     ],
 )
@@ -223,8 +223,8 @@ def test_request_is_repeated_after_a_connection_reset(patroni: Patroni, connecti
 def test_config_tells_that_it_is_refused(patroni: Patroni, connection: dict[str, Any]) -> None:
     patroni.refuse = 403
     message = fail_module("patroni_config", {**connection, "config": {"ttl": 30}})
-    assert "PATCH answered 403" in message
-    assert "run it on a host of the group postgresql" in message
+    assert "PATCH returned 403" in message
+    assert "Run the task on a host in the postgresql group" in message
 
 
 def test_a_change_sends_the_password_and_waits_until_the_member_has_read_it(
@@ -262,22 +262,22 @@ def test_cluster_info_waits_for_the_configuration(patroni: Patroni, connection: 
 def test_cluster_info_says_what_is_not_as_expected(connection: dict[str, Any]) -> None:
     expect = {"members": ["node1", "node3"], "minimum_synchronous": 2}
     message = fail_module("patroni_cluster_info", {**connection, "expect": expect})
-    assert "node3 is not a member yet; synchronous standbys: node2; at least 2 wanted." in message
+    assert "node3 is not a member yet; synchronous standbys: node2 (expected at least 2)." in message
 
 
 def test_no_answer_is_unmet(patroni: Patroni, connection: dict[str, Any]) -> None:
     nobody = {**connection, "url": "https://127.0.0.1:1", "expect": {"members": ["node1"]}}
-    assert "no answer" in fail_module("patroni_cluster_info", nobody)
+    assert "no response" in fail_module("patroni_cluster_info", nobody)
 
 
 def test_an_untrusted_member_is_not_waited_for(files: Path, connection: dict[str, Any]) -> None:
     desired = {**connection, "ca_cert": str(files / "stranger.crt"), "wait": 600, "expect": {"members": ["node1"]}}
-    assert "its certificate is not trusted" in fail_module("patroni_cluster_info", desired)
+    assert "the server certificate is not trusted" in fail_module("patroni_cluster_info", desired)
 
 
-def test_a_client_certificate_of_a_stranger_is_refused(files: Path, connection: dict[str, Any]) -> None:
+def test_untrusted_client_certificate_is_rejected(files: Path, connection: dict[str, Any]) -> None:
     desired = {**connection, "client_cert": str(files / "stranger.pem")}
-    assert "no answer" in fail_module("patroni_cluster_info", desired)
+    assert "no response" in fail_module("patroni_cluster_info", desired)
 
 
 def data_directory(path: Path, system: str = SYSTEM, version: str = "17") -> Path:
@@ -298,9 +298,9 @@ def test_data_directory(patroni: Patroni, connection: dict[str, Any], tmp_path: 
         result = run_module("_patroni_data_directory", {**arguments, "path": missing})
         assert (result["state"], result["new_cluster"]) == ("empty", new)
     assert run_module("_patroni_data_directory", {**beside, "path": ours})["state"] == "ours"
-    assert "belongs to the database system 42" in fail_module("_patroni_data_directory", {**beside, "path": foreign})
-    assert "never ran under Patroni" in fail_module("_patroni_data_directory", {**nobody, "path": ours})
+    assert "has system identifier 42" in fail_module("_patroni_data_directory", {**beside, "path": foreign})
+    assert "never been managed by Patroni" in fail_module("_patroni_data_directory", {**nobody, "path": ours})
     running = {**beside, "url": patroni.url, "path": foreign}
     assert run_module("_patroni_data_directory", running)["state"] == "running"
     renamed = {**running, "cluster_name": "orders"}
-    assert "this host runs the cluster lab" in fail_module("_patroni_data_directory", renamed)
+    assert "this host belongs to cluster lab" in fail_module("_patroni_data_directory", renamed)

@@ -92,7 +92,7 @@ class Authority:
 
 
 def make_authority(folder: Path) -> Authority:
-    """Make a CA and a certificate (key and certificate in one file) in folder."""
+    """Create a CA and a combined key and certificate file in `folder`."""
     now = datetime.datetime.now(datetime.UTC)
 
     def certificate(subject, key, issuer, signer, *extensions):
@@ -186,7 +186,7 @@ class Cluster:
 
 @pytest.fixture(scope="session")
 def authority():
-    """Certificates in a folder that USER may enter."""
+    """Provide certificates in a directory that USER can access."""
     with tempfile.TemporaryDirectory(prefix="holdfast-pg-") as folder:
         Path(folder).chmod(0o755)
         yield make_authority(Path(folder))

@@ -100,9 +100,9 @@ def test_a_publication_has_all_tables(connection, apply):
     assert ("mt_streams",) in published
 
 
-def test_a_database_closes_to_new_users_and_locks_nobody_out(connection):
+def test_database_denies_new_users_without_locking_out_existing_ones(connection):
     databases = [{"name": "postgres", "users": ["a 100% guest"], "access": [{"schema": "s", "read": ["a reader"]}]}]
-    newcomers = {"a 100% guest": "", "a reader": "", "a maker": "CREATEDB", "a stranger": ""}
+    newcomers = {"a 100% guest": "", "a reader": "", "a maker": "CREATEDB", "a bystander": ""}
 
     def changes(inherit):
         before = after = admission.STATE

@@ -211,7 +211,7 @@ def test_no_secret_leaves_the_host(found) -> None:
     assert "SCRAM-SHA-256$" not in text
     assert {"postgresql.authentication.superuser.password", "etcd3.password"} <= set(result["patroni"]["hidden"])
     assert any(
-        "app.jwt_secret of the user analyst" in note.text for note in planned(result).notes if note.kind == "secret"
+        "app.jwt_secret for user analyst" in note.text for note in planned(result).notes if note.kind == "secret"
     )
 
 
@@ -223,7 +223,7 @@ def test_a_patroni_that_does_not_answer_is_told_of(found, tmp_path) -> None:
     alone = run_module("_cluster_facts", {"patroni_config": str(tmp_path / "config.yml"), "valkey_ports": [1]})
     assert "127.0.0.1:1/config" in alone["patroni"]["error"]
     assert alone["patroni"]["dynamic"] == result["patroni"]["dynamic"]
-    assert any("was not asked" in note.text for note in planned(alone).notes)
+    assert any("could not be queried" in note.text for note in planned(alone).notes)
 
 
 def test_a_server_that_is_down_is_told_of(found, tmp_path) -> None:
@@ -238,5 +238,7 @@ def test_a_server_that_is_down_is_told_of(found, tmp_path) -> None:
 
 def test_what_is_no_configuration_is_refused(tmp_path) -> None:
     (tmp_path / "config.yml").write_text("scope: [")
-    assert "not understood" in fail_module("_cluster_facts", {"patroni_config": str(tmp_path / "config.yml")})
-    assert "/nowhere.yml: no such configuration" in fail_module("_cluster_facts", {"patroni_config": "/nowhere.yml"})
+    assert "cannot be parsed" in fail_module("_cluster_facts", {"patroni_config": str(tmp_path / "config.yml")})
+    assert "no Patroni configuration was found at /nowhere.yml" in fail_module(
+        "_cluster_facts", {"patroni_config": "/nowhere.yml"}
+    )

@@ -85,9 +85,9 @@ def test_all_problems_come_at_once(server):
         "_postgresql_settings",
         {"parameters": {"wrok_mem": 1, "wal_level": "full"}, **socket_of(server)},
     )
-    assert message.startswith("Settings are refused, nothing was changed: ")
+    assert message.startswith("The PostgreSQL settings are invalid, so nothing was changed: ")
     assert "did you mean work_mem?" in message
-    assert "wal_level is 'full', allowed are minimal, replica, logical" in message
+    assert "wal_level is 'full', but must be one of minimal, replica, logical" in message
 
 
 def test_a_server_that_does_not_run_is_not_asked(tmp_path):
@@ -134,7 +134,7 @@ def test_a_role_that_is_missing_stops_it_before_anything_changes(cluster, server
         {"name": "nobody at all", "password": "another long one"},
     ]
     message = fail_module("postgresql_passwords", {"users": users, **socket_of(server)})
-    assert "nothing was changed: roles nobody at all do not exist" in message
+    assert "The roles nobody at all do not exist, so nothing was changed" in message
     login(cluster, "the old one").close()
 
 
@@ -146,7 +146,7 @@ def test_a_pool_that_cannot_be_reached_stops_it_before_anything_changes(cluster,
     }  # fmt: skip
     users = [{"name": "app user", "password": "a new password"}]
     message = fail_module("postgresql_passwords", {"users": users, **socket_of(server), "pools": pools})
-    assert "nothing was changed: PgBouncer of node9 cannot be reached" in message
+    assert "PgBouncer on node9 cannot be reached, so nothing was changed" in message
     login(cluster, "the old one").close()
 
 
@@ -159,7 +159,7 @@ def endpoint(cluster, **changes):
 
 
 def stranger():
-    """A client certificate of an authority that the server does not know."""
+    """Return a client certificate from a CA that the server does not trust."""
     now, key = datetime.datetime.now(datetime.UTC), make_key()
     authority = Authority((make_authority("else", key, now, 10),), key)
     return leaf_pem(issue(DesiredState("else", "", (), ("client",)), authority, now, 1)).decode()
@@ -182,9 +182,9 @@ def test_a_server_that_uses_its_certificate(cluster):
 
 def test_what_it_trusts_is_seen(cluster):
     (found,) = inspect(cluster, trusted=stranger()).values()
-    assert found.startswith("it does not trust the new authority yet")
+    assert found.startswith("the server does not trust the new CA yet")
     assert list(inspect(cluster, distrusted=cluster.authority.pem.read_text()).values()) == [
-        "it still trusts the old authority"
+        "the server still trusts the old CA"
     ]
 
 
@@ -194,7 +194,7 @@ def test_another_certificate_than_its_file_has_is_seen(cluster, tmp_path):
     authority = Authority((make_authority("else", key, now, 10),), key)
     other.write_bytes(leaf_pem(issue(DesiredState("else", "x"), authority, now, 1)))
     (found,) = inspect(cluster, endpoints=[endpoint(cluster, certificate=str(other))]).values()
-    assert "cannot connect" in found or "it refuses" in found or "another certificate" in found
+    assert "cannot connect" in found or "the server rejects" in found or "certificate does not match" in found
     assert not presents_certificate(Endpoint(**endpoint(cluster, certificate=str(other))), str(cluster.authority.ca))
 
 
@@ -203,4 +203,4 @@ def test_a_port_where_nobody_listens_is_a_failure_that_names_it(cluster):
         "_tls_check",
         {"endpoints": [endpoint(cluster, port=1)], "ca_cert": str(cluster.authority.ca), "patience": 0},
     )
-    assert "PostgreSQL (127.0.0.1:1): a client of the cluster cannot connect: " in message
+    assert "PostgreSQL (127.0.0.1:1): cannot connect with the cluster's certificate: " in message

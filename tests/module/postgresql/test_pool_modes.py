@@ -66,7 +66,7 @@ def two_rounds(tier: Tier, bouncer: Bouncer) -> psycopg.pq.abc.PGresult:
         return unnamed(one, None)
 
 
-def test_another_clients_unnamed_statement_is_an_error_and_no_rows(tier, checked):
+def test_unnamed_statement_from_another_client_fails_without_returning_rows(tier, checked):
     result = two_rounds(tier, checked)
     assert result.status == psycopg.pq.ExecStatus.FATAL_ERROR
     assert result.error_field(psycopg.pq.DiagnosticField.SQLSTATE) == b"26000"
@@ -161,7 +161,7 @@ def pools(tier: Tier, bouncer: Bouncer) -> Pools:
     )
 
 
-def test_a_pause_ends_sessions_when_transactions_have_ended(tier, checked):
+def test_pause_disconnects_sessions_after_transactions_finish(tier, checked):
     with connect(tier, checked, SESSION) as session, connect(tier, checked) as shared:
         session.execute("SELECT 1")
         shared.execute("BEGIN")
@@ -230,7 +230,7 @@ def test_a_pause_that_is_given_up_leaves_sessions_alone(tier, checked):
         session.execute("SELECT 1")
         shared.execute("BEGIN")
         remote = pools(tier, checked)
-        with pytest.raises(Refusal, match="transactions last longer than 1 s"):
+        with pytest.raises(Refusal, match="transactions did not finish within 1 s"):
             remote.pause(1)
         assert session.execute("SELECT 2").fetchone() == (2,)
         assert shared.execute("SELECT 3").fetchone() == (3,)

@@ -198,7 +198,7 @@ def test_a_setting_that_waits_for_a_restart_is_found(run, cluster):
     assert result["findings"][0]["found"] == "max_connections"
 
 
-def test_transaction_ages_are_judged(run):
+def test_transaction_id_age_is_checked(run):
     result = run(fail_on="none", xid_age_warning=1)
     assert {where for rule, _severity, where in rules(result) if rule == "xid_age"} >= {"node1, database postgres"}
 
@@ -251,6 +251,6 @@ def test_two_primaries_are_a_split_brain(run, cluster):
 
 
 def test_options_that_contradict_each_other_are_refused(run):
-    assert "lag_bytes_critical is 1, below lag_bytes_warning" in run(lag_bytes_critical=1)["msg"]
+    assert "lag_bytes_critical is 1, but must be at least lag_bytes_warning" in run(lag_bytes_critical=1)["msg"]
     assert "nothing to check" in run(members=[])["msg"]
     assert "ca_cert" in run(patroni_urls=["https://127.0.0.1:1"], client_cert=None)["msg"]

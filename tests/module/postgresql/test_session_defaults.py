@@ -113,7 +113,7 @@ def test_a_database_that_is_only_to_be_made(declare):
 
 
 def test_without_a_console_nothing_is_changed(tier, bouncer, declare):
-    with pytest.raises(ModuleFailedError, match="nothing was changed: PgBouncer of node1 cannot be reached"):
+    with pytest.raises(ModuleFailedError, match="PgBouncer on node1 cannot be reached, so nothing was changed"):
         declare(
             databases=[{"name": DATABASE, "settings": {"jit": True}}],
             pools={"hosts": {"node1": "127.0.0.1"}, "port": bouncer.port, "password": "wrong",

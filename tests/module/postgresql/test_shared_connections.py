@@ -81,7 +81,7 @@ def test_a_driver_is_right_on_its_pool_and_after_a_migration_that_renews_it(tier
     ]
 
 
-def test_a_wish_counts_when_the_migration_commits_and_once(tier, bouncer, inspect, capsys):
+def test_renewal_request_takes_effect_once_when_the_migration_commits(tier, bouncer, inspect, capsys):
     inspect()
     capsys.readouterr()
     with connect(tier, bouncer) as client:
@@ -91,12 +91,12 @@ def test_a_wish_counts_when_the_migration_commits_and_once(tier, bouncer, inspec
         assert capsys.readouterr().out == ""
         client.execute("COMMIT")
         inspect()
-        assert capsys.readouterr().out == f"settings changed, new connections for {DATABASE}\n"
+        assert capsys.readouterr().out == f"settings changed, reconnected {DATABASE}\n"
         inspect()
         assert capsys.readouterr().out == ""
 
 
-def test_only_the_owner_may_wish(tier, bouncer):
+def test_only_the_owner_can_request_a_renewal(tier, bouncer):
     with connect(tier, bouncer, OTHER) as client, pytest.raises(psycopg.errors.InsufficientPrivilege):
         client.execute(RENEW)
 
@@ -127,11 +127,11 @@ def test_what_clients_left_on_connections_is_found(tier, bouncer):
         client.execute("DECLARE left_here CURSOR WITH HOLD FOR SELECT 1")
         client.execute("SELECT pg_advisory_lock(822875848)")
     assert left() == [
-        "a client has SET search_path = pg_catalog on 1 of 1",
-        "a client has left the WITH HOLD cursor left_here",
+        "a client ran SET search_path = pg_catalog on 1 of 1 connections",
+        "a client left the WITH HOLD cursor left_here open",
     ]
     (lock,) = held()
-    assert "advisory lock 822875848, taken " in lock
+    assert "advisory lock 822875848, acquired " in lock
     # Nobody after this test gets that connection.
     bouncer.console(f'RECONNECT "{DATABASE}"')
 
@@ -150,7 +150,7 @@ def test_who_asks_a_pool_without_a_server_does_not_wait_for_one(tier, bouncer):
         answer, _settings = asker.ask(("here", "pools"))
     finally:
         bouncer.console("RESUME")
-    assert answer["error"] == "no server answers within 5 s"
+    assert answer["error"] == "no server responded within 5 s"
     # PgBouncer's own limit is 120 s.
     assert answer["seconds"] < 60
 

@@ -31,12 +31,12 @@ DIGEST = "SELECT md5(string_agg(t::text, ',' ORDER BY id)) FROM {} t"
 
 @dataclass
 class Member:
-    """A host of the cluster: a folder that holds both data directories."""
+    """A cluster host, represented by a directory that contains both data directories."""
 
     name: str
     folder: Path
     programs: dict[int, Path]
-    # Folder of the WAL, where that is elsewhere.
+    # The WAL directory, if it is outside the data directory.
     wal: Path | None = None
     port: int = field(default_factory=lambda: free_ports(1)[0])
 
@@ -212,13 +212,13 @@ def test_replicas_are_built_of_their_own_files_and_stream(members: list[Member])
     primary.start(17)
     replica.follow(17, primary)
     primary.wait("count(*) = 1 FROM pg_stat_replication WHERE state = 'streaming'")
-    primary.ask("UPDATE numbers SET text = 'anew' WHERE id % 11 = 0")
+    primary.ask("UPDATE numbers SET text = 'rewritten' WHERE id % 11 = 0")
     primary.ask("REINDEX INDEX names_pkey")
     replica.wait(f"pg_last_wal_replay_lsn() >= '{primary.ask('SELECT pg_current_wal_lsn()')}'")
     for table in ("numbers", "names"):
         assert replica.ask(DIGEST.format(table)) == primary.ask(DIGEST.format(table))
     assert primary.ask(DIGEST.format("names")) == before["names"]
-    assert replica.ask("SELECT count(*) FROM numbers WHERE text = 'anew'") == ROWS // 11
+    assert replica.ask("SELECT count(*) FROM numbers WHERE text = 'rewritten'") == ROWS // 11
     assert primary.ask("SELECT id FROM passing") == 1
 
 
@@ -228,8 +228,8 @@ def test_a_killed_upgrade_continues_and_all_of_it_can_go_back(members: list[Memb
     primary.ask("CREATE DATABASE closed ALLOW_CONNECTIONS false")
     primary.ask('CREATE TABLE ranges (id text COLLATE "en-x-icu") PARTITION BY RANGE (id)')
     problems = primary.step("plan", lead=True)["problems"]
-    assert [text for text in problems if "closed allow no connections" in text]
-    assert [text for text in problems if "postgres: public.ranges are partitioned by ranges of text" in text]
+    assert [text for text in problems if "closed do not allow connections" in text]
+    assert [text for text in problems if "postgres: public.ranges are range-partitioned on text" in text]
     primary.ask("DROP DATABASE closed")
     primary.ask("DROP TABLE ranges")
     before = primary.ask(DIGEST.format("numbers"))

@@ -86,7 +86,7 @@ def source(cluster: Cluster, system: str) -> dict[str, Any]:
 
 
 class Writer(threading.Thread):
-    """A client that writes all the time, and connects anew where its connection ends. Its longest wait is what the stop cost."""
+    """A client that writes continuously and reconnects when disconnected. Its longest wait measures the downtime."""
 
     def __init__(self, cluster: Cluster) -> None:
         super().__init__(daemon=True)
@@ -122,7 +122,7 @@ def test_what_replication_does_not_carry_is_named_at_once(cluster: Cluster, kept
     found = step(cluster, PRIMARY, "plan", lead=True)
     reported = " ".join(found["problems"])
     assert len(found["problems"]) == 3
-    assert "public.loose in shop has no primary key, and its columns value can't be compared" in reported
+    assert "public.loose in shop has no primary key, and its columns value cannot be compared" in reported
     assert "shop has 1 large objects" in reported
     assert "shop has the unlogged tables public.passing" in reported
     assert set(found["plan"]["keyless"]) == {"postgres: public.other", "shop: public.loose", "shop: public.notes"}
@@ -147,8 +147,8 @@ def test_a_killed_copy_continues_and_has_standbys(cluster: Cluster, kept: dict[s
     assert not step(cluster, PRIMARY, "copy")["changed"]
 
 
-def test_a_table_that_was_made_anew_is_copied_anew(cluster: Cluster) -> None:
-    """The publication lists tables, not names: it has lost one that was dropped, though the schema is as before."""
+def test_recreated_table_is_copied_again(cluster: Cluster) -> None:
+    """A publication does not track tables by name, so a recreated table drops out of it even though the schema is unchanged."""
     cluster.ask(PRIMARY, "DROP TABLE other")
     cluster.ask(PRIMARY, "CREATE TABLE other AS SELECT 2 AS id")
     with pytest.raises(ModuleFailedError, match="schema of postgres has changed"):
@@ -196,7 +196,7 @@ def test_the_copy_takes_over_under_a_client(cluster: Cluster, kept: dict[str, An
         assert (cluster.folder / name / "18/lab/pg_wal").resolve() == cluster.wal_dir(name)
 
 
-def test_the_way_back_loses_only_what_was_accepted(cluster: Cluster) -> None:
+def test_rollback_loses_writes_only_if_the_loss_is_accepted(cluster: Cluster) -> None:
     with pytest.raises(ModuleFailedError, match="accept: writes"):
         shared(cluster, PRIMARY, "back", lead=True)
     cluster.stop(PRIMARY)

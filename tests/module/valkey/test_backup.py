@@ -164,7 +164,7 @@ def test_one_moment_of_all_shards_into_any_number(
             assert seen[0] - seen[-1] <= 1
             assert before <= seen[-1]
             assert seen[0] <= after + 1
-            assert "holds" in fail_module("valkey_restore", restoring(servers, tmp_path))
+            assert "already contains" in fail_module("valkey_restore", restoring(servers, tmp_path))
 
 
 @pytest.fixture(scope="module")
@@ -179,7 +179,7 @@ def backup(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[Path, str
 
 
 def copied(backup: tuple[Path, str, dict[str, int]], folder: Path) -> Path:
-    """Copy a backup; return its folder."""
+    """Copy a backup and return the directory of the copy."""
     shutil.copytree(backup[0], folder, dirs_exist_ok=True)
     return folder / "valkey" / backup[1]
 
@@ -205,7 +205,10 @@ def test_a_cluster_with_fewer_databases_is_refused(tmp_path: Path, reported: boo
         form(servers)
         for check in (True, False):
             message = fail_module("valkey_restore", restoring(servers, tmp_path), check=check)
-            assert f"the backup needs {needed} databases, 127.0.0.1:{servers.ports[0]} has cluster-databases" in message
+            assert (
+                f"The backup needs {needed} databases, but 127.0.0.1:{servers.ports[0]} has cluster-databases"
+                in message
+            )
         assert set(servers.all("INFO", "keyspace").values()) == {"# Keyspace"}
         assert not (tmp_path / "restore").exists()
     with ValkeyServers("9.1", 3, settings=SETTINGS, databases=needed) as servers:
@@ -223,7 +226,7 @@ def test_what_is_not_whole_or_too_new_is_refused(backup: tuple[Path, str, dict[s
         flipped.write_bytes(content)
         label = backup[1]
         message = fail_module("valkey_restore", restoring(servers, tmp_path / "flipped", label=label))
-        assert "shard-05462.rdb has another content than was written (SHA-256)" in message
+        assert "shard-05462.rdb does not match its SHA-256 checksum" in message
         (copied(backup, tmp_path / "missing") / "shard-10923.rdb").unlink()
         message = fail_module("valkey_restore", restoring(servers, tmp_path / "missing", label=label))
         assert "shard-10923.rdb is missing" in message
@@ -231,17 +234,17 @@ def test_what_is_not_whole_or_too_new_is_refused(backup: tuple[Path, str, dict[s
         manifest = json.loads(text.read_text())
         manifest["position"]["shards"].pop(0)
         text.write_text(json.dumps(manifest))
-        assert "slots 0-5461 are in no file" in fail_module(
+        assert "slots 0-5461 are not in any file" in fail_module(
             "valkey_restore", restoring(servers, tmp_path / "lost", label=label)
         )
-        assert "there is no backup" in fail_module(
+        assert "There is no backup" in fail_module(
             "valkey_restore", restoring(servers, backup[0], label="20200101T000000Z")
         )
         assert set(servers.all("DBSIZE").values()) == {"0"}
     with ValkeyServers("8.1", 3, settings=SETTINGS) as servers:
         form(servers)
         message = fail_module("valkey_restore", restoring(servers, backup[0]))
-        assert "the snapshot is of Valkey 9.1" in message
+        assert "The backup was created by Valkey 9.1" in message
         assert set(servers.all("DBSIZE").values()) == {"0"}
 
 
@@ -257,7 +260,7 @@ def test_keys_that_are_there_are_kept_aside_and_come_back(
             client.set(f"old:{number}", number)
         client.set("own:end", "soon", px=DAY)
         desired = restoring(servers, tmp_path, label=backup[1])
-        assert "holds 101 keys" in fail_module("valkey_restore", desired)
+        assert "contains 101 keys" in fail_module("valkey_restore", desired)
         done = run_module("valkey_restore", {**desired, "existing": "replace"})
         assert done["before"] > backup[1]
         check_restored(servers, backup[2])
@@ -269,7 +272,7 @@ def test_keys_that_are_there_are_kept_aside_and_come_back(
         assert client.get("old:7") is None
         run_module("valkey_restore", {**desired, "action": "back"})
         assert client.get("old:7") == "7"
-        assert "was undone already" in fail_module("valkey_restore", {**desired, "action": "back"})
+        assert "has already been rolled back" in fail_module("valkey_restore", {**desired, "action": "back"})
         client.close()
 
 
@@ -362,7 +365,7 @@ def last(desired: dict[str, Any]) -> dict[str, Any]:
     try:
         return finish(start("valkey_restore", {**desired, "time_budget": 0.1}))
     except ModuleFailedError as error:
-        if "the cluster holds" not in str(error):
+        if "The cluster already contains" not in str(error):
             raise
         return {"remaining": 0}
 
@@ -399,7 +402,11 @@ def test_a_restore_that_lost_the_cluster_says_what_it_keeps(
         with pytest.raises(ModuleFailedError) as failed:
             finish(running)
         kept = left(folder)
-        assert kept and f"{', '.join(kept)} stays on this host for up to 6 h; action back ends it" in str(failed.value)
+        assert (
+            kept
+            and f"{', '.join(kept)} keep running for up to 6 h so that the restore can resume. To stop them, roll back with action=back"
+            in str(failed.value)
+        )
         for path in kept:
             cli = [str(servers.programs / "valkey-cli"), "-s", f"{path}/s", "SHUTDOWN", "NOSAVE"]
             subprocess.run(cli, check=True, capture_output=True)
@@ -415,7 +422,7 @@ def test_an_unfinished_restore_goes_back_to_nothing(backup: tuple[Path, str, dic
         run_module("valkey_restore", desired)
         run_module("valkey_restore", {**desired, "action": "back"})
         assert set(servers.all("DBSIZE").values()) == {"0"}
-        assert "no restore was begun" in fail_module("valkey_restore", {**desired, "action": "back"})
+        assert "No restore has been started" in fail_module("valkey_restore", {**desired, "action": "back"})
 
 
 def test_a_server_that_died_meanwhile_begins_again(backup: tuple[Path, str, dict[str, int]], tmp_path: Path) -> None:

@@ -64,7 +64,7 @@ class Program:
         return self("run", f"{kind}-now", "--kind", kind, "--options", json.dumps(options))
 
     def valkey(self) -> dict[str, Any]:
-        """What the catalogue says of Valkey."""
+        """Return the Valkey section of the backup catalog."""
         status, text = self("catalogue")
         assert status == 0, text
         return next(entry for entry in json.loads(text)["summary"] if entry["engine"] == "valkey")
@@ -72,7 +72,7 @@ class Program:
 
 @pytest.fixture(scope="module")
 def program(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Program]:
-    """The program beside a cluster with data."""
+    """Yield the backup command, configured for a populated cluster."""
     with ValkeyServers("8.1", 6, True, {"maxmemory": "0", "repl-diskless-sync-delay": "0"}) as servers:
         run_module("valkey_cluster", {"nodes": servers.nodes(), "replicas": 1, **servers.login})
         valkey_load.fill(servers.ports[0], KEYS, 5, servers.login)
@@ -86,7 +86,7 @@ def drill_failed(program: Program) -> str:
 
 
 @pytest.mark.parametrize("kind", ["rdb", "aof"])
-def test_a_drill_proves_what_the_job_made(program: Program, kind: str) -> None:
+def test_drill_verifies_the_backup_created_by_the_job(program: Program, kind: str) -> None:
     status, text = program.job("valkey", type=kind)
     assert status == 0, text
     [label] = json.loads(text)["labels"]["valkey"]
@@ -105,7 +105,7 @@ def test_a_drill_proves_what_the_job_made(program: Program, kind: str) -> None:
     assert left(str(program.backups / "valkey" / label)) == []
 
 
-def test_a_broken_backup_is_told_by_drill_catalogue_and_metric(program: Program) -> None:
+def test_corrupt_backup_is_reported_by_drill_catalog_and_metric(program: Program) -> None:
     status, text = program.job("valkey")
     assert status == 0, text
     [label] = json.loads(text)["labels"]["valkey"]
@@ -115,14 +115,14 @@ def test_a_broken_backup_is_told_by_drill_catalogue_and_metric(program: Program)
     file.write_bytes(content)
     status, text = program.job("drill", engines=["valkey"])
     assert status == 1
-    assert "shard-00000.rdb has another content than was written (SHA-256)" in text
+    assert "shard-00000.rdb does not match its SHA-256 checksum" in text
     assert json.loads((program.backups / f"proofs/valkey/{label}.json").read_text())["verdict"] == "failed"
     assert drill_failed(program) == "1"
     status, text = program("catalogue")
     assert any(label in json.dumps(finding) for finding in json.loads(text)["findings"]), text
 
 
-def test_without_a_backup_nothing_is_proved(program: Program, tmp_path: Path) -> None:
+def test_nothing_is_verified_without_a_backup(program: Program, tmp_path: Path) -> None:
     config = json.loads(program._config.read_text())
     other = tmp_path / "other.json"
     other.write_text(json.dumps({**config, "backup_dir": str(tmp_path / "none")}))
@@ -132,4 +132,4 @@ def test_without_a_backup_nothing_is_proved(program: Program, tmp_path: Path) ->
     finally:
         program._config = before
     assert status == 1
-    assert "has no backup of Valkey" in text
+    assert "has no Valkey backup" in text

@@ -350,23 +350,23 @@ def test_bad_input_changes_nothing() -> None:
         nodes = servers.nodes()
         first = servers.ports[0]
         cases = {
-            "fewer than 3": {"nodes": nodes[:4]},
+            "requires at least 3": {"nodes": nodes[:4]},
             f"127.0.0.1:{first} is listed 2 times": {"nodes": [*nodes, nodes[0]]},
             "unreachable": {"nodes": [*nodes, {"address": "127.0.0.1", "port": 1, "host": "node4"}]},
             "are on host node1": {"nodes": [{**node, "host": "node1"} for node in nodes]},
             "declared as primaries": {"nodes": [{**node, "role": "primary"} for node in nodes]},
-            "not a range of slots": {"nodes": [{**nodes[0], "slots": "what"}, *nodes[1:]]},
-            f"slots 9 are pinned to node1:{first} and to node2:": {
+            "not a slot range": {"nodes": [{**nodes[0], "slots": "what"}, *nodes[1:]]},
+            f"Slots 9 are pinned to both node1:{first} and node2:": {
                 "nodes": [{**nodes[0], "slots": "0-9"}, {**nodes[1], "slots": "9-12"}, *nodes[2:]]
             },
-            "16380 slots have no node to go to": {
+            "16380 slots cannot be assigned to any node": {
                 "nodes": [{**node, "weight": 0, "slots": "" if n else "1-4"} for n, node in enumerate(nodes)]
             },
-            f"weight -1 of node1:{first} is negative": {"nodes": [{**nodes[0], "weight": -1}, *nodes[1:]]},
+            f"node1:{first} has a negative weight (-1)": {"nodes": [{**nodes[0], "weight": -1}, *nodes[1:]]},
             "weight nan is not a number": {"nodes": [{**nodes[0], "weight": "nan"}, *nodes[1:]]},
             "replicas is -1": {"nodes": nodes, "replicas": -1},
             "time_budget is -1": {"nodes": nodes, "time_budget": -1},
-            "login refused": {"nodes": nodes, "username": "admin", "password": "wrong"},
+            "authentication failed": {"nodes": nodes, "username": "admin", "password": "wrong"},
         }
         for expected, case in cases.items():
             message = fail_module("valkey_cluster", case)
@@ -377,7 +377,7 @@ def test_bad_input_changes_nothing() -> None:
         servers.cli(first, "SET", "foo", "bar")
         servers.cli(first, "CLUSTER", "DELSLOTS", "12182")
         message = fail_module("valkey_cluster", {"nodes": nodes})
-        assert "is not empty: 1 keys" in message
+        assert "is not empty: it contains 1 keys" in message
         assert f"node1:{first}" in message
         assert writes(servers) == {"cluster|addslots", "cluster|delslots", "config|set", "set"}
 
@@ -395,10 +395,10 @@ def test_a_node_of_another_cluster_is_refused() -> None:
 
 
 def test_wrong_certificates_and_passwords_are_told_apart() -> None:
-    """Over TLS a wrong password, a foreign authority and no certificate each have their own message."""
+    """Over TLS, a wrong password, an untrusted CA and a missing certificate each produce a distinct message."""
     with ValkeyServers("8.1", 3, secure=True) as servers:
         good = arguments(servers, replicas=0)
-        assert "login refused" in fail_module("valkey_cluster", {**good, "password": "wrong"})
+        assert "authentication failed" in fail_module("valkey_cluster", {**good, "password": "wrong"})
         assert "TLS failed" in fail_module("valkey_cluster", {**good, "ca_cert": "/etc/ssl/certs/ca-certificates.crt"})
         process = start("valkey_cluster", {**good, "client_cert": None})
         with pytest.raises(AssertionError, match=r"TLS failed|unreachable"):

@@ -112,7 +112,7 @@ def test_without_a_user_the_files_say_the_same_and_a_note_tells(servers: ValkeyS
     assert all("NOPERM" in server["error"] for server in found["valkey"])
     made = planned(servers, found)
     assert made.variables["valkey"] == WISH
-    assert any("nobody could log in" in note.text for note in made.notes)
+    assert any("Login failed" in note.text for note in made.notes)
 
 
 def test_no_secret_leaves_the_host(servers: ValkeyServers, read) -> None:
@@ -136,5 +136,5 @@ def test_a_value_that_was_set_at_run_time_counts(servers: ValkeyServers, read) -
 
 def test_members_that_were_not_looked_at_are_named(servers: ValkeyServers, read) -> None:
     found = run_module("_cluster_facts", read(valkey_ports=servers.ports[:5], **ADMIN))
-    with pytest.raises(Exception, match=f"not looked at: 127.0.0.1:{servers.ports[5]}"):
+    with pytest.raises(Exception, match=f"not inspected: 127.0.0.1:{servers.ports[5]}"):
         planned(servers, found)

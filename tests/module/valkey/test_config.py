@@ -27,7 +27,7 @@ OLDEST_AND_NEWEST = pytest.mark.parametrize("host", ["8.0", "9.1"], indirect=Tru
 
 @dataclass
 class Host:
-    """One server of a host of its own: folders, port and socket."""
+    """The directories, port and socket of a single server on a dedicated host."""
 
     folder: Path
     programs: Path
@@ -184,7 +184,7 @@ def test_users_that_the_server_refuses_stay_as_they_were(running: Host) -> None:
     reported = fail_module("_valkey_config", running.arguments())
     assert (
         f"valkey {running.port}: " in reported
-        and "Correct valkey_users; the servers keep the users they had" in reported
+        and "The previous ACL remains in effect. Correct valkey_users." in reported
     )
     assert (running.folder / "users.acl").read_text() == before
     assert running.ask("ACL", "LIST") == users
@@ -206,7 +206,7 @@ def test_an_old_server_gets_one_by_one_the_users_that_a_start_would_give_it(runn
 def test_an_unknown_setting_is_refused_before_anything_changes(running: Host) -> None:
     running.settings = {"maxmemory-polici": "allkeys-lru"}
     reported = fail_module("_valkey_config", running.arguments())
-    assert "has no setting maxmemory-polici. Did you mean maxmemory-policy?" in reported
+    assert "does not support the setting maxmemory-polici. Did you mean maxmemory-policy?" in reported
     assert "polici" not in running.config_file.read_text()
 
 
@@ -222,7 +222,10 @@ def test_fewer_databases_than_hold_keys_are_refused_before_anything_changes(host
     text = host.config_file.read_text()
     host.settings["cluster-databases"] = "2"
     reported = fail_module("_valkey_config", host.arguments())
-    assert "cluster-databases 2 is too few, database 2 holds keys. Nothing was changed. Set it to 3 or more" in reported
+    assert (
+        "cluster-databases 2 is too low, because database 2 contains keys. Nothing was changed. Set it to 3 or more"
+        in reported
+    )
     assert host.config_file.read_text() == text
     host.settings["cluster-databases"] = "3"
     assert entry(configure(host))["restart"] == ["cluster-databases"]

@@ -33,7 +33,7 @@ def test_an_inventory_is_written_once(tmp_path: Path) -> None:
                     }
                 )
             )
-            # Tests beside this one may run an HAProxy.
+            # Concurrent tests may be running HAProxy.
             extra = {
                 "export_inventory_services": ["valkey"],
                 "export_inventory_valkey_ports": [str(port) for port in servers.ports],
@@ -59,7 +59,7 @@ def test_an_inventory_is_written_once(tmp_path: Path) -> None:
 
         code, _stats, text = play()
         assert code != 0
-        assert "export_inventory_dir is not given" in text
+        assert "export_inventory_dir is not set" in text
 
         folder = tmp_path / "made"
         code, stats, text = play("--check", export_inventory_dir=str(folder))
@@ -70,7 +70,7 @@ def test_an_inventory_is_written_once(tmp_path: Path) -> None:
         assert (code, stats["changed"]) == (0, 1), text
         hosts = yaml.safe_load((folder / "hosts.yml").read_text())
         assert list(hosts["all"]["children"]) == ["valkey"]
-        assert "clients come without TLS" in (folder / "README.md").read_text()
+        assert "Clients can connect without TLS" in (folder / "README.md").read_text()
 
         code, stats, text = play(export_inventory_dir=str(folder))
         assert (code, stats["changed"]) == (0, 0), text

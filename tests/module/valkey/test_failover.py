@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""valkey_failover and valkey_forget against real servers, with a reading and writing client beside them."""
+"""Test valkey_failover and valkey_forget against real servers while a client reads and writes."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ def entry(servers: ValkeyServers, **more: Any) -> dict[str, Any]:
 
 @pytest.mark.parametrize(("version", "secure"), [("8.1", True), ("9.1", False)])
 def test_planned_failover_loses_nothing(version: str, secure: bool) -> None:
-    """Check mode tells it, the module does it, a second run has nothing to do, and the way back."""
+    """Cover check mode, the failover, an idempotent second run, and failback."""
     with ValkeyServers(version, 6, secure=secure) as servers:
         nodes = form(servers)
         replica = next(node for node in nodes if node["role"] == "replica")
@@ -72,9 +72,9 @@ def test_without_the_primary_only_by_choice() -> None:
         assert "is not a member of the cluster" in fail_module("valkey_failover", {**desired, "target": "127.0.0.1:1"})
         servers.kill(int(where(old).split(":")[1]))
         wait_for(lambda: re.search(rf"{old['id']} \S+ master,fail,", servers.cli(port, "CLUSTER", "NODES")) is not None)
-        assert "does not answer" in fail_module("valkey_failover", desired)
+        assert "is unreachable" in fail_module("valkey_failover", desired)
         forced = {**desired, "mode": "force"}
-        assert "What may be lost: slots" in fail_module("valkey_failover", forced)
+        assert "requires confirmation. Writes to slots" in fail_module("valkey_failover", forced)
         assert run_module("valkey_failover", forced, check=True)["risk"]
         assert "slave" in servers.cli(port, "ROLE")
         done = run_module("valkey_failover", {**forced, "confirm_loss": True})
@@ -97,8 +97,10 @@ def test_takeover_without_a_majority() -> None:
         desired = {"host": "127.0.0.1", "port": port, "target": where(replica)}
         wait_for(lambda: servers.cli(port, "CLUSTER", "NODES").count("master,fail") == 2)
         message = fail_module("valkey_failover", {**desired, "mode": "force", "confirm_loss": True})
-        assert "so no majority can vote" in message
-        assert "nobody votes" in run_module("valkey_failover", {**desired, "mode": "takeover"}, check=True)["risk"]
+        assert "an election requires a majority" in message
+        assert (
+            "skips the election" in run_module("valkey_failover", {**desired, "mode": "takeover"}, check=True)["risk"]
+        )
         run_module("valkey_failover", {**desired, "mode": "takeover", "confirm_loss": True})
         assert "master" in servers.cli(port, "ROLE")
 
@@ -115,7 +117,7 @@ def test_a_lag_that_stays_too_big_changes_nothing() -> None:
             servers.processes[port].send_signal(signal.SIGSTOP)
             message = fail_module("valkey_failover", {**desired, "timeout": 1})
             servers.processes[port].send_signal(signal.SIGCONT)
-        assert "does not answer" in message or "behind after" in message or "no answer" in message
+        assert "is unreachable" in message or "behind after" in message or "timed out" in message
         assert "master" in servers.cli(primary, "ROLE")
 
 
@@ -126,7 +128,7 @@ def test_a_lost_machine_is_forgotten_everywhere() -> None:
         assert len(hosts) == 8
         lost = [node for node in servers.nodes(4) if node["host"] == "node4"]
         desired = {"nodes": [node for node in servers.nodes(4) if node["host"] != "node4"], "gone": lost}
-        assert "still answers" in fail_module("valkey_forget", desired)
+        assert "still a running cluster member" in fail_module("valkey_forget", desired)
         for node in lost:
             servers.kill(node["port"])
         done = run_module("valkey_forget", desired)
@@ -137,7 +139,7 @@ def test_a_lost_machine_is_forgotten_everywhere() -> None:
 
 
 def test_rolling_upgrade_from_8_1_to_9_1_on_the_same_data() -> None:
-    """Replicas first, a planned failover, the old primary, shard by shard, the way back: no client notices."""
+    """For each shard, upgrade the replicas, fail over, upgrade the old primary and fail back, without affecting clients."""
     durable = {"appendonly": "yes", "appenddirname": "appendonlydir", "repl-diskless-sync-delay": "0"}
     with ValkeyServers("8.1", 6, settings=durable) as servers:
         nodes = form(servers)

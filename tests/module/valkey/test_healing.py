@@ -20,9 +20,9 @@ def arguments(servers: ValkeyServers, **more: object) -> dict[str, object]:
 
 @pytest.fixture(scope="module", params=["8.1", "9.1"])
 def servers(request: pytest.FixtureRequest) -> Iterator[ValkeyServers]:
-    """A formed cluster of three primaries with keys in one slot, in all databases, of which the primary is found by `place`.
+    """Yield a cluster of three primaries with keys in one slot of every database. Use `place` to find that slot's primary.
 
-    Each test leaves it healed, with all keys: to form one takes longer than a test.
+    Creating a cluster takes longer than a test, so each test leaves it repaired and with all keys intact.
     """
     databases = 4 if request.param == "9.1" else 1
     with ValkeyServers(request.param, 6, settings={"repl-backlog-size": "16kb"}, databases=databases) as found:
@@ -89,7 +89,7 @@ def test_an_importing_mark_alone_is_finished(servers: ValkeyServers) -> None:
 def test_a_migrating_mark_alone_is_cleared(servers: ValkeyServers) -> None:
     slot, owner, [target, _other] = place(servers)
     servers.cli(owner, "CLUSTER", "SETSLOT", slot, "MIGRATING", identity(servers, target))
-    assert any(line.startswith(f"clear marks of {slot}") for line in healed(servers)["done"])
+    assert any(line.startswith(f"clear the migration state of {slot}") for line in healed(servers)["done"])
 
 
 def test_of_two_importers_the_one_that_the_owner_means_gets_the_slot(servers: ValkeyServers) -> None:
@@ -108,7 +108,7 @@ def test_keys_with_two_importers_are_not_touched(servers: ValkeyServers) -> None
         servers.cli(owner, "CLUSTER", "SETSLOT", slot, "MIGRATING", identity(servers, port))
         send(servers, owner, port, f"{TAG}{number + 1}", database=number * (servers.databases - 1))
     message = fail_module("valkey_cluster", arguments(servers))
-    assert f"slot {slot}" in message
+    assert f"Slot {slot}" in message
     assert "(1 keys) and" in message
     last = str(servers.databases - 1)
     assert servers.cli(one, "CLUSTER", "COUNTKEYSINSLOT", slot) == "1"
@@ -138,7 +138,7 @@ def test_a_slot_without_owner_and_keys_in_two_places_is_not_touched(servers: Val
     for port in primaries(servers):
         servers.cli(port, "CLUSTER", "DELSLOTS", slot, check=False)
     message = fail_module("valkey_cluster", arguments(servers))
-    assert f"slot {slot} has no owner" in message
+    assert f"Slot {slot} has no owner" in message
     assert f"({NUMBER * servers.databases - 1} keys)" in message
     # As docs/slots.md says.
     servers.cli(owner, "CLUSTER", "ADDSLOTS", slot)

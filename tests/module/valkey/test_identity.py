@@ -88,10 +88,10 @@ def test_what_would_lose_data_is_refused() -> None:
         file_of(servers, owner).write_text("")
         shutil.move(servers.folder / str(owner) / "appendonlydir", servers.folder / "aside")
         message = fail_module("_valkey_identity", arguments(servers, owner))
-        assert "owns slots 0-5461 and has no data" in message
+        assert "owns slots 0-5461 but has no data" in message
         shutil.move(servers.folder / "aside", servers.folder / str(owner) / "appendonlydir")
         for port in servers.ports[1:3]:
             servers.kill(port)
         message = fail_module("_valkey_identity", arguments(servers, owner))
-        assert f"nodes.conf is empty, and no other member that answers knows 127.0.0.1:{owner}" in message
+        assert f"nodes.conf is empty, and no reachable member has a record of 127.0.0.1:{owner}" in message
         assert file_of(servers, owner).read_text() == ""

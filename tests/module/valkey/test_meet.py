@@ -130,7 +130,7 @@ def test_certificates_are_checked_for_the_name_that_is_given() -> None:
         assert "TLS failed" in fail_module("valkey_meet", {**desired, "server_name": None})
 
 
-def test_the_authority_that_is_given_is_the_only_one(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_only_the_specified_ca_is_trusted(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     with MovingServers("8.1", 1, secure=True) as servers:
         desired = {"nodes": servers.nodes(), **servers.login}
         monkeypatch.setenv("SSL_CERT_FILE", desired["ca_cert"])

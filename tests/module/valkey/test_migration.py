@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Slot moves with a client beside, killed and throttled. HOLDFAST_KILLS: kills in each test, 3 unless given."""
+"""Test killed and throttled slot migrations under client load. HOLDFAST_KILLS sets the number of kills per test (default 3)."""
 
 from __future__ import annotations
 
@@ -115,7 +115,7 @@ def settle(servers: ValkeyServers, arguments: dict[str, object], data: tuple[int
     ids=["8.1", "9.1 four databases", "9.1 atomic"],
 )
 @pytest.mark.full
-def test_killed_at_any_time_the_next_run_finishes(version: str, databases: int, way: str) -> None:
+def test_migration_resumes_after_being_killed_at_any_point(version: str, databases: int, way: str) -> None:
     """Kill a run at a random moment, let the next finish it; again and again on one cluster with data in all databases."""
     chance = random.Random(f"{version} {way}")
     with ValkeyServers(version, 4, settings=SETTINGS, databases=databases) as servers:
@@ -193,7 +193,7 @@ def test_limits_are_kept() -> None:
         servers.witness()
 
 
-def test_several_databases_are_moved_as_they_are_or_not_at_all() -> None:
+def test_multiple_databases_are_migrated_intact_or_not_at_all() -> None:
     """No way that would lose writes, and no server that lacks a database with keys: refused before a slot moves."""
     with ValkeyServers("9.1", 4, settings=SETTINGS, databases=4) as servers:
         small = servers.ports[3]
@@ -203,7 +203,7 @@ def test_several_databases_are_moved_as_they_are_or_not_at_all() -> None:
         servers.wait(small)
         run_module("valkey_cluster", desired(servers, [1, 1, 1, 0]))
         fill(servers.ports[0], 300, 0, databases=2)
-        assert "atomic is for clusters with one database" in fail_module(
+        assert "Atomic migration requires a single database" in fail_module(
             "valkey_cluster", desired(servers, [1, 1, 1, 1], migration="atomic")
         )
         assert run_module("valkey_cluster", desired(servers, [1, 1, 1, 1]))["migration"] == "keys"
@@ -221,7 +221,7 @@ def test_impossible_ways_are_refused() -> None:
     with ValkeyServers("8.1", 4, settings=SETTINGS) as servers:
         run_module("valkey_cluster", desired(servers, [1, 1, 1, 0]))
         message = fail_module("valkey_cluster", desired(servers, [1, 1, 1, 1], migration="atomic"))
-        assert "needs Valkey 9.0 or later" in message
+        assert "requires Valkey 9.0 or later" in message
         assert "keys_per_second" in fail_module("valkey_cluster", desired(servers, [1, 1, 1, 1], keys_per_second=0))
         assert "max_p99" in fail_module("valkey_cluster", desired(servers, [1, 1, 1, 1], max_p99=-1))
         servers.witness()

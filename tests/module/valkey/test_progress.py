@@ -15,7 +15,7 @@ KEYS = 1_000_000
 # Slow enough for several lines on any machine.
 RATE = 50_000
 LINE = re.compile(
-    r"^  localhost: Moving slots: ([\d,]+) of 16,384 slots \(\d+ %\)(?:, [\d,]+ slots/s)?, .+ (?:left|s), ([\d,]+) keys$",
+    r"^  localhost: Moving slots: ([\d,]+) of 16,384 slots \(\d+ %\)(?:, [\d,]+ slots/s)?, .+ (?:left|s elapsed), ([\d,]+) keys$",
     re.MULTILINE,
 )
 

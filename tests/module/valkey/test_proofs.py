@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What the documents promise of slots and of check mode, on real servers. HOLDFAST_PEER=1: with valkey-cli beside every run."""
+"""Verify the documented slot and check mode guarantees on real servers. Set HOLDFAST_PEER=1 to compare each run with valkey-cli."""
 
 from __future__ import annotations
 
@@ -221,8 +221,8 @@ def test_mixed_versions_move_by_keys_and_refuse_atomic() -> None:
         fill(old.ports[0], 1000, 0)
         grown = {"nodes": nodes, "replicas": 0}
         message = fail_module("valkey_cluster", {**grown, "migration": "atomic"})
-        assert "migration atomic needs Valkey 9.0 or later" in message
-        assert f"host{old.ports[0]}:{old.ports[0]} has 8.1." in message
+        assert "Atomic migration requires Valkey 9.0 or later" in message
+        assert f"host{old.ports[0]}:{old.ports[0]} runs 8.1." in message
         assert len(new.cli(new.ports[0], "CLUSTER", "NODES").splitlines()) == 1
         result = run_module("valkey_cluster", grown)
         assert (result["migration"], result["slots_moved"]) == ("keys", 4096)

@@ -95,13 +95,13 @@ def test_the_playbook_refuses_restores_and_goes_back(tmp_path: Path) -> None:
 
         status, text = play()
         assert status != 0
-        assert "run the playbook again with: -e confirm_restore=test" in text
+        assert "rerun the playbook with -e confirm_restore=test" in text
         status, text = play("confirm_restore=test")
         assert status != 0
-        assert f"the cluster holds {KEYS + 5} keys" in text
+        assert f"The cluster already contains {KEYS + 5} keys" in text
         status, text = play("confirm_restore=test", "restore_exsting=flush")
         assert status != 0
-        assert "restore_exsting is not known, the nearest name is restore_existing" in text
+        assert "Unknown variable restore_exsting. Did you mean restore_existing?" in text
         status, text = play("--check", "restore_existing=flush")
         assert status == 0, text
         assert f"Would restore {made['label']}" in text

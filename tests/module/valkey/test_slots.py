@@ -129,21 +129,24 @@ def servers() -> Iterator[ValkeyServers]:
 @pytest.mark.parametrize(
     ("asked", "message"),
     [
-        ({"layout": [("1", "0-5460"), ("2", "5460-10922"), ("3", "10923-16383")]}, "slots 5460 are given to node1"),
-        ({"layout": [("1", "0-5460"), ("2", "5470-10922"), ("3", "10923-16383")]}, "without a node: 5461-5469"),
-        ({"pins": [("1", "1-3"), ("2", "3")]}, "slots 3 are given to node1"),
-        ({"pins": [("1", "0-16384")]}, "outside of 0-16383"),
-        ({"pins": [("9", "1")]}, "node9 is not a member of the cluster. Name one of node1"),
+        (
+            {"layout": [("1", "0-5460"), ("2", "5460-10922"), ("3", "10923-16383")]},
+            "Slots 5460 are assigned to both node1",
+        ),
+        ({"layout": [("1", "0-5460"), ("2", "5470-10922"), ("3", "10923-16383")]}, "slots unassigned: 5461-5469"),
+        ({"pins": [("1", "1-3"), ("2", "3")]}, "Slots 3 are assigned to both node1"),
+        ({"pins": [("1", "0-16384")]}, "not an ascending range within 0-16383"),
+        ({"pins": [("9", "1")]}, "node9 is not a member of the cluster. Choose from node1"),
         ({"pins": [("4", "1")]}, "node4 is a replica of node1"),
-        ({"drain": ["1", "2", "3"]}, "have no node to go to"),
-        ({"drain": ["1"], "pins": [("1", "7")]}, "node1 is drained"),
+        ({"drain": ["1", "2", "3"]}, "cannot be assigned to any node"),
+        ({"drain": ["1"], "pins": [("1", "7")]}, "Cannot drain node1"),
         ({"weights": {"1": "much"}}, "'much' is not a number"),
         ({"weights": {"1": -1}}, "is negative"),
         ({}, "one of the following is required: layout, weights, drain, pins"),
         ({"drain": ["1"], "layout": [("1", "0")]}, "mutually exclusive"),
-        ({"drain": ["1"], "keys_per_second": 0}, "has to be more than 0"),
-        ({"drain": ["1"], "migration": "atomic"}, "needs Valkey 9.0 or later"),
-        ({"drain": ["1"], "password": "wrong", "username": "nobody"}, "login refused"),
+        ({"drain": ["1"], "keys_per_second": 0}, "must be greater than 0"),
+        ({"drain": ["1"], "migration": "atomic"}, "requires Valkey 9.0 or later"),
+        ({"drain": ["1"], "password": "wrong", "username": "nobody"}, "authentication failed"),
     ],
 )
 def test_bad_input_changes_nothing(servers: ValkeyServers, asked: dict, message: str) -> None:
@@ -167,8 +170,8 @@ def test_bad_input_changes_nothing(servers: ValkeyServers, asked: dict, message:
     assert claims(servers) == before
 
 
-def test_data_without_room_stays() -> None:
-    """Half of the data of two full servers does not fit into the third; check mode says so too."""
+def test_data_is_not_moved_to_a_server_with_insufficient_memory() -> None:
+    """Half the data of two full servers does not fit on the third. Check mode also reports this."""
     with ValkeyServers("8.1", 3, settings={"cluster-allow-replica-migration": "no"}) as servers:
         form(servers, 3)
         fill(servers.ports[0], 60_000, 0)
@@ -179,13 +182,13 @@ def test_data_without_room_stays() -> None:
         drain = desired(servers, drain=[names(servers)[2]])
         for check in (True, False):
             message = fail_module("valkey_slots", drain, check=check)
-            assert "no room for the data: node1" in message
+            assert "not enough memory for the migration: node1" in message
             assert "MiB" in message
         nodes = [
             {**node, "host": f"host{index}", "zone": "", "weight": int(index < 2)}
             for index, node in enumerate(servers.nodes())
         ]
-        assert "no room for the data" in fail_module("valkey_cluster", {"nodes": nodes, "replicas": 0})
+        assert "not enough memory for the migration" in fail_module("valkey_cluster", {"nodes": nodes, "replicas": 0})
         assert servers.all("DBSIZE") == before
         for port in servers.ports:
             servers.cli(port, "CONFIG", "SET", "maxmemory", "64mb")

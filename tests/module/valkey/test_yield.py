@@ -38,7 +38,7 @@ def owner(servers: ValkeyServers) -> int:
     return port
 
 
-def test_a_write_that_only_the_replica_has_survives_the_restart_of_its_primary(servers: ValkeyServers) -> None:
+def test_write_present_only_on_the_replica_survives_a_primary_restart(servers: ValkeyServers) -> None:
     port = owner(servers)
     (log,) = (servers.folder / str(port) / "appendonlydir").glob("*.incr.aof")
     before = log.stat().st_size
@@ -75,7 +75,7 @@ def test_an_orderly_end_excuses_one_start_and_no_wait_is_endless(servers: Valkey
         servers.kill(one)
     step(servers, port, "stopped", EXIT_CODE="exited", EXIT_STATUS="0")
     assert step(servers, port, "starting") == ""
-    assert "The server starts with the data that it has" in step(servers, port, "starting")
+    assert "Starting with the local data" in step(servers, port, "starting")
 
 
 @pytest.mark.parametrize("servers", ["8.1"], indirect=True)

@@ -74,7 +74,7 @@ def test_migrations_have_a_user_of_their_own_where_the_application_makes_no_tabl
         ({"patroni_akka": [JOURNAL], "cluster_applications": [ORDERS]}, []),
     ],
 )
-def test_only_users_that_run_daemons_may_lead_by_an_open_transaction(given: dict[str, Any], users: list[str]) -> None:
+def test_only_daemon_users_are_allowed_long_sessions(given: dict[str, Any], users: list[str]) -> None:
     assert [user["name"] for user in declare(given).lists["patroni_users"] if user.get("long_sessions")] == users
 
 
@@ -87,24 +87,25 @@ def test_daemons_get_sessions_that_nobody_shares() -> None:
 @pytest.mark.parametrize(
     ("given", "found"),
     [
-        ({"cluster_applications": [ORDERS, {"name": "bills", "databases": ["orderdb"]}]}, "owner orders for the application orders, bills"),
-        ({"cluster_applications": [ORDERS, ORDERS]}, "orders twice"),
-        ({"cluster_applications": [{"name": "postgres", "valkey": True}]}, "a user of the tier itself"),
-        ({"cluster_applications": [{"name": "../up", "valkey": True}]}, "the name '../up'"),
-        ({"cluster_applications": [{"name": "idle"}]}, "the application idle without users"),
-        ({"patroni_event_stores": [STORE, {"name": "bills", "database": "orderdb"}]}, "the schema events of orderdb"),
+        ({"cluster_applications": [ORDERS, {"name": "bills", "databases": ["orderdb"]}]},
+         "owner orders for the application orders but bills"),
+        ({"cluster_applications": [ORDERS, ORDERS]}, "orders appears twice"),
+        ({"cluster_applications": [{"name": "postgres", "valkey": True}]}, "reserved for an internal user"),
+        ({"cluster_applications": [{"name": "../up", "valkey": True}]}, "invalid name '../up'"),
+        ({"cluster_applications": [{"name": "idle"}]}, "application idle declares neither databases nor valkey"),
+        ({"patroni_event_stores": [STORE, {"name": "bills", "database": "orderdb"}]}, "schema events in orderdb"),
         ({"patroni_event_stores": [{**STORE, "name": "A-b", "cdc": True}],
           "patroni_logical_slots": [{"name": "a_b_cdc", "state": "absent"}]}, "a_b_cdc is absent"),
         (
             {"cluster_applications": [ORDERS], "patroni_users": [{"name": "orders", "flags": ["NOLOGIN"]}]},
-            "orders may not log in",
+            "orders has NOLOGIN",
         ),
         (
             {
                 "patroni_event_stores": [{**STORE, "daemons": 1}],
                 "pgbouncer_databases": [{"name": "orders_daemon", "database": "orderdb", "pool_mode": "transaction"}],
             },
-            "pool_mode transaction, and the event store orders needs session",
+            "pool_mode transaction, but the event store orders needs session",
         ),
     ],
 )  # fmt: skip
@@ -114,7 +115,7 @@ def test_what_cannot_be_is_refused(given: dict[str, Any], found: str) -> None:
 
 @pytest.mark.parametrize("name", sorted(own_users.ALL))
 def test_no_application_is_called_like_a_user_of_the_tier(name: str) -> None:
-    assert "a user of the tier itself" in clash(cluster_applications=[{"name": name, "valkey": True}])
+    assert "reserved for an internal user" in clash(cluster_applications=[{"name": name, "valkey": True}])
 
 
 def test_only_what_applications_brought_goes_with_them() -> None:

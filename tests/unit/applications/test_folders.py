@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Folders that endpoints.yml writes on the controller."""
+"""Test the directories that endpoints.yml writes on the controller."""
 
 from __future__ import annotations
 

@@ -17,7 +17,7 @@ def test_a_host_that_is_down_is_no_problem_where_another_serves() -> None:
     assert evaluate(PLACES, ["one", "two"], [True, True]) == ["one", "two"]
 
 
-def test_another_databases_login_proves_nothing() -> None:
+def test_login_to_another_database_does_not_count_as_verification() -> None:
     places = [{**place, "database": name} for place, name in zip(PLACES, ("orderdb", "reports"), strict=True)]
     assert evaluate(places, ["no answer", ""], [True, False]) == ["no answer"]
 

@@ -51,7 +51,7 @@ def test_why_apt_refuses_an_installation() -> None:
         "patroni : Depends: python3 (< 3.14) but 3.14.2 is to be installed; Recommends: iproute2 but it is not installable"
     )
     assert conflicts("E: Sub-process dpkg is gone\n") == "Sub-process dpkg is gone"
-    assert conflicts("") == "apt-get says no more"
+    assert conflicts("") == "apt-get reported no details"
 
 
 def test_a_complaint_is_an_error_before_a_warning() -> None:

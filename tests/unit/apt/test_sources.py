@@ -67,7 +67,7 @@ def test_backports_come_from_the_same_mirror_with_the_same_key(sources):
 
 
 def test_host_without_the_release_is_refused():
-    with pytest.raises(LookupError, match="serves trixie"):
+    with pytest.raises(LookupError, match="provides trixie"):
         suite_beside(parse_list(ONE_LINE), "trixie", "forky")
 
 

@@ -82,17 +82,17 @@ def test_a_differential_backup_expires_with_its_full_one():
     assert diff.needs == (full.label,)
 
 
-def test_a_backup_that_no_drill_restored_is_unproved():
+def test_backup_is_unverified_until_a_drill_restores_it():
     limits = {"postgresql": backup_catalog.Limits(good=3 * DAY, proved=7 * DAY)}
     assert rules(limits) == {"backup_unproved", "backup_broken"}
     assert rules(limits, proof("20270110-000000F")) == {"backup_broken"}
 
 
-def test_a_proof_of_another_repository_proves_nothing_here():
+def test_verification_in_another_repository_is_ignored():
     assert all(entry.proved is None for entry in entries(proof("20270110-000000F", repo="offsite")))
 
 
-def test_a_failed_drill_is_told_until_a_newer_backup_is_proved():
+def test_failed_drill_is_reported_until_a_newer_backup_is_verified():
     limits = {"postgresql": backup_catalog.Limits(proved=7 * DAY)}
     failed = proof("20270110-000000F", "failed")
     assert "backup_drill_failed" in rules(limits, failed)
@@ -108,7 +108,7 @@ def test_a_backup_too_old_or_missing_is_told():
     limits = {"postgresql": backup_catalog.Limits(good=DAY), "valkey": backup_catalog.Limits(good=DAY)}
     found = backup_catalog.evaluate(entries(), limits, NOW)
     assert [finding.where for finding in found if finding.rule == "backup_overdue"] == ["postgresql", "valkey"]
-    assert {finding.found for finding in found if finding.where == "valkey"} == {"no good backup"}
+    assert {finding.found for finding in found if finding.where == "valkey"} == {"no valid backup"}
 
 
 def test_metrics_are_moments_that_grow_old_by_themselves():

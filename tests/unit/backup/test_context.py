@@ -38,7 +38,7 @@ def test_a_lone_primary_does_the_work_of_replicas():
 
 
 def test_without_any_member_that_works_nobody_is_chosen():
-    with pytest.raises(Refusal, match="no member that works"):
+    with pytest.raises(Refusal, match="no healthy member"):
         context.reason_to_skip(Cluster((SICK,)), "node4", "primary")
 
 
@@ -55,7 +55,7 @@ def test_two_jobs_of_one_resource_do_not_run_together(tmp_path, monkeypatch):
     process = multiprocessing.Process(target=hold, args=(str(tmp_path), ready, end))
     process.start()
     assert ready.wait(10)
-    with pytest.raises(Refusal, match="in use by job a"), context.lock("valkey", 0.3, "job b"):
+    with pytest.raises(Refusal, match="held by job a"), context.lock("valkey", 0.3, "job b"):
         pass
     # The kernel lets a lock go with its holder.
     process.kill()
@@ -85,10 +85,10 @@ def test_a_failure_is_left_to_read_with_its_reason(tmp_path, monkeypatch):
     monkeypatch.setattr(context, "LOCKS", str(tmp_path / "locks"))
     (tmp_path / "backup").mkdir()
     broken = host(tmp_path, retention={"logical": {"keep": 1}})
-    with pytest.raises(Refusal, match="keep is unknown"):
+    with pytest.raises(Refusal, match="unknown key keep"):
         runner.run(broken, prune_job(), {})
     found = collect.last_result(broken, "prune")
-    assert found["state"] == "failed" and "keep is unknown" in found["message"] and not found["ok"]
+    assert found["state"] == "failed" and "unknown key keep" in found["message"] and not found["ok"]
 
 
 def test_a_run_whose_process_is_gone_was_interrupted(tmp_path):

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A drill says what it proved, and never success over nothing."""
+"""Test that a drill reports the backups it verified and never succeeds without verifying one."""
 
 from __future__ import annotations
 
@@ -11,17 +11,17 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.refusal impor
 
 
 @pytest.mark.parametrize("options", [{}, {"engines": []}])
-def test_a_host_without_backups_proves_nothing(options) -> None:
+def test_nothing_is_verified_on_a_host_without_backups(options) -> None:
     drills = {"postgresql": lambda _context, _job: [], "valkey": lambda _context, _job: []}
     with pytest.raises(Refusal, match="nothing to restore"):
         drill.run(drills, SimpleNamespace(config={}), SimpleNamespace(options=options, name="drill"))
 
 
-def test_an_engine_without_a_backup_is_not_proved() -> None:
+def test_engine_without_a_backup_is_not_verified() -> None:
     def none(_context, _job):
         raise Refusal("there is no backup")
 
-    with pytest.raises(Refusal, match="not proved: valkey: there is no backup"):
+    with pytest.raises(Refusal, match="Verification failed: valkey: there is no backup"):
         drill.run(
             {"valkey": none},
             SimpleNamespace(config={"valkey": {"port": 7001}}),
@@ -29,7 +29,7 @@ def test_an_engine_without_a_backup_is_not_proved() -> None:
         )
 
 
-def test_a_drill_without_a_verdict_is_not_proved() -> None:
+def test_drill_without_a_result_does_not_count_as_verification() -> None:
     silent = {"valkey": lambda _context, _job: []}
     with pytest.raises(Refusal, match="valkey: nothing was restored"):
         drill.run(silent, SimpleNamespace(config={"valkey": {"port": 7001}}), SimpleNamespace(options={}, name="drill"))
@@ -42,7 +42,7 @@ def test_a_cluster_without_archives_of_events_passes_its_drill(tmp_path):
     assert drill.run(drills, context, SimpleNamespace(options={}, name="drill")).labels == {"valkey": [seen.label]}
 
 
-def test_one_engine_that_is_proved_does_not_excuse_another(tmp_path):
+def test_verified_engine_does_not_mask_an_unverified_one(tmp_path):
     seen = drill.Seen("valkey", "20270110T000000Z", "local", (drill.Check("files", True),), 1.0, 1.0)
     drills = {"valkey": lambda _context, _job: [seen], "postgresql": lambda _context, _job: []}
     context = SimpleNamespace(config=dict.fromkeys(drill.SECTIONS.values(), True), backup_dir=str(tmp_path))

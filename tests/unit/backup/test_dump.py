@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What a dump holds, and the SQL that makes its database and its roles anew."""
+"""Test the contents of a dump and the SQL that recreates its database and roles."""
 
 from __future__ import annotations
 

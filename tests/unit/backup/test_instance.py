@@ -6,7 +6,7 @@ from __future__ import annotations
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup import instance
 
 
-def test_a_restore_beside_the_cluster_knows_the_repositories_and_nothing_else():
+def test_restore_to_a_separate_instance_inherits_only_repository_settings():
     text = """# Written by Ansible
 [global]
 log-level-console=warn

@@ -43,16 +43,16 @@ def test_a_job_is_written_as_it_is_read():
         ({"io_priority": "high"}, "io_priority is 'high'"),
         ({"rate": "fast"}, "rate is 'fast'"),
         ({"persistent": "yes"}, "persistent is 'yes'"),
-        ({"options": {}}, "options need type"),
+        ({"options": {}}, "options.type is required"),
         ({"options": {"type": "whole"}}, "options.type is 'whole'"),
-        ({"options": {"type": "full", "sections": ["full"]}}, "sections are unknown to pgbackrest"),
-        ({"kind": "logical", "options": {"sections": ["half"]}}, "has 'half'"),
+        ({"options": {"type": "full", "sections": ["full"]}}, "unknown pgbackrest option sections"),
+        ({"kind": "logical", "options": {"sections": ["half"]}}, "contains 'half'"),
         ({"kind": "logical", "options": {"parallel": 0}}, "options.parallel is 0"),
-        ({"kind": "events", "options": {"schema": "events"}}, "options need database"),
-        ({"kind": "events", "options": {"database": 7}}, "options.database is 7; allowed is a text"),
+        ({"kind": "events", "options": {"schema": "events"}}, "options.database is required"),
+        ({"kind": "events", "options": {"database": 7}}, "options.database is 7; expected a non-empty string"),
         ({"kind": "events", "options": {"database": "a", "kind": "kafka"}}, "options.kind is 'kafka'"),
-        ({"kind": "prune", "options": {"engines": []}}, "list of texts"),
-        ({"when": "now"}, "when is unknown"),
+        ({"kind": "prune", "options": {"engines": []}}, "list of strings"),
+        ({"when": "now"}, "unknown key when"),
     ],
 )
 def test_what_is_no_job_is_refused(change, word):
@@ -61,5 +61,5 @@ def test_what_is_no_job_is_refused(change, word):
 
 
 def test_two_jobs_of_one_name_are_refused():
-    with pytest.raises(Refusal, match="two jobs are called full"):
+    with pytest.raises(Refusal, match="duplicate job name full"):
         jobs.parse([FULL, {**FULL, "calendar": "daily"}])

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Manifests: what makes a folder a backup, and what unmakes it."""
+"""Test the manifests that determine whether a directory is a valid backup."""
 
 from __future__ import annotations
 
@@ -62,20 +62,20 @@ def test_any_text_is_a_manifest_or_refused(text):
 @pytest.mark.parametrize(
     ("text", "word"),
     [
-        ("", "not JSON"),
+        ("", "invalid JSON"),
         ("[]", "not a JSON object"),
         (changed(format=2), "format 2"),
         (changed(files=[]), "lists no files"),
         (changed(files=[{"path": "../x", "bytes": 1, "sha256": DIGEST}]), "not a path inside"),
         (changed(files=[{"path": "/x", "bytes": 1, "sha256": DIGEST}]), "not a path inside"),
-        (changed(files=[{"path": "x", "bytes": -1, "sha256": DIGEST}]), "-1 bytes"),
+        (changed(files=[{"path": "x", "bytes": -1, "sha256": DIGEST}]), "invalid size -1"),
         (changed(files=[{"path": "x", "bytes": 1, "sha256": "zz"}]), "not a SHA-256"),
         (changed(files=[{"path": "x", "bytes": 1, "sha256": DIGEST}] * 2), "twice"),
-        (changed(bytes=14), "not the sum"),
+        (changed(bytes=14), "file sizes add up to"),
         (changed(end="2026-11-26T04:12:42Z"), "before it starts"),
         (changed(end="yesterday"), "not a time"),
-        (changed(label="latest"), "is none"),
-        (changed(engine=None), "engine is not a text"),
+        (changed(label="latest"), "invalid label"),
+        (changed(engine=None), "engine is not a string"),
     ],
 )
 def test_a_manifest_that_was_meddled_with_is_refused(text, word):
@@ -83,8 +83,8 @@ def test_a_manifest_that_was_meddled_with_is_refused(text, word):
         manifest.parse(text)
 
 
-def test_a_manifest_belongs_to_its_folder():
-    with pytest.raises(Refusal, match="manifest of 20261126T041243Z-full"):
+def test_manifest_must_match_its_directory():
+    with pytest.raises(Refusal, match="manifest belongs to backup 20261126T041243Z-full"):
         manifest.parse(manifest.dump(SET), "20261126T041244Z")
 
 
@@ -116,7 +116,10 @@ def test_files_are_compared_by_presence_size_and_content():
     sizes = {"dump/toc.dat": 10, "dump/1.dat.zst": 5, "manifest.json": 900}
     assert manifest.problems(SET, sizes) == []
     assert manifest.problems(SET, sizes, {"dump/toc.dat": DIGEST, "dump/1.dat.zst": "a" * 64}) == []
-    assert "another content" in manifest.problems(SET, sizes, {"dump/toc.dat": DIGEST, "dump/1.dat.zst": "b" * 64})[0]
+    assert (
+        "does not match its SHA-256"
+        in manifest.problems(SET, sizes, {"dump/toc.dat": DIGEST, "dump/1.dat.zst": "b" * 64})[0]
+    )
     assert manifest.problems(SET, {"dump/toc.dat": 9, "other": 1}) == [
         "dump/toc.dat has 9 bytes, not 10",
         "dump/1.dat.zst is missing",
@@ -147,7 +150,7 @@ def test_a_proof_is_read_as_it_was_written():
         replace(PROOF, checks=(proofs.Check("rows", False),)),
     ],
 )
-def test_a_proof_that_proves_nothing_is_refused(wrong):
+def test_invalid_verification_record_is_rejected(wrong):
     with pytest.raises(Refusal):
         proofs.dump(wrong)
 
@@ -177,7 +180,10 @@ def test_a_flipped_byte_is_found_by_a_deep_look_only(tmp_path):
     with open(f"{final}/a.dat", "r+b") as file:
         file.write(b"C")
     assert store.inspect(str(tmp_path), "logical", wish_label(final)).problems == ()
-    assert "another content" in store.inspect(str(tmp_path), "logical", wish_label(final), deep=True).problems[0]
+    assert (
+        "does not match its SHA-256"
+        in store.inspect(str(tmp_path), "logical", wish_label(final), deep=True).problems[0]
+    )
 
 
 def wish_label(path):

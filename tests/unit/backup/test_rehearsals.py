@@ -22,8 +22,8 @@ def rehearsal(day: str, version: int = 17, problem: str = "", label: str = "full
         ([], "was not rehearsed"),
         ([rehearsal("10T11", version=18)], "was not rehearsed"),
         ([Proof("postgresql", "full", "drill", "2027-01-10T11:00:00Z", "proved")], "was not rehearsed"),
-        ([rehearsal("09T11")], "allowed is one of the last 24 hours"),
-        ([rehearsal("10T11", problem="no room", label="next"), rehearsal("10T10")], "backup next failed: no room"),
+        ([rehearsal("09T11")], "more than 24 hours ago"),
+        ([rehearsal("10T11", problem="disk full", label="next"), rehearsal("10T10")], "backup next failed: disk full"),
     ],
 )
 def test_an_upgrade_lacks_its_rehearsal(found: list[Proof], said: str) -> None:
@@ -31,12 +31,12 @@ def test_an_upgrade_lacks_its_rehearsal(found: list[Proof], said: str) -> None:
 
 
 def test_the_last_rehearsal_counts() -> None:
-    assert proofs.unrehearsed([rehearsal("09T13"), rehearsal("09T12", problem="no room")], 17, NOW) == ""
+    assert proofs.unrehearsed([rehearsal("09T13"), rehearsal("09T12", problem="disk full")], 17, NOW) == ""
 
 
-def test_a_failed_rehearsal_is_in_the_catalogue_and_no_failed_drill() -> None:
+def test_failed_rehearsal_appears_in_the_catalog_but_not_as_a_failed_drill() -> None:
     backups = [
         backup_catalog.Entry(engine, "full", "full", "main", "", 1.0, 2.0, 3) for engine in ("postgresql", "valkey")
     ]
-    entries = backup_catalog.with_proofs(backups, [rehearsal("10T11", problem="no room")])
+    entries = backup_catalog.with_proofs(backups, [rehearsal("10T11", problem="disk full")])
     assert [(entry.rehearsal, entry.failed) for entry in entries] == [("upgrade to 17: failed", None), ("", None)]

@@ -56,7 +56,9 @@ def test_whatever_the_rule_says(items, rule):
             assert newest.label in keep, "the last good one is never deleted"
         proved = [item for item in good if item.proved]
         if proved:
-            assert max(proved, key=lambda item: (item.end, item.label)).label in keep, "nor the last proved one"
+            assert max(proved, key=lambda item: (item.end, item.label)).label in keep, (
+                "the last verified backup is kept"
+            )
         for item in own:
             if item.label in keep:
                 assert set(item.needs) <= keep, "nor what a kept one needs"
@@ -105,7 +107,7 @@ def test_a_grandfather_a_father_and_sons():
     ("entry", "word"),
     [
         ("30 days", "not a rule"),
-        ({"keep": 3}, "keep is unknown"),
+        ({"keep": 3}, "unknown key keep"),
         ({"count": -1}, "count is -1"),
         ({"days": "30"}, "days is '30'"),
         ({"days": True}, "days is True"),

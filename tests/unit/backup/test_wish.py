@@ -14,13 +14,16 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.refusal impor
         ({"source": "tape"}, "restore_source 'tape'"),
         ({"source": "logical"}, "restore_database is missing"),
         ({"source": "logical", "kind": "half"}, "restore_kind 'half'"),
-        ({"source": "physical", "database": "a", "kind": "schema"}, "dumps only"),
-        ({"source": "logical", "database": "a", "type": "time", "target": "x"}, "a dump holds one moment"),
+        ({"source": "physical", "database": "a", "kind": "schema"}, "only to dumps"),
+        (
+            {"source": "logical", "database": "a", "type": "time", "target": "x"},
+            "Dumps do not support point-in-time recovery",
+        ),
         ({"source": "logical", "database": "a", "tables": ["items"]}, "schema.table"),
         ({"source": "logical", "database": "a", "tables": ["public.items"], "kind": "data"}, "full dump"),
-        ({"source": "logical", "database": "postgres"}, "the cluster's own"),
+        ({"source": "logical", "database": "postgres"}, "a system database"),
         ({"source": "logical", "database": "a" * 60}, "too long"),
-        ({"source": "logical", "database": "a", "when": "now"}, "when is unknown"),
+        ({"source": "logical", "database": "a", "when": "now"}, "Unknown restore option when"),
     ],
 )
 def test_what_cannot_be_restored_is_refused(desired, word):
@@ -28,5 +31,5 @@ def test_what_cannot_be_restored_is_refused(desired, word):
         parse_desired(desired)
 
 
-def test_a_wish_hides_its_password():
+def test_desired_state_repr_hides_the_password():
     assert "secret" not in repr(parse_desired({"source": "logical", "database": "a", "password": "secret"}))

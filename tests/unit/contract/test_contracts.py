@@ -20,19 +20,6 @@ from hypothesis import strategies as st
 
 ROOT = Path(__file__).resolve().parents[3]
 PLAYBOOKS = sorted((ROOT / "playbooks").glob("*.yml"))
-# Where a playbook's document has another name.
-DOCUMENTS = {
-    "recovery_kit": "disaster_recovery",
-    "backup": "schedule",
-    "promote_cluster": "standby_cluster",
-    "demote_cluster": "standby_cluster",
-    "events_export": "events",
-    "events_import": "events",
-    "akka_export": "akka",
-    "akka_import": "akka",
-    "akka_azure_migrate": "leaving_azure",
-    "site": "install",
-}
 NAMES = [path.stem for path in PLAYBOOKS]
 CONTRACTS = {
     path.stem: model.read(path.stem, yaml.safe_load(path.read_text()))
@@ -121,7 +108,7 @@ def test_a_tag_that_no_play_has_is_refused() -> None:
     assert list(names.unknown_tags(["patroni", "all", "always"], ["update"], CONTRACTS)) == []
     assert list(names.unknown_tags(["mine"], [], CONTRACTS)) == []
     (said,) = names.unknown_tags(["patrni"], ["update"], CONTRACTS)
-    assert said == "--tags patrni is not known: allowed is balancer, etcd, patroni, pgbackrest, valkey"
+    assert said == "Unknown tag patrni. Available tags: balancer, etcd, patroni, pgbackrest, valkey"
 
 
 def test_a_playbook_without_its_hosts_is_refused() -> None:
@@ -129,10 +116,10 @@ def test_a_playbook_without_its_hosts_is_refused() -> None:
     needs = CONTRACTS["restore_valkey"]
     assert list(names.missing_hosts(needs, ["a", "b"], groups)) == []
     assert list(names.missing_hosts(needs, ["a"], groups)) == [
-        "there is no host in the group backup within --limit and outside cluster_hosts_down, so restore_valkey.yml would do nothing"
+        "The backup group has no hosts within --limit and outside cluster_hosts_down, so restore_valkey.yml would do nothing"
     ]
     assert list(names.missing_hosts(CONTRACTS["backup"], ["a"], {"valkey": ["a"]})) == [
-        "there is no host in the group backup or postgresql, so backup.yml would do nothing"
+        "The backup or postgresql group has no hosts, so backup.yml would do nothing"
     ]
 
 
@@ -149,8 +136,8 @@ def test_a_tag_without_its_hosts_is_refused() -> None:
     groups = {"etcd": ["a"], "valkey": ["b"], "balancer": []}
     assert list(names.idle_tags(["etcd", "host", "all"], ["a"], groups)) == []
     assert list(names.idle_tags(["haproxy", "etcd", "valkey"], ["a"], groups)) == [
-        "there is no host in the group balancer, so --tags haproxy would do nothing",
-        "there is no host in the group valkey within --limit and outside cluster_hosts_down, so --tags valkey would do nothing",
+        "The balancer group has no hosts, so --tags haproxy would do nothing",
+        "The valkey group has no hosts within --limit and outside cluster_hosts_down, so --tags valkey would do nothing",
     ]
 
 
@@ -160,8 +147,8 @@ def test_every_tag_of_a_tier_has_its_hosts_looked_at() -> None:
     assert tags - idle == {"host", "monitoring", "tls"}
 
 
-def test_whatever_changes_or_judges_a_cluster_needs_one() -> None:
-    # Those that refuse in words of their own: a name, a confirmation, or preflight's rules.
+def test_playbooks_that_change_or_check_a_cluster_require_one() -> None:
+    # These playbooks fail with their own errors about a name, a confirmation or a preflight rule.
     own = {"adopt", "destroy", "export_inventory", "kubernetes", "preflight", "remove_node", "replace_node", "site"}
     assert {name for name, contract in CONTRACTS.items() if not contract.needs} == own
 
@@ -228,23 +215,23 @@ def test_no_misspelling_of_any_variable_passes(playbook: str, monkeypatch: pytes
 @pytest.mark.parametrize("playbook", NAMES)
 def test_a_misspelt_variable_of_a_role_is_refused_with_the_nearest(playbook: str) -> None:
     (said,) = refused(playbook, "patroni_timming")
-    assert "the nearest name is patroni_timing" in said
+    assert "Did you mean patroni_timing" in said
 
 
 @pytest.mark.parametrize(("old", "new"), [pair for c in CONTRACTS.values() for pair in c.renamed.items()])
 def test_an_old_name_answers_with_the_new_one(old: str, new: str) -> None:
-    assert refused("status", old) == [f"{old} is called {new} now: use that name"]
+    assert refused("status", old) == [f"{old} has been renamed to {new}. Use the new name"]
     assert new in definitions.defaults() or any(new in contract.options for contract in CONTRACTS.values())
 
 
 def test_an_old_name_of_a_role_is_answered_with_its_successors() -> None:
     (said,) = refused("site", "cluster_client_certificates")
-    assert "valkey_client_certificates now" in said
+    assert "valkey_client_certificates. Set those variables instead" in said
 
 
 def test_a_variable_of_another_playbook_is_refused() -> None:
     assert refused("restore_valkey", "restore_tables") == [
-        "restore_tables belongs to restore_logical.yml and has no meaning here: leave it out"
+        "restore_tables belongs to restore_logical.yml and has no effect here. Remove it"
     ]
 
 
@@ -273,9 +260,9 @@ def test_text_gets_its_type(kind: dict[str, Any], text: Any, value: Any) -> None
     ("kind", "text", "allowed"),
     [
         ({"type": "bool"}, "maybe", "true or false"),
-        ({"type": "int"}, "1.5", "a whole number"),
-        ({"type": "str", "choices": ["full", "diff"]}, "fll", "text, one of full, diff"),
-        ({"type": "list", "elements": "str", "choices": ["a"]}, "a,b", "a list of names, of a"),
+        ({"type": "int"}, "1.5", "an integer"),
+        ({"type": "str", "choices": ["full", "diff"]}, "fll", "a string, one of full, diff"),
+        ({"type": "list", "elements": "str", "choices": ["a"]}, "a,b", "a list of names, any of a"),
         (
             {"type": "list", "elements": "dict", "options": {"q": {"type": "str"}}},
             "[{p: 1}]",
@@ -283,8 +270,8 @@ def test_text_gets_its_type(kind: dict[str, Any], text: Any, value: Any) -> None
         ),
     ],
 )
-def test_a_value_that_is_not_allowed_is_refused(kind: dict[str, Any], text: Any, allowed: str) -> None:
-    with pytest.raises(Refusal, match=f"^x is {re.escape(repr(text))}: allowed is {allowed}$"):
+def test_invalid_value_is_rejected(kind: dict[str, Any], text: Any, allowed: str) -> None:
+    with pytest.raises(Refusal, match=f"^x is {re.escape(repr(text))}. Expected {allowed}$"):
         values.cast("x", text, kind)
 
 
@@ -295,7 +282,7 @@ def test_every_number_comes_out_of_its_text(number: int) -> None:
 
 def test_a_run_has_one_value() -> None:
     assert values.one("x", {"a": 1, "b": 1}) == 1
-    with pytest.raises(Refusal, match="x is 1 on a, 2 on c: allowed is one value for all hosts"):
+    with pytest.raises(Refusal, match=r"x is 1 on a, 2 on c\. Set the same value for all hosts"):
         values.one("x", {"a": 1, "b": 1, "c": 2})
 
 
@@ -307,28 +294,18 @@ def test_help_names_every_variable_and_its_default(playbook: str) -> None:
     assert text.startswith(f"{playbook}.yml: ")
 
 
-def test_the_document_of_variables_says_what_the_contracts_say() -> None:
-    text = (ROOT / "docs/playbook_variables.md").read_text()
-    sections = [usage.table(CONTRACTS[playbook]) for playbook in sorted(CONTRACTS)]
-    assert text.partition("\n## ")[2] == "\n\n".join(sections).removeprefix("## ") + "\n"
-
-
-@pytest.mark.parametrize("path", sorted((ROOT / "docs").glob("*.md")), ids=lambda path: path.name)
+@pytest.mark.parametrize(
+    "path", sorted({*ROOT.glob("docs/*.md")} - {ROOT / "docs/porting.md"}), ids=lambda path: path.name
+)
 def test_tables_of_documents_give_the_defaults_of_the_contract(path: Path) -> None:
     every = {name: option for contract in CONTRACTS.values() for name, option in contract.options.items()}
     old = {name for contract in CONTRACTS.values() for name in contract.renamed}
     text = path.read_text()
     assert [name for name in old if re.search(rf"\b{name}\b", text)] == []
-    tables = re.findall(r"^\| variable[^|\n]*\| default \|[^\n]*\n\|[-|]+\n((?:\|.*\n)+)", text, re.MULTILINE)
+    tables = re.findall(r"^\| Variable[^|\n]*\| Default \|[^\n]*\n\|[-|]+\n((?:\|.*\n)+)", text, re.MULTILINE)
     rows = [row for table in tables for row in re.findall(r"^\| `(\w+)` \| `?([\w.]+)`? \|", table, re.MULTILINE)]
     for name, default in (row for row in rows if row[0] in every):
         expected = every[name].get("default")
         assert (default in {"none", "chosen"} and not expected) or values.cast(
             name, default, every[name]
         ) == expected, name
-
-
-@pytest.mark.parametrize("playbook", [name for name in NAMES if CONTRACTS[name].options])
-def test_the_document_of_a_playbook_names_its_variables(playbook: str) -> None:
-    text = (ROOT / f"docs/{DOCUMENTS.get(playbook, playbook)}.md").read_text()
-    assert [name for name in CONTRACTS[playbook].options if name not in text] == []

@@ -51,7 +51,7 @@ def test_every_playbook_that_changes_hosts_identifies_them() -> None:
 
 @pytest.mark.parametrize(
     ("down", "message"),
-    [(["node9"], "Unknown host node9"), (NODES[:2], "etcd has no quorum"), (ALL, "Every host of this run")],
+    [(["node9"], "Unknown host node9"), (NODES[:2], "etcd has no quorum"), (ALL, "All selected hosts")],
 )
 def test_bad_list_is_rejected(down: list[str], message: str) -> None:
     assert message in problems("site", ALL, down)

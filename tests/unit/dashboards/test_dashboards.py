@@ -76,5 +76,5 @@ def test_the_lookup_returns_files() -> None:
     paths = [file["path"] for file in LookupModule().run(["grafana", "console"])]
     assert {"overview.json", "consoles/overview.html", "user/console.js", "user/console.css"} <= set(paths)
     assert len(paths) == 2 * len(DASHBOARDS) + 2
-    with pytest.raises(AnsibleError, match="'perses' is not known; allowed are grafana and console"):
+    with pytest.raises(AnsibleError, match=r"Unknown dashboard format 'perses'\. Choose from grafana, console"):
         LookupModule().run(["perses"])

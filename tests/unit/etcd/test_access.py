@@ -59,7 +59,7 @@ def test_empty_cluster_gets_all_and_authentication_last():
         "grant READWRITE on /service/lab/* to role patroni",
         "add user patroni",
         "grant role patroni to user patroni",
-        "turn authentication on",
+        "enable authentication",
     ]
 
 
@@ -72,7 +72,7 @@ def test_run_killed_before_the_end_sets_passwords_it_cannot_know():
     assert texts(state) == [
         "change the password of user root",
         "change the password of user patroni",
-        "turn authentication on",
+        "enable authentication",
     ]
 
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Reading and judging an etcd cluster."""
+"""Test reading and evaluating the state of an etcd cluster."""
 
 from __future__ import annotations
 
@@ -125,8 +125,8 @@ def test_alarm_names_its_member():
     (finding,) = evaluate(dataclasses.replace(THREE, alarms=(Alarm("2", "NOSPACE"),)))
     assert (
         finding.where == "node2"
-        and "no failover is possible" in finding.found
-        and "Leave Patroni alone" in finding.remedy
+        and "failover is not possible" in finding.found
+        and "Do not restart Patroni" in finding.remedy
     )
 
 

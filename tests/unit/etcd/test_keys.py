@@ -91,5 +91,5 @@ def test_a_watch_gives_what_is_written_from_now_on() -> None:
 
 @pytest.mark.parametrize("answers", [[], [{"canceled": True}]])
 def test_a_watch_that_does_not_stand_is_an_error(answers: list[dict]) -> None:
-    with pytest.raises(EtcdError, match="does not watch"), keys(Gateway(watch=answers)).watching("leader", 1):
+    with pytest.raises(EtcdError, match="failed to create a watch"), keys(Gateway(watch=answers)).watching("leader", 1):
         pass

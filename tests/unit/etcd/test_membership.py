@@ -50,7 +50,7 @@ def test_a_new_host_is_added_as_a_learner_and_starts_with_all_members():
     assert initial_cluster(after, asked) == ",".join(f"node{n}=https://198.18.0.{n}:2380" for n in (1, 2, 3, 4))
 
 
-def test_a_member_that_lost_its_data_is_removed_and_joins_anew():
+def test_member_that_lost_its_data_is_removed_and_rejoins():
     cluster = Cluster((member(1), member(2), member(3, up=False)))
     assert steps(cluster, desired(3, "joined", has_data=False)) == [("remove", "3"), ("add", "")]
     assert steps(cluster, desired(3, "joined", has_data=True)) == []
@@ -63,7 +63,7 @@ def test_a_founder_that_never_ran_just_starts():
 
 
 def test_data_of_a_removed_member_is_refused():
-    with pytest.raises(Refusal, match="does not know it"):
+    with pytest.raises(Refusal, match="has etcd data but is not a member"):
         plan(THREE, desired(4, "joined", has_data=True))
 
 
@@ -83,7 +83,7 @@ def test_a_learner_is_promoted_once():
     cluster = Cluster((*THREE.members, member(4, learner=True)))
     assert steps(cluster, desired(4, "voting")) == [("promote", "4")]
     assert steps(THREE, desired(3, "voting")) == []
-    with pytest.raises(Refusal, match=r"add it first \(site\.yml\)"):
+    with pytest.raises(Refusal, match=r"Run site\.yml to add it first"):
         plan(THREE, desired(4, "voting"))
 
 
@@ -91,7 +91,7 @@ def test_a_learner_is_promoted_once():
 def test_removal_keeps_what_is_asked_for(spare):
     asked = desired(3, "absent", spare=spare)
     if spare:
-        with pytest.raises(Refusal, match="1 more may be lost"):
+        with pytest.raises(Refusal, match="must tolerate losing 1 more"):
             plan(THREE, asked)
     else:
         assert steps(THREE, asked) == [("remove", "3")]

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Room in etcd comes back in one order only: compact, every member defragmented, the alarm disarmed last."""
+"""Test the order in which etcd space is reclaimed: compact, defragment every member, then disarm the alarm."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ def test_every_member_is_defragmented_the_leader_last_and_the_alarm_is_disarmed_
     assert defragmented[-1] == f"node{leader}"
 
 
-def test_with_room_and_without_an_alarm_there_is_nothing_to_do() -> None:
+def test_plan_is_empty_with_free_space_and_no_alarm() -> None:
     assert plan(cluster(800, 10, 10), QUOTA) == ()
     assert [step.action for step in plan(cluster(801, 10), QUOTA)] == ["compact", "defragment", "defragment"]
 
@@ -45,13 +45,13 @@ def test_with_room_and_without_an_alarm_there_is_nothing_to_do() -> None:
 def test_a_member_that_does_not_answer_is_named_as_it_would_raise_the_alarm_again() -> None:
     sick = cluster(900, 900, 900, alarms=("1",))
     gone = dataclasses.replace(sick.members[1], status=None, error="refused")
-    with pytest.raises(Refusal, match=r"node2 \(refused\) does not answer"):
+    with pytest.raises(Refusal, match=r"node2 \(refused\) did not respond"):
         plan(dataclasses.replace(sick, members=(sick.members[0], gone, sick.members[2])), QUOTA)
 
 
 def test_a_member_with_other_data_comes_first() -> None:
     sick = cluster(900, 900, 900, alarms=("1",))
-    with pytest.raises(Refusal, match="node3 holds other data"):
+    with pytest.raises(Refusal, match="node3 has inconsistent data"):
         plan(dataclasses.replace(sick, alarms=(*sick.alarms, Alarm("3", "CORRUPT"))), QUOTA)
 
 

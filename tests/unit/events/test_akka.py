@@ -47,7 +47,7 @@ def test_schemas_are_the_usual_ones_of_a_mapping(given, found):
 
 
 def test_an_unknown_mapping_is_refused():
-    with pytest.raises(Refusal, match="mapping is 'odd'; allowed are default, postgresql"):
+    with pytest.raises(Refusal, match=r"Unknown mapping 'odd'\. Choose from default, postgresql"):
         akka.schemas("odd")
 
 
@@ -65,9 +65,9 @@ def test_tags_and_metadata_are_there_where_the_application_has_them():
 @pytest.mark.parametrize(
     ("rows", "mapping", "words"),
     [
-        (default(), "postgresql", r"there is no table public\.event_journal.*holds journal, snapshot"),
-        ([], "default", "schema public holds nothing"),
-        (default()[:1], "default", r"there is no table public\.snapshot"),
+        (default(), "postgresql", r"Table public\.event_journal.*contains journal, snapshot"),
+        ([], "default", "Schema public contains nothing"),
+        (default()[:1], "default", r"Table public\.snapshot"),
         (default(sequence=None), "default", "ordering has no sequence"),
         (default(row("public", "tags", ["tag"], ["tag"])), "default", "tags has no column ordering_id"),
         (
@@ -84,9 +84,7 @@ def test_what_is_no_journal_is_refused_in_words(rows, mapping, words):
 
 def test_two_tables_of_metadata_are_refused():
     both = [*postgresql(), row("akka_journal", "metadata", ["persistence_id", "sequence_nr"], ["persistence_id"])]
-    with pytest.raises(
-        Refusal, match="has journal_metadata and metadata: which one the application uses can't be told"
-    ):
+    with pytest.raises(Refusal, match="contains both journal_metadata and metadata"):
         akka.parse(both, "postgresql", "akka_journal", "akka_snapshots")
 
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The archive's manifest proves itself and says no less than it was told."""
+"""Test that the archive manifest detects corruption and preserves all of its fields."""
 
 from __future__ import annotations
 
@@ -58,7 +58,7 @@ def test_what_is_written_is_read():
 
 
 @given(place=st.integers(0, 8 * len(written()) - 1))
-def test_a_flipped_bit_anywhere_in_the_manifest_is_found(place):
+def test_bit_flip_anywhere_in_the_manifest_is_detected(place):
     content = bytearray(written().encode())
     content[place // 8] ^= 1 << place % 8
     with pytest.raises((Refusal, UnicodeDecodeError)):
@@ -66,7 +66,7 @@ def test_a_flipped_bit_anywhere_in_the_manifest_is_found(place):
 
 
 @given(data=st.data())
-def test_a_flipped_bit_anywhere_in_a_file_is_found(data, tmp_path_factory):
+def test_bit_flip_anywhere_in_a_file_is_detected(data, tmp_path_factory):
     folder = tmp_path_factory.mktemp("archive")
     path = folder / "events" / LABEL
     path.mkdir(parents=True)
@@ -80,7 +80,7 @@ def test_a_flipped_bit_anywhere_in_a_file_is_found(data, tmp_path_factory):
     changed = bytearray(contents[name])
     changed[place // 8] ^= 1 << place % 8
     (path / name).write_bytes(bytes(changed))
-    with pytest.raises(Refusal, match=f"{name} has another content than was written"):
+    with pytest.raises(Refusal, match=f"{name} does not match its SHA-256 checksum"):
         export.load(str(folder), LABEL)
 
 
@@ -94,13 +94,16 @@ def edited(change):
 @pytest.mark.parametrize(
     ("change", "words"),
     [
-        (lambda reported: reported.update(version=3), "format version 3; this release reads 1, 2. Use a newer release"),
-        (lambda reported: reported.update(format="tar"), "is not an archive of events"),
+        (
+            lambda reported: reported.update(version=3),
+            "format version 3, but this release supports only 1, 2. Upgrade the collection",
+        ),
+        (lambda reported: reported.update(format="tar"), "is not an event archive"),
         (lambda reported: reported.pop("shape"), "does not describe an archive"),
         (lambda reported: reported.update(kind="tape"), "does not describe an archive"),
         (
             lambda reported: reported["parts"][0].update(file="elsewhere.zst"),
-            "elsewhere.zst is a part of the archive, but none of its files",
+            "elsewhere.zst is missing from the manifest's file list",
         ),
     ],
 )
@@ -111,13 +114,13 @@ def test_what_this_release_can_not_read_is_refused_in_words(change, words):
 
 def test_json_lines_and_archives_of_another_kind_are_not_imported():
     archives.require_importable(ARCHIVE, "marten")
-    with pytest.raises(Refusal, match="orders has the format jsonl, which is an output"):
+    with pytest.raises(Refusal, match="orders is in jsonl format, which is intended for inspection"):
         archives.require_importable(dataclasses.replace(ARCHIVE, encoding="jsonl"), "marten")
-    with pytest.raises(Refusal, match=r"archive of marten, not of akka: events_import\.yml imports that kind"):
+    with pytest.raises(Refusal, match=r"of kind marten, not akka\. Import it with events_import\.yml"):
         archives.require_importable(ARCHIVE, "akka")
 
 
 @pytest.mark.parametrize("name", ["", "Orders", "../orders", "a" * 64, "-a", "a b"])
 def test_names_that_are_no_part_of_a_path_are_refused(name):
-    with pytest.raises(Refusal, match="allowed are up to 63 lower case letters"):
+    with pytest.raises(Refusal, match="Use up to 63 lowercase letters"):
         archives.check_name(name)

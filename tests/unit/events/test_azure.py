@@ -86,7 +86,7 @@ def test_an_event_with_tags_of_an_id_with_a_slash_was_written_by_half() -> None:
     assert survey.half_written == {"q$b"}
 
 
-def test_neighbours_that_are_new_are_read_at_once_and_indexes_are_left_out() -> None:
+def test_adjacent_new_streams_are_read_together_and_indexes_are_skipped() -> None:
     survey = surveyed(("a", 1), ("b", 1), ("b", 2), ("bb", 5), ("c", 1), ("c", 2), ("d", 1), ("f", 1), ("g", 1))
     assert azure.reads(survey, {"c": 1}) == [
         Read("a", "a"),
@@ -167,12 +167,14 @@ def test_in_check_mode_the_playbook_only_asks() -> None:
     root = Path(__file__).resolve().parents[3]
     plays = yaml.safe_load((root / "playbooks/akka_azure_migrate.yml").read_text(encoding="utf-8"))
     asking = {
-        "Refuse without the database of the journal",
-        "Ask what PostgreSQL has",
-        "Read what Azure has beyond that",
-        "Show what Azure has",
+        "Require the journal database name",
+        "Query the existing journal in PostgreSQL",
+        "Read new events and snapshots from Azure",
+        "Show a summary of the Azure data",
     }
     steps = [task for play in plays for task in play.get("tasks", [])]
     steps += [play for play in plays if play.get("vars", {}).get("__restorer")]
     assert {step["name"] for step in steps if step.get("when") != "not ansible_check_mode"} == asking
-    assert [step["name"] for step in steps if step.get("check_mode") is False] == ["Ask what PostgreSQL has"]
+    assert [step["name"] for step in steps if step.get("check_mode") is False] == [
+        "Query the existing journal in PostgreSQL"
+    ]

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The shape of a store, as its catalogue tells it."""
+"""Test deriving an event store's structure from the system catalog."""
 
 from __future__ import annotations
 
@@ -79,20 +79,22 @@ def test_each_tenant_partition_has_a_lane_with_a_sequence_of_its_own():
 
 
 def test_a_partition_that_the_list_of_tenants_does_not_know_is_refused():
-    with pytest.raises(Refusal, match=r"mt_events_t0 holds the tenant north, but mt_tenant_partitions says t9"):
+    with pytest.raises(
+        Refusal, match=r"mt_events_t0 stores tenant north, but mt_tenant_partitions maps that tenant to t9"
+    ):
         parse_shape(tenants(north="t0"), "events", {"north": "t9"})
 
 
 @pytest.mark.parametrize(
     ("data", "words"),
     [
-        ({"schema": None, "tables": [], "sequences": []}, "there is no schema events"),
+        ({"schema": None, "tables": [], "sequences": []}, "Schema events does not exist"),
         (
             {"schema": "events", "tables": [], "sequences": []},
-            "no mt_events and no mt_streams: it holds no event store",
+            "no mt_events and no mt_streams, so it is not a Marten event store",
         ),
-        (store("integer"), "streams are named by integer; known are"),
-        (store(partition_key="HASH (id)"), "partitioned by HASH"),
+        (store("integer"), "have type integer. Expected one of"),
+        (store(partition_key="HASH (id)"), "in schema events: by HASH"),
         (store(sequences=()), "no sequence mt_events_sequence"),
     ],
 )
@@ -123,10 +125,10 @@ def test_tables_are_carried_as_what_they_are_and_unknown_ones_refused_by_name():
     assert [item.name for item in shape.side] == ["mt_dcb_tag_version", "mt_event_tag_sku", "mt_streams_identity"]
     assert [item.name for item in shape.daemon] == ["mt_event_progression"]
     assert [item.name for item in shape.documents] == ["mt_doc_order"]
-    with pytest.raises(Refusal, match="does not know: mt_news"):
+    with pytest.raises(Refusal, match="unrecognized tables: mt_news"):
         require_known(shape, [])
     assert [item.name for item in require_known(shape, ["mt_news"])] == ["mt_news"]
-    with pytest.raises(Refusal, match="carry names mt_old"):
+    with pytest.raises(Refusal, match="Remove mt_old from carry"):
         require_known(shape, ["mt_news", "mt_old"])
 
 
@@ -140,12 +142,12 @@ def test_another_identity_tenancy_or_partitioning_is_told_in_words():
     guid, string = parse_shape(store(), "events"), parse_shape(store(TEXT, tenanted=True), "events")
     assert differences(describe(guid), guid) == []
     assert differences(describe(guid), string) == [
-        "identity: the archive has UUIDs (StreamIdentity.AsGuid), the store has strings (StreamIdentity.AsString)",
-        "tenancy: the archive has single-tenant events, the store has conjoined tenants",
+        "identity: the archive has UUIDs (StreamIdentity.AsGuid), but the store has strings (StreamIdentity.AsString)",
+        "tenancy: the archive has single-tenant events, but the store has conjoined tenancy",
     ]
     apart = parse_shape(store(partition_key="LIST (is_archived)"), "events")
     assert differences(describe(guid), apart) == [
-        "partitions: the archive has no partitions, the store has archived streams apart"
+        "partitions: the archive has no partitions, but the store has a partition for archived streams"
     ]
 
 
@@ -154,7 +156,7 @@ def test_tenants_that_the_store_has_no_partition_for_are_named():
     one = parse_shape(tenants(north="t0"), "events", {"north": "t0"})
     assert differences(describe(one), both) == []
     assert differences(describe(both), one) == [
-        "the store has no partition for south: let the application add these tenants first"
+        "the store has no partition for south (add these tenants in the application first)"
     ]
 
 
@@ -166,6 +168,6 @@ def test_columns_that_the_store_lacks_or_demands_are_named():
     assert missing_columns(["seq_id", "version"], strict) == []
     assert missing_columns(["id", "snapshot"], parse_shape(store(), "events").streams) == []
     assert missing_columns(["seq_id", "bdata"], strict) == [
-        "mt_events lacks the column bdata of the archive",
-        "mt_events demands the column version, which the archive does not have",
+        "mt_events is missing column bdata",
+        "mt_events requires column version, which is not in the archive",
     ]

@@ -8,7 +8,7 @@ from faults.breakage import Wound, both
 from faults.lab import Lab, LabError
 
 
-def test_the_first_of_two_strikes_is_healed_where_the_second_finds_nothing(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_first_fault_is_reverted_if_the_second_has_no_target(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(Lab, "__init__", lambda self: None)
     healed: list[str] = []
 

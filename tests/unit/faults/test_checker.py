@@ -131,14 +131,14 @@ def test_one_writer_after_the_other_is_right(probes: list[Probe]) -> None:
     assert checker.check_writers(probes) == []
 
 
-def test_outages_are_gaps_between_acknowledgements_of_a_route() -> None:
+def test_outages_are_gaps_between_acknowledgments_on_a_route() -> None:
     operations = [op(at=t) for t in (0.0, 0.5, 5.0)] + [op(outcome=NO, at=2.0), op(at=2.0, route="other")]
     [outage] = checker.outages(operations)
     assert (outage.route, outage.seconds) == ("pool", pytest.approx(4.5))
     assert checker.longest_gap([o for o in operations if o.route == "pool"], 1.0, 2.0) == pytest.approx(4.5)
 
 
-def test_no_acknowledgement_at_all_is_an_outage_of_the_whole_window() -> None:
+def test_outage_spans_the_entire_window_without_acknowledgments() -> None:
     assert checker.longest_gap([], 1.0, 3.0) == 2.0
 
 
@@ -152,7 +152,7 @@ def test_two_servers_that_acknowledge_in_turns_are_found() -> None:
 
 
 @pytest.mark.parametrize("times", [(1.0, 1.2, 9.0), (1.0, 1.005, 1.4)])
-def test_a_change_and_back_or_writes_at_one_time_prove_nothing(times: tuple[float, float, float]) -> None:
+def test_failback_or_concurrent_writes_are_not_a_violation(times: tuple[float, float, float]) -> None:
     writes = [acknowledged(server, at) for server, at in zip("aba", times, strict=True)]
     assert checker.check_acknowledgers(writes) == []
 

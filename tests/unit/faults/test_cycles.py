@@ -54,7 +54,7 @@ def test_lists_in_opposite_orders_have_no_order() -> None:
 
 
 @pytest.mark.parametrize(("start", "found"), [(0.5, []), (2.0, ["cycle"])])
-def test_who_began_after_an_acknowledgement_must_see_it(start: float, found: list[str]) -> None:
+def test_transaction_must_see_writes_acknowledged_before_it_started(start: float, found: list[str]) -> None:
     stale = [transaction(("x", 1), {"y": []}, 0, 1), transaction(("z", 2), {"x": []}, start, 3)]
     assert kinds(stale, {"x": [1], "y": [], "z": [2]}) == found
 

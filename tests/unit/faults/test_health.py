@@ -50,7 +50,7 @@ def test_all_well() -> None:
         (SAID.replace("true", "false"), "0 primaries"),
         (SAID.replace('"standbys" : 2', '"standbys" : 1'), "1 of 2 replicas count for commits"),
         (SAID.replace("services active", "services active failed"), "a balancer's services are down on node1"),
-        (SAID.replace(f" {VIP}", ""), "0 hosts have the virtual address"),
+        (SAID.replace(f" {VIP}", ""), "0 hosts hold the virtual IP"),
         (SAID.replace(" role:master", ""), "Valkey node1:7001 does not answer"),
         (SAID.replace("7002 cluster_state:ok", "7002 cluster_state:fail"), "Valkey node1:7002: the cluster is not ok"),
         (SAID.replace("status:up", "status:down"), "Valkey node1:7002: the link to its primary is down"),

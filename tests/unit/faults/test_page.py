@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The page of results has what was measured, beside the peer's figures, and leaves out what was not."""
+"""Test that the results page compares measurements with autobase and omits sections without data."""
 
 from __future__ import annotations
 
@@ -20,11 +20,11 @@ RUN = {
 }
 
 
-def test_a_page_has_our_median_beside_the_peers() -> None:
+def test_page_compares_medians_with_autobase() -> None:
     text = page.page([RUN], "")
     assert "| postmaster killed | 15.1, 15.2, 15.3 | 15.2 | 3.8 | 4.0 |" in text
     assert "| primary's host killed | 26.1, 35.6, 47.6 | 35.6 | not measured |  |" in text
-    assert "By chance" not in text
+    assert "Random schedules" not in text
 
 
 def test_valkey_is_told_with_and_without_wait_where_a_shard_was_away() -> None:
@@ -37,7 +37,7 @@ def test_valkey_is_told_with_and_without_wait_where_a_shard_was_away() -> None:
 
 def test_a_page_without_results_has_only_the_peers() -> None:
     text = page.page([], "")
-    assert "whole again" not in text and "Beside autobase" in text
+    assert "Recovery, median" not in text and "Comparison with autobase" in text
 
 
 def test_trials_add_up_and_none_counts_twice() -> None:

@@ -33,7 +33,7 @@ def test_a_hundred_seeds_choose_every_fault() -> None:
     assert {step.fault for seed in range(1, 101) for step in schedule.draw(seed, NAMES)} == set(NAMES)
 
 
-def test_strikes_and_heals_come_in_order_of_time() -> None:
+def test_injections_and_repairs_are_in_chronological_order() -> None:
     steps = [Step("a", 1.0, 9.0), Step("b", 2.0, 3.0)]
     assert [(at, act, step.fault) for at, act, step in schedule.acts(steps)] == [
         (1.0, "strike", "a"),
@@ -63,8 +63,8 @@ def test_a_record_tells_what_happened_and_what_was_found() -> None:
 def test_the_summary_counts_over_all_schedules_and_names_those_that_failed() -> None:
     found = [a_record(1, []), a_record(2, [Violation("lost", "set", "x")]), a_record(3, [], "did not come back")]
     text = report.summary(found)
-    assert "| schedules | 3 |" in text and "| operations acknowledged | 30 |" in text
-    assert "from nowhere | 1 |" in text and "did not come back by itself | 1 |" in text
+    assert "| Schedules | 3 |" in text and "| Operations acknowledged | 30 |" in text
+    assert "with WAIT) | 1 |" in text and "without automatic recovery | 1 |" in text
     assert "Seed 2 failed: seed 2: a 1.0-9.0 s; b 2.0-3.0 s: lost: x" in text
     assert "Seed 3 failed" in text and "Seed 1 failed" not in text
 

@@ -51,7 +51,7 @@ def test_content_and_mode_are_those_that_were_asked_for(tmp_path: Path, before: 
     assert list(tmp_path.iterdir()) == [path]
 
 
-def test_what_is_judged_wrong_leaves_the_old_file(tmp_path: Path) -> None:
+def test_failed_validation_keeps_the_old_file(tmp_path: Path) -> None:
     path = tmp_path / "file"
     path.write_text("old")
     seen = []

@@ -30,7 +30,7 @@ def test_missing_file_is_written():
     ("found", "reason", "rewrite"),
     [
         (Found("file", b"a\n", "root", "root", 0o644), "content differs", True),
-        (Found("file", b"a\nb\n", "etcd", "root", 0o644), "belongs to etcd:root, not root:root", False),
+        (Found("file", b"a\nb\n", "etcd", "root", 0o644), "is owned by etcd:root, not root:root", False),
         (Found("file", b"a\nb\n", "root", "root", 0o600), "has mode 0600, not 0644", False),
         (Found("other", b"", "root", "root", 0o644), "content differs", True),
     ],
@@ -41,12 +41,12 @@ def test_each_difference_is_told(found, reason, rewrite):
     assert difference.rewrite is rewrite
 
 
-def test_folder_in_the_place_of_a_file_is_never_replaced():
+def test_directory_is_never_replaced_by_a_file():
     assert compare(WISH, Found("folder")).blocker
     assert compare(DesiredFile("/etc/x", None, "root", "root", 0o755), SAME).blocker
 
 
-def test_folder_has_only_owner_and_mode():
+def test_directory_has_only_owner_and_mode():
     desired = DesiredFile("/etc/x", None, "root", "root", 0o755)
     assert not compare(desired, Found("folder", b"", "root", "root", 0o755))
     assert compare(desired, Found()).rewrite

@@ -287,9 +287,9 @@ def test_valkey_is_kept(made: Plan) -> None:
     assert found["valkey_settings"] == {"hz": "20"}
     assert found["valkey_users"] == [{"name": "cart", "rules": "~cart:* resetchannels -@all +@read +@write"}]
     reported = texts(made, "decide")
-    assert "this is Redis" in reported
+    assert "The cluster runs Redis" in reported
     assert "without TLS" in reported
-    assert "clients log in as the user default" in reported
+    assert "Clients can log in as the default user" in reported
     assert "all but the newest" in texts(made, "secret")
 
 
@@ -297,8 +297,8 @@ def test_what_has_no_place_is_told_of(made: Plan) -> None:
     decide, secret = (texts(made, kind) for kind in ("decide", "secret"))
     # The network has the members themselves, whose lines the role writes.
     assert "patroni_replication_networks" not in made.variables["postgresql"]
-    assert "archive_command is the cluster's own" in decide
-    assert "carries a password" in secret
+    assert "has a custom archive_command" in decide
+    assert "contains a password" in secret
     assert "postgresql_user_shop in cluster_secrets_dir" in secret
     assert "max_wal_size 1GB -> 2GB" in decide
 
@@ -347,34 +347,34 @@ def test_every_note_names_a_place_and_stands_in_the_files(made: Plan, tmp_path: 
 
 
 def test_members_without_a_host_are_refused() -> None:
-    with pytest.raises(Refusal, match="members that were not looked at: pg3; found were pg1, pg2"):
+    with pytest.raises(Refusal, match=r"members that were not inspected: pg3 \(inspected hosts: pg1, pg2\)"):
         plan(foreign()[:2], plain(definitions.defaults()), plain(definitions.constants()))
 
 
 def test_two_clusters_are_refused() -> None:
     hosts = foreign()
     hosts[2].facts["patroni"]["config"]["scope"] = "other"
-    with pytest.raises(Refusal, match=r"several clusters of Patroni: shop \(pg1\), shop \(pg2\), other \(pg3\)"):
+    with pytest.raises(Refusal, match=r"different Patroni clusters: shop \(pg1\), shop \(pg2\), other \(pg3\)"):
         plan(hosts, plain(definitions.defaults()), plain(definitions.constants()))
 
 
 def test_one_name_for_two_hosts_is_refused() -> None:
     hosts = foreign()
     hosts[2].facts["patroni"]["config"]["name"] = "pg1"
-    with pytest.raises(Refusal, match="host1, host3 have one name, pg1"):
+    with pytest.raises(Refusal, match="host1, host3 share the name pg1"):
         plan(hosts, plain(definitions.defaults()), plain(definitions.constants()))
 
 
 def test_hosts_without_a_cluster_are_refused() -> None:
-    with pytest.raises(Refusal, match="neither Patroni nor a Valkey cluster runs on a, b"):
+    with pytest.raises(Refusal, match="Neither Patroni nor a Valkey cluster is running on a, b"):
         plan([Host("a", {}), Host("b", {})], plain(definitions.defaults()), plain(definitions.constants()))
-    with pytest.raises(Refusal, match=r"adopt\.yml takes such a server"):
+    with pytest.raises(Refusal, match=r"adopt\.yml to convert a standalone server"):
         plan(
             [Host("a", {"postgresql": {"version": 17}})], plain(definitions.defaults()), plain(definitions.constants())
         )
 
 
-def test_a_folder_with_something_else_is_refused(tmp_path: Path) -> None:
+def test_directory_with_different_content_is_rejected(tmp_path: Path) -> None:
     files = {"hosts.yml": "one\n"}
     refuse_other_content(str(tmp_path / "new"), files, overwrite=False)
     refuse_other_content(str(tmp_path), files, overwrite=False)
@@ -399,7 +399,7 @@ def test_a_store_that_is_not_etcd_is_told_of() -> None:
         host.facts["etcd"] = False
     found = plan(hosts, plain(definitions.defaults()), plain(definitions.constants()))
     assert "etcd" not in found.groups
-    assert "the cluster's state is in consul" in texts(found, "decide")
+    assert "The cluster state is in consul" in texts(found, "decide")
 
 
 @pytest.mark.parametrize(

@@ -26,7 +26,7 @@ def test_paths(name, path):
 
 @pytest.mark.parametrize("name", ["", " ", "../../etc/passwd", "vm..swappiness"])
 def test_names_that_leave_the_tree_are_refused(name):
-    with pytest.raises(ValueError, match="not the name"):
+    with pytest.raises(ValueError, match="not a valid kernel setting name"):
         to_setting(name, 1)
 
 
@@ -42,4 +42,4 @@ def test_chosen_value_of_a_list():
 
 def test_refusals_are_one_sentence():
     text = explain({"vm.b": "read-only on this machine", "vm.a": "read-only on this machine", "x": "unknown"})
-    assert text == "Kernel settings left as they are; read-only on this machine: vm.a, vm.b; unknown: x"
+    assert text == "Some kernel settings were not applied (read-only on this machine: vm.a, vm.b; unknown: x)."

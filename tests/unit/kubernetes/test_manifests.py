@@ -134,7 +134,7 @@ def test_pods_announce_where_and_who_they_are_at_each_start() -> None:
     assert "--cluster create" not in json.dumps(everything(tier()))
 
 
-def test_another_password_starts_pods_anew() -> None:
+def test_password_change_restarts_pods() -> None:
     other = replace(tier(), valkey=valkey(admin_password="new"))
     digests = {
         one(t, "StatefulSet")["spec"]["template"]["metadata"]["annotations"]["holdfast/config"] for t in (tier(), other)
@@ -147,17 +147,20 @@ def test_another_password_starts_pods_anew() -> None:
     [
         (tier(kubernetes_image=""), "kubernetes_image is empty"),
         (tier(kubernetes_namespace="My_Space"), "kubernetes_namespace is 'My_Space'"),
-        (tier(kubernetes_valkey_memory="lots"), "kubernetes_valkey_memory is 'lots': allowed is"),
-        (tier(kubernetes_backup_repository="main"), "allowed is offsite, none"),
-        (replace(tier(), postgresql=postgresql(repositories=[])), "no repository of the type s3 or azure"),
+        (tier(kubernetes_valkey_memory="lots"), "kubernetes_valkey_memory is 'lots'. Expected"),
+        (tier(kubernetes_backup_repository="main"), "Choose from offsite, none"),
+        (replace(tier(), postgresql=postgresql(repositories=[])), "no s3 or azure repository"),
         (replace(tier(), postgresql=postgresql(pool_mode="statement")), "pgbouncer_pool_mode is statement"),
         (replace(tier(), postgresql=postgresql(databases=[{"name": "a"}])), "a without an owner"),
-        (replace(tier(), postgresql=postgresql(databases=[{"name": "a", "owner": "x"}])), "patroni_users lacks x"),
+        (
+            replace(tier(), postgresql=postgresql(databases=[{"name": "a", "owner": "x"}])),
+            "missing from patroni_users: x",
+        ),
         (
             replace(
                 tier(), postgresql=postgresql(databases=[{"name": n, "owner": "orderuser"} for n in ("a_b", "a-b")])
             ),
-            "a_b, a-b, whose names are one",
+            "a_b, a-b, which map to the same Kubernetes name",
         ),
         (
             replace(tier(kubernetes_bootstrap="replica"), postgresql=postgresql(replication_networks=[])),
@@ -171,8 +174,11 @@ def test_another_password_starts_pods_anew() -> None:
             replace(tier(kubernetes_bootstrap="import"), postgresql=postgresql(application_networks=[])),
             "patroni_application_networks is empty",
         ),
-        (replace(tier(kubernetes_bootstrap="import"), postgresql=postgresql(databases=[])), "takes over one database"),
-        (replace(tier(), valkey=valkey(instances=4)), "that is 2 primaries"),
+        (
+            replace(tier(kubernetes_bootstrap="import"), postgresql=postgresql(databases=[])),
+            "requires exactly one database",
+        ),
+        (replace(tier(), valkey=valkey(instances=4)), "giving 2 primaries"),
         (replace(tier(), valkey=None, postgresql=None), "nothing to render"),
     ],
 )

@@ -11,7 +11,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.files import 
 from ansible_collections.holdfast.persistence.plugins.module_utils.monitoring import disks
 
 
-def test_a_disk_within_a_closed_folder_is_measured_once(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_disk_under_an_inaccessible_directory_is_measured_once(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     wal = tmp_path / "the data/pg_wal"
     wal.mkdir(parents=True)
     wal.parent.chmod(0o700)

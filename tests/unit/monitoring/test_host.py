@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What holdfast-metrics makes of a healthy host: with real judging and writing, and answers made here."""
+"""Test holdfast-metrics on a healthy host, using the real evaluation and output code with stubbed responses."""
 
 from __future__ import annotations
 
@@ -52,7 +52,7 @@ def declared() -> dict[str, Any]:
 
 @pytest.fixture
 def program(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> ModuleType:
-    """The program, with its findings in a folder of the test."""
+    """Return the agent, configured to write its findings to a temporary directory."""
     spec = importlib.util.spec_from_file_location(
         "holdfast_metrics", ROOT / "roles/monitoring/files/holdfast_metrics.py"
     )
@@ -102,7 +102,7 @@ def test_a_healthy_host_has_no_finding(program: ModuleType, tmp_path: Path) -> N
     assert 'holdfast_route_member{port="read_write",member="node1"} 1\n' in text
 
 
-def test_the_leaders_host_judges_replication_as_the_role_asks(
+def test_leader_host_checks_replication_as_configured_by_the_role(
     program: ModuleType, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """With real settings, by name, and the real rules: only servers and Patroni are made up."""
@@ -165,7 +165,7 @@ def test_an_answer_of_another_shape_costs_one_part(
     text = (tmp_path / "holdfast.prom").read_text()
     assert f'holdfast_collect_failed{{part="{part}"}} 1\n' in text
     assert {name for name in names if f"\n{name}" not in text} == {lost} & names
-    assert capsys.readouterr().err.count(f"{part}: an answer of unexpected shape") == 1
+    assert capsys.readouterr().err.count(f"{part}: unexpected response format") == 1
 
     assert reported(program, tmp_path, collector, SOUND if part in SOUND else {**SOUND, part: []})["errors"] == {}
 

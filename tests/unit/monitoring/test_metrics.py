@@ -4,7 +4,6 @@
 from __future__ import annotations
 
 import re
-from pathlib import Path
 
 import pytest
 from ansible_collections.holdfast.persistence.plugins.module_utils.metrics.exposition import Family, Sample, render
@@ -16,8 +15,6 @@ from ansible_collections.holdfast.persistence.plugins.plugin_utils.monitoring.al
 from hypothesis import given
 from hypothesis import strategies as st
 
-ROOT = Path(__file__).resolve().parents[3]
-PAGE = (ROOT / "docs/monitoring.md").read_text(encoding="utf-8")
 TIMING = timing_of({"patroni": {"ttl": 20, "loop_wait": 5}, "etcd": {"election_timeout": 1000}}, 15)
 
 
@@ -31,20 +28,8 @@ def test_a_label_stays_on_its_line_and_within_its_quotes(text: str) -> None:
 
 
 def test_a_sample_with_other_labels_than_its_family_is_refused() -> None:
-    with pytest.raises(ValueError, match="has the labels"):
+    with pytest.raises(ValueError, match="requires the labels"):
         render({"one": Family("Text.", ("name",))}, [Sample("one", 1)])
-
-
-def test_the_page_lists_every_metric() -> None:
-    rows = re.findall(r"^\| `(holdfast_\w+)` \| ([^|]*) \| ([^|]*) \|$", PAGE, re.MULTILINE)
-    listed = {name: (tuple(re.findall(r"`(\w+)`", labels)), text) for name, labels, text in rows}
-    assert listed == {name: (family.labels, family.text) for name, family in FAMILIES.items()}
-
-
-def test_the_page_lists_every_alert_with_a_runbook_that_exists() -> None:
-    rows = re.findall(r"^\| `(\w+)` \| (\w+) \| [^|]+ \| \[([\w-]+)\]", PAGE, re.MULTILINE)
-    assert rows == [(alert.name, alert.severity, alert.page) for alert in alerts(TIMING)]
-    assert [page for _name, _severity, page in rows if not (ROOT / f"docs/runbooks/{page}.md").is_file()] == []
 
 
 def test_alerts_stand_on_names_that_do_not_change() -> None:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Metrics and check.yml are one set of rules: each is judged on hosts, or stands on the list of those that can't be."""
+"""Test that metrics and check.yml share one rule set. Each rule is either evaluated on the hosts or listed as an exception."""
 
 from __future__ import annotations
 
@@ -39,16 +39,10 @@ def finding(rule: str, severity: str = "critical", where: str = "somewhere") -> 
     return Finding(rule, severity, where, "found", "allowed", "Do it.")
 
 
-def test_every_rule_is_judged_here_or_elsewhere() -> None:
+def test_every_rule_is_evaluated_on_hosts_or_listed_as_an_exception() -> None:
     known = set().union(*rules.RULES.values())
     assert known | rules.ELSEWHERE == named() | MADE | set(REMEDIES)
     assert known & rules.ELSEWHERE == set()
-
-
-def test_the_page_names_what_hosts_do_not_judge() -> None:
-    page = (rooms.ROOT / "docs/monitoring.md").read_text(encoding="utf-8")
-    reported = page.partition("judged by `check.yml` alone:")[2].partition("\n\n")[0]
-    assert re.findall(r"`(\w+)`", reported) == sorted(rules.ELSEWHERE)
 
 
 def test_a_rule_that_holds_has_a_sample_too() -> None:

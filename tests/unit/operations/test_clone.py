@@ -54,11 +54,11 @@ def test_unencrypted_source_needs_no_passphrase():
 @pytest.mark.parametrize(
     ("arguments", "message"),
     [
-        ({"source": {"cluster_name": "staging"}}, "name of its source"),
-        ({"source": {"passphrase": ""}}, "lacks passphrase."),
-        ({"source": {"type": "s3"}}, "lacks bucket, endpoint, region, key, key_secret."),
-        ({"source": {"type": "azure", "key_type": "auto"}}, "lacks account, container."),
-        ({"source": {"path": "/own/"}}, "repository own is that of the source"),
+        ({"source": {"cluster_name": "staging"}}, "same name as its source"),
+        ({"source": {"passphrase": ""}}, "is missing passphrase."),
+        ({"source": {"type": "s3"}}, "is missing bucket, endpoint, region, key, key_secret."),
+        ({"source": {"type": "azure", "key_type": "auto"}}, "is missing account, container."),
+        ({"source": {"path": "/own/"}}, "Repository own has the same location as the source"),
         ({"protected": True}, "another cluster's data on db1"),
         ({"confirm_restore": "orders"}, "confirm_restore=staging"),
         ({"confirm_new_cluster": "staging"}, "would delete"),

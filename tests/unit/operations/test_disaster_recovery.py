@@ -51,7 +51,7 @@ def decision(data: Collection[str] = (), records: Any = None, absent: str = "", 
     [
         ({"data": ["postgresql"]}, "found PostgreSQL data on db2"),
         ({"data": ["valkey"]}, "found Valkey data on db2"),
-        ({"absent": "db3"}, "db3 is not in this run"),
+        ({"absent": "db3"}, "this run excludes db3"),
         ({"confirm_restore": "other"}, "confirm_restore=lab"),
         ({"restore_action": "cleanup"}, "restore_action does not apply"),
         ({"data": ENGINES, "records": {"db1": COMPLETE}, "restore_type": "time"}, "recovered with restore_type=latest"),

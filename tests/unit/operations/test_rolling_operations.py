@@ -42,7 +42,7 @@ def test_primary_restarts_only_behind_paused_pools(
 
 
 @given(SUBSETS, st.sampled_from(HOSTS))
-def test_holder_of_the_virtual_address_is_updated_last(outdated: set[str], holder: str) -> None:
+def test_host_with_the_virtual_ip_is_updated_last(outdated: set[str], holder: str) -> None:
     results: dict[str, dict[str, Any]] = {
         host: {
             "cluster_plan": {"vip": "192.0.2.100"},
@@ -67,5 +67,5 @@ def moved(**addresses: tuple[str, str]) -> dict[str, Any]:
 
 def test_renumbering_needs_all_hosts_and_unused_addresses() -> None:
     assert moved(a=("1", "3"), b=("", "2")) == {"former": "1", "moves": ["a: 1 -> 3"], "problem": ""}
-    assert "2, 1 belonged to another host" in moved(a=("1", "2"), b=("2", "1"))["problem"]
+    assert "2, 1 previously belonged to another host" in moved(a=("1", "2"), b=("2", "1"))["problem"]
     assert "without --limit" in moved(a=("1", "3"))["problem"]

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The programs that the role installs beside Patroni, as modules."""
+"""Fixtures that load the Patroni helper services as Python modules."""
 
 from __future__ import annotations
 

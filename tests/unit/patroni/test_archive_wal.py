@@ -81,7 +81,7 @@ def test_other_files_are_archived(primary: Primary, name: str) -> None:
     assert primary.archive(name)[0] == 3
 
 
-def test_histories_are_looked_for_beside_the_segment(primary: Primary) -> None:
+def test_history_files_are_read_from_the_segment_directory(primary: Primary) -> None:
     primary.history(15, "14\t0/1C0000A0")
     primary.archive("0000000E000000000000001C")
     path = primary.data / "pg_wal" / "0000000E000000000000001C"

@@ -96,7 +96,7 @@ def test_a_member_returns_what_it_was_parsed_from() -> None:
     "answer", [None, [], {}, {"members": 1}, {"members": [{"name": "node1"}]}, {"members": ["node1"]}]
 )
 def test_an_unknown_answer_is_an_error(answer: object) -> None:
-    with pytest.raises(Refusal, match="/cluster answered something unknown"):
+    with pytest.raises(Refusal, match="/cluster returned an unexpected response"):
         parse_cluster(answer)
 
 
@@ -134,15 +134,15 @@ WISH = Expectation(("node1", "node2", "node3"), minimum_synchronous=2, maximum_l
         ),
         (
             {"node3": None},
-            ("node3 is not a member yet", "synchronous standbys: node2; at least 2 wanted"),
+            ("node3 is not a member yet", "synchronous standbys: node2 (expected at least 2)"),
         ),
         (
             {"node3": {"state": "creating replica"}},
-            ("node3 is in state 'creating replica'", "synchronous standbys: node2; at least 2 wanted"),
+            ("node3 is in state 'creating replica'", "synchronous standbys: node2 (expected at least 2)"),
         ),
-        ({"node3": {"timeline": 2}}, ("node3 is on timeline 2, the leader on 3",)),
-        ({"node3": {"lag": 101}}, ("the lag of node3 is 101 bytes, allowed are 100",)),
-        ({"node3": {"lag": "unknown"}}, ("the lag of node3 is unknown, allowed are 100",)),
+        ({"node3": {"timeline": 2}}, ("node3 is on timeline 2, but the leader is on 3",)),
+        ({"node3": {"lag": 101}}, ("replication lag on node3 is 101 bytes (maximum 100)",)),
+        ({"node3": {"lag": "unknown"}}, ("replication lag on node3 is unknown (maximum 100)",)),
         ({}, ()),
     ],
 )
@@ -152,7 +152,7 @@ def test_what_is_unmet_is_said(changes: dict, said: tuple[str, ...]) -> None:
 
 def test_no_synchronous_standby_is_said() -> None:
     cluster = parse_cluster({"members": [member("node1", "leader", "running")]})
-    assert unmet(cluster, Expectation(minimum_synchronous=1)) == ("synchronous standbys: none; at least 1 wanted",)
+    assert unmet(cluster, Expectation(minimum_synchronous=1)) == ("synchronous standbys: none (expected at least 1)",)
 
 
 def test_a_standby_leader_leads() -> None:

@@ -33,7 +33,7 @@ WISHES = st.recursive(
 
 
 def patronis_patch(config: dict, data: dict) -> bool:
-    """What patch_config() of Patroni 4.0 does to config; written anew from its documented rules."""
+    """Patch `config` like patch_config() in Patroni 4.0. Reimplemented from the documented rules."""
     changed = False
     for name, value in data.items():
         if value is None:
@@ -61,7 +61,7 @@ def has(config: dict, desired: dict) -> bool:
 
 
 @given(TREES, WISHES)
-def test_the_patch_leads_to_the_wish(current: dict, desired: dict) -> None:
+def test_patch_produces_the_desired_configuration(current: dict, desired: dict) -> None:
     after = copy.deepcopy(current)
     patronis_patch(after, patch_for(current, desired))
     assert has(after, desired)
@@ -136,12 +136,12 @@ LEGAL = {"ttl": 20, "loop_wait": 5, "retry_timeout": 5}
 @pytest.mark.parametrize(
     ("change", "said"),
     [
-        ({"ttl": 19}, "ttl is 19 s, allowed is 20 s or more"),
-        ({"loop_wait": 0}, "loop_wait is 0 s, allowed is 1 s or more"),
-        ({"retry_timeout": 2}, "retry_timeout is 2 s, allowed is 3 s or more"),
-        ({"loop_wait": 11}, "11 + 2 * 5 = 21 s, allowed is at most ttl = 20 s"),
-        ({"ttl": "soon"}, "ttl is 'soon', allowed is a whole number of seconds"),
-        ({"retry_timeout": None}, "5 + 2 * 10 = 25 s, allowed is at most ttl = 20 s"),
+        ({"ttl": 19}, "ttl is 19 s but must be at least 20 s"),
+        ({"loop_wait": 0}, "loop_wait is 0 s but must be at least 1 s"),
+        ({"retry_timeout": 2}, "retry_timeout is 2 s but must be at least 3 s"),
+        ({"loop_wait": 11}, "11 + 2 * 5 = 21 s, which exceeds ttl = 20 s"),
+        ({"ttl": "soon"}, "ttl is 'soon' but must be a whole number of seconds"),
+        ({"retry_timeout": None}, "5 + 2 * 10 = 25 s, which exceeds ttl = 20 s"),
     ],
 )
 def test_illegal_timings_are_refused(change: dict, said: str) -> None:
@@ -171,14 +171,14 @@ def test_what_passes_is_what_patroni_would_not_change(ttl: int, loop_wait: int, 
     ("desired", "said"),
     [
         ({"sinchronous_mode": True}, "did you mean synchronous_mode?"),
-        ({"postgresql": {"paramters": {}}}, "postgresql.paramters is not a key"),
+        ({"postgresql": {"paramters": {}}}, "postgresql.paramters is not a Patroni dynamic configuration key"),
         ({"postgresql": {"paramters": {}}}, "did you mean postgresql.parameters?"),
         ({"standby_cluster": {"hosts": "x"}}, "did you mean standby_cluster.host?"),
-        ({"zzz": 1}, "known are check_timeline, "),
+        ({"zzz": 1}, "valid keys: check_timeline, "),
     ],
 )
 def test_unknown_keys_are_named_with_the_nearest(desired: dict, said: str) -> None:
-    with pytest.raises(Refusals, match="is not a key of Patroni's dynamic configuration") as caught:
+    with pytest.raises(Refusals, match="is not a Patroni dynamic configuration key") as caught:
         check(desired, {})
     assert said in str(caught.value)
 

@@ -48,14 +48,18 @@ def test_empty() -> None:
 @pytest.mark.parametrize(
     ("changes", "system", "said"),
     [
-        ({"version": "", "entries": frozenset({"holiday.jpg"})}, None, r"other files \(holiday.jpg\)"),
-        ({"version": "15"}, None, "is of PostgreSQL 15; allowed is version 17"),
-        ({}, "42", f"belongs to the database system {SYSTEM}; allowed is the system 42"),
-        ({"postmaster_opts": OPTIONS.replace("lab", "orders")}, None, "ran as cluster orders; allowed is cluster lab"),
-        ({"postmaster_opts": OPTIONS.replace("lab", "orders")}, SYSTEM, "ran as cluster orders"),
-        ({"postmaster_opts": '/usr/bin/postgres "-D" "/data"'}, None, "never ran under Patroni"),
-        ({"postmaster_opts": ""}, None, "never ran under Patroni"),
-        ({"control": b""}, SYSTEM, "belongs to the database system ;"),
+        ({"version": "", "entries": frozenset({"holiday.jpg"})}, None, r"contains files \(holiday.jpg\)"),
+        ({"version": "15"}, None, "contains PostgreSQL 15 data. Expected version 17"),
+        ({}, "42", f"has system identifier {SYSTEM}. Expected 42"),
+        (
+            {"postmaster_opts": OPTIONS.replace("lab", "orders")},
+            None,
+            "was last used by cluster orders. Expected cluster lab",
+        ),
+        ({"postmaster_opts": OPTIONS.replace("lab", "orders")}, SYSTEM, "was last used by cluster orders"),
+        ({"postmaster_opts": '/usr/bin/postgres "-D" "/data"'}, None, "never been managed by Patroni"),
+        ({"postmaster_opts": ""}, None, "never been managed by Patroni"),
+        ({"control": b""}, SYSTEM, "has system identifier ."),
     ],
 )
 def test_foreign(changes: dict, system: str | None, said: str) -> None:

@@ -101,7 +101,7 @@ def test_it_finds_its_member_by_ipv6(program: ModuleType) -> None:
 
 def test_it_says_why_nobody_can_lead(program: ModuleType) -> None:
     etcd = Etcd(leader=HOSTS[0], down=(HOSTS[1],), learners=(HOSTS[2],))
-    with pytest.raises(Refusal, match=r"no other member of etcd can lead: 192.0.2.12:2379: timed out; .* is a learner"):
+    with pytest.raises(Refusal, match=r"Cannot transfer etcd leadership: 192.0.2.12:2379: timed out; .* is a learner"):
         move(program, etcd)
 
 
@@ -140,7 +140,7 @@ def test_a_certificate_that_is_not_trusted_is_an_error(program: ModuleType, monk
     patroni = Patroni()
 
     def get(path: str) -> Any:
-        raise UntrustedError(patroni.url, "its certificate is not trusted", "")
+        raise UntrustedError(patroni.url, "the server certificate is not trusted", "")
 
     monkeypatch.setattr(patroni, "get", get)
     with pytest.raises(UntrustedError):

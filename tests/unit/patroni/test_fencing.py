@@ -52,13 +52,13 @@ def test_a_majority_of_the_others_has_to_find_it_silent() -> None:
 @pytest.mark.parametrize(
     ("cluster", "name", "votes", "reason"),
     [
-        (CLUSTER, "node1", BOTH, "does not power itself off"),
+        (CLUSTER, "node1", BOTH, "cannot fence itself"),
         (replace(CLUSTER, paused=True), "node2", BOTH, "Patroni is paused"),
-        (Cluster(CLUSTER.members[1:]), "node2", BOTH, "does not lead any more"),
+        (Cluster(CLUSTER.members[1:]), "node2", BOTH, "is no longer the leader"),
         (CLUSTER, "node2", {"node2": "77", "node3": "76"}, "1 of 2"),
         (CLUSTER, "node2", {"node2": "77", "stranger": "77"}, "1 of 2"),
         (CLUSTER, "node2", {"node1": "77", "node2": "77"}, "1 of 2"),
-        (Cluster((OLD, replace(CLUSTER.members[1], state="stopped"))), "node2", BOTH, "nobody could take over: node2"),
+        (Cluster((OLD, replace(CLUSTER.members[1], state="stopped"))), "node2", BOTH, "no member can take over: node2"),
         (Cluster((OLD, replace(CLUSTER.members[1], role="replica"))), "node2", BOTH, "not a synchronous standby"),
     ],
 )
@@ -73,7 +73,7 @@ def test_a_lease_is_ended_only_with_proof(status: int | None, answered: bool, af
 
 
 def test_a_command_that_succeeds_while_the_host_answers_is_not_believed() -> None:
-    assert refusal(0, True, LEADER, LEADER) == "the command says that node1 is off, but its host still answers"
+    assert refusal(0, True, LEADER, LEADER) == "the fencing command succeeded, but node1 is still responding"
 
 
 def test_words_are_filled_in_and_not_split_again() -> None:

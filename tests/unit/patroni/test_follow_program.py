@@ -86,7 +86,7 @@ def test_nobody_is_followed_where_another_source_is_declared(followed: Any) -> N
     assert followed(("node1", ["node2"]), tags={"replicatefrom": ""}) == [("fd00::12", 5433)]
 
 
-def test_after_an_error_certificates_and_passwords_are_read_anew(
+def test_certificates_and_passwords_are_reloaded_after_an_error(
     program: ModuleType, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
     (tmp_path / "config.yml").write_text(json.dumps({"name": "node3"}))

@@ -101,20 +101,20 @@ def test_it_leaves_where_another_can_take_over() -> None:
 @pytest.mark.parametrize(
     ("cluster", "sick", "token", "reason"),
     [
-        (CLUSTER, (), "node2", "node2 is out already, one host at a time"),
+        (CLUSTER, (), "node2", "node2 has already stepped down, and only one host may be out of service at a time"),
         (replace(CLUSTER, paused=True), (), "", "Patroni is paused"),
         (
             Cluster((replace(LEADER, role="replica"), replace(FIT, role="leader"))),
             (),
             "",
-            "it does not lead, node2 does",
+            "this host is not the leader (current leader: node2)",
         ),
-        (Cluster((replace(LEADER, role="replica"), FIT)), (), "", "it does not lead, nobody does"),
-        (Cluster((LEADER,)), (), "", "nobody could take over: there is no replica"),
-        (CLUSTER, ("node2", "node3"), "", "node2 is sick itself; node3 is sick itself"),
+        (Cluster((replace(LEADER, role="replica"), FIT)), (), "", "this host is not the leader (current leader: none)"),
+        (Cluster((LEADER,)), (), "", "no member can take over: there is no replica"),
+        (CLUSTER, ("node2", "node3"), "", "node2 is also unhealthy; node3 is also unhealthy"),
         (Cluster((LEADER, replace(FIT, state="stopped"))), (), "", "node2 is in state 'stopped'"),
         (Cluster((LEADER, replace(FIT, role="replica"))), (), "", "node2 is not a synchronous standby"),
-        (Cluster((LEADER, replace(FIT, lag=1 << 30))), (), "", "node2 lags"),
+        (Cluster((LEADER, replace(FIT, lag=1 << 30))), (), "", "node2 is 1073741824 bytes behind"),
         (Cluster((LEADER, replace(FIT, tags={"nofailover": True}))), (), "", "node2 has the tag nofailover"),
     ],
 )

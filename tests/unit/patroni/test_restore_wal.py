@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The restore_command of replicas, run with a repository that is played by a folder."""
+"""Test the restore_command for replicas, using a local directory as the repository."""
 
 from __future__ import annotations
 

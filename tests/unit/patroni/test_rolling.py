@@ -25,8 +25,8 @@ def test_replicas_first_and_those_on_which_commits_wait_after_the_others():
         ("node4", "patroni", False),
         ("node1", "patroni", True),
     ]
-    assert steps[1]["why"] == ["waits for a restart: max_connections 200 -> 210"]
-    assert steps[0]["why"] == ["waits for a restart: settings"]
+    assert steps[1]["why"] == ["pending restart: max_connections 200 -> 210"]
+    assert steps[0]["why"] == ["pending restart: settings"]
     assert steps[3]["upgrade"] == ["patroni"]
 
 

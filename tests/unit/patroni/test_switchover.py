@@ -45,14 +45,14 @@ def test_the_leader_as_candidate_changes_nothing_even_in_maintenance() -> None:
     [
         (
             Member("node2", "quorum_standby", "stopped", timeline=3, lag=0),
-            "is in state 'stopped', wanted is 'streaming'",
+            "is in state 'stopped' instead of 'streaming'",
         ),
         (Member("node2", "replica", "streaming", timeline=3, lag=0), "is not a synchronous standby"),
-        (Member("node2", "quorum_standby", "streaming", timeline=2, lag=0), "is on timeline 2, the leader on 3"),
-        (Member("node2", "quorum_standby", "streaming", timeline=3), "has an unknown lag"),
+        (Member("node2", "quorum_standby", "streaming", timeline=2, lag=0), "is on timeline 2, but the leader is on 3"),
+        (Member("node2", "quorum_standby", "streaming", timeline=3), "has unknown replication lag"),
         (
             Member("node2", "quorum_standby", "streaming", timeline=3, lag=2000000),
-            "lags 2000000 bytes, allowed are 1048576",
+            "is 2000000 bytes behind (maximum 1048576)",
         ),
         (Member("node2", "quorum_standby", "streaming", timeline=3, lag=0, tags={"nofailover": True}), "nofailover"),
         (
@@ -71,7 +71,7 @@ def test_an_unfit_candidate_is_refused_with_the_reason(member: Member, reason: s
     [
         (Cluster((NEAR, FAR)), DesiredState(), "no leader"),
         (Cluster((LEADER,)), DesiredState(), "there is no replica"),
-        (CLUSTER, DesiredState(candidate="node9"), "node9 is not a member, replicas are: node3, node2"),
+        (CLUSTER, DesiredState(candidate="node9"), "node9 is not a member (available replicas: node3, node2)"),
         (Cluster(CLUSTER.members, paused=True), DesiredState(), "maintenance mode"),
         (
             Cluster(CLUSTER.members, scheduled_switchover={"at": "2026-12-01T00:00"}),

@@ -93,9 +93,9 @@ def test_backup_target_passes_no_timeline():
         (
             FAILOVER,
             {"members": [Member("db1", SYSTEM, 3, primary=True)]},
-            "timeline 3, of which the archive has nothing",
+            "timeline 3, which is not in the archive",
         ),
-        (branched({1: 110, 2: 200}, history=False), {}, "lacks 00000002.history"),
+        (branched({1: 110, 2: 200}, history=False), {}, "is missing 00000002.history"),
         (Catalog(errors={1: "unable to load info file"}), {}, "Cannot read repository 1.*passphrase"),
     ],
 )

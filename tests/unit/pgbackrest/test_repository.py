@@ -76,8 +76,8 @@ def test_a_faulty_backup_is_never_the_newest():
     [
         ([], SYSTEM, 1, "no backup"),
         ([backup("A", stop=1)], SYSTEM, 1, ""),
-        ([backup("A", stop=1)], SYSTEM, 2, "timeline 1, the primary is on 2"),
-        ([backup("A", stop=1)], SYSTEM + 1, 1, "of the cluster"),
+        ([backup("A", stop=1)], SYSTEM, 2, "timeline 1, but the primary is on 2"),
+        ([backup("A", stop=1)], SYSTEM + 1, 1, "belongs to cluster"),
         ([backup("A", stop=1), backup("B", stop=2, timeline=2)], SYSTEM, 2, ""),
     ],
 )

@@ -57,7 +57,7 @@ def test_statements_that_are_counted_up_are_one_finding():
     ]
     (found,) = findings("node1", entries, 24)
     assert found.where == "node1, database orderdb, user app, PHP PDO"
-    assert found.found == 'prepared statement "pdo_stmt_N" does not exist: 3 in the last 24 hours, the last at 2'
+    assert found.found == 'prepared statement "pdo_stmt_N" does not exist (3 in the last 24 hours, most recently at 2)'
 
 
 def test_settings_are_those_of_the_table_of_drivers():

@@ -83,9 +83,9 @@ def test_an_error_is_raised_with_its_message(serve):
         opened.rows("SHOW NOTHING")
 
 
-def test_a_wish_for_a_password_names_the_remedy(serve):
+def test_password_request_fails_with_a_remedy(serve):
     path = serve(message(b"R", struct.pack("!i", 10) + b"SCRAM-SHA-256\0\0"))
-    with pytest.raises(Refusal, match="run this as the user that PgBouncer runs as"):
+    with pytest.raises(Refusal, match="Connect as PgBouncer's system user"):
         console.Console(path)
 
 

@@ -37,7 +37,7 @@ def test_where_all_pools_are_sessions_none_gets_the_options_of_shared_ones():
 
 
 @given(real=NAMES, read_only=NAMES, sessions=NAMES)
-def test_a_real_database_is_never_shadowed_and_every_other_wish_is_met(real, read_only, sessions):
+def test_requested_aliases_are_created_unless_they_shadow_a_real_database(real, read_only, sessions):
     found = entries([], real, read_only, sessions)
     by_name = {entry.name: entry.database for entry in found}
     assert all(by_name[name] == name for name in real)

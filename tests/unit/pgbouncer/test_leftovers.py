@@ -18,17 +18,17 @@ def test_connections_that_are_alike_are_right():
 
 def test_what_a_client_set_or_declared():
     assert reported(CLEAN, {**CLEAN, "changed": {"search_path": "pg_catalog"}, "cursors": ["hc"]}) == [
-        ("pool_settings", "a client has SET search_path = pg_catalog on 1 of 2"),
-        ("pool_cursors", "a client has left the WITH HOLD cursor hc"),
+        ("pool_settings", "a client ran SET search_path = pg_catalog on 1 of 2 connections"),
+        ("pool_cursors", "a client left the WITH HOLD cursor hc open"),
     ]
 
 
 def test_connections_from_before_and_after_a_change():
     assert reported(CLEAN, {**CLEAN, "stored": {"jit": "on"}}) == [
-        ("pool_settings", "connections differ in jit: off, on")
+        ("pool_settings", "jit differs between connections: off, on")
     ]
     assert reported(CLEAN, {**CLEAN, "stored": {}}) == [
-        ("pool_settings", "connections differ in jit: its default, off")
+        ("pool_settings", "jit differs between connections: off, the default")
     ]
 
 

@@ -69,7 +69,7 @@ def tasks_of(play: Play, path: Path) -> Iterator[Task]:
 
 
 def _leads_to(task: Task, path: Path) -> Iterator[Path]:
-    """Yield the files of tasks that a task of a file includes; all of a folder where a variable names them."""
+    """Yield the files that a task includes. If the name contains a variable, yield every task file in the directory."""
     for module in TASK_FILES & task.keys():
         name = task[module] if isinstance(task[module], str) else task[module]["file"]
         yield from path.parent.glob("*.yml") if "{{" in name else [path.parent / name]

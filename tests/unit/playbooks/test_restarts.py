@@ -134,8 +134,8 @@ def ends_patroni(task: Task) -> bool:
     return ended or "patroni.service" in (task.get("ansible.builtin.command") or {}).get("argv", [])
 
 
-def test_whoever_ends_patroni_has_asked_etcd_for_alarms() -> None:
-    """Beside an alarm a new Patroni waits for etcd for ever."""
+def test_etcd_alarms_are_checked_before_patroni_is_stopped() -> None:
+    """While an etcd alarm is active, a newly started Patroni waits indefinitely."""
     asked = {}
     for path in sorted(PLAYBOOKS.glob("*.yml")):
         run = list(run_of(path))
@@ -156,7 +156,7 @@ def test_a_balancer_that_needs_a_new_process_is_never_stopped() -> None:
     assert options["restart_by"] == ["{{ __pgbouncer_library }}/pgbouncer-takeover"]
 
 
-def test_programs_beside_patroni_may_end_at_any_moment() -> None:
-    """They restart everywhere at once where their settings change, so each of them is one that Patroni does without."""
+def test_patroni_helper_services_can_stop_at_any_time() -> None:
+    """A configuration change restarts these services on all hosts simultaneously, so Patroni must not depend on them."""
     page = (ROOT / "docs/architecture.md").read_text(encoding="utf-8")
-    assert "Each can end at\nany moment: Patroni then does the same, later." in page
+    assert "Patroni does not depend on these agents, so they can be restarted at any time." in page

@@ -30,8 +30,8 @@ def test_every_module_without_an_action_is_routed() -> None:
     [
         ({"answers": {"host": {"result": {"work": [{"text": "one"}, {"text": "two"}]}}}}, ["one", "two"]),
         ({"answers": {"host": {"result": {"work": []}}}}, []),
-        ({"failed": True, "msg": "no python"}, ["at work; how far can't be read: no python"]),
-        (AnsibleConnectionFailure("timed out"), ["at work; how far can't be read: timed out"]),
+        ({"failed": True, "msg": "no python"}, ["running; progress unavailable: no python"]),
+        (AnsibleConnectionFailure("timed out"), ["running; progress unavailable: timed out"]),
     ],
 )
 def test_work_never_ends_because_nobody_can_read_it(monkeypatch, answer, lines) -> None:

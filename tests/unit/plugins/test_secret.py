@@ -45,7 +45,7 @@ def test_length_counts_characters(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("umask", [0o000, 0o022, 0o077])
-def test_files_and_folder_are_private_whatever_the_umask(tmp_path: Path, umask: int) -> None:
+def test_files_and_directory_are_private_regardless_of_umask(tmp_path: Path, umask: int) -> None:
     folder = tmp_path / "inventory" / ".secrets"
     before = os.umask(umask)
     try:
@@ -56,7 +56,7 @@ def test_files_and_folder_are_private_whatever_the_umask(tmp_path: Path, umask: 
     assert mode(folder / "one") == 0o600
 
 
-def test_git_ignores_a_new_folder(tmp_path: Path) -> None:
+def test_git_ignores_a_new_directory(tmp_path: Path) -> None:
     subprocess.run(["git", "init", "--quiet", tmp_path], check=True)
     read_or_create(str(tmp_path / ".secrets"), "one", 32)
     status = subprocess.run(
@@ -78,14 +78,14 @@ def test_a_secret_that_a_person_wrote_is_used_without_its_line_end(tmp_path: Pat
 @pytest.mark.parametrize("content", ["", "\n", "  \n"])
 def test_an_empty_file_is_an_error_and_stays(tmp_path: Path, content: str) -> None:
     (tmp_path / "one").write_text(content)
-    with pytest.raises(ValueError, match=r"one is empty: write the secret into it, or delete it"):
+    with pytest.raises(ValueError, match=r"one is empty. Write the secret to it, or delete it"):
         read_or_create(str(tmp_path), "one", 32)
     assert (tmp_path / "one").read_text() == content
 
 
 @pytest.mark.parametrize("name", ["", ".", "..", "../outside", "folder/one", ".gitignore"])
 def test_a_name_that_is_no_plain_file_name_is_refused(tmp_path: Path, name: str) -> None:
-    with pytest.raises(ValueError, match="is not the name of a secret"):
+    with pytest.raises(ValueError, match="Invalid secret name"):
         read_or_create(str(tmp_path / "secrets"), name, 32)
     assert names(tmp_path) == set()
 
@@ -124,7 +124,7 @@ def test_a_killed_process_leaves_no_half_secret(tmp_path: Path, step: str) -> No
     assert re.fullmatch(r"[A-Za-z0-9]{32}", read_or_create(str(tmp_path), "one", 32))
 
 
-# What a run knows after preflight has judged.
+# The variables that are set after preflight has passed.
 JUDGED = {"__preflight_verdict": {"failed": False}}
 
 
@@ -140,10 +140,10 @@ def test_the_lookup_fails_the_task_and_names_the_file(tmp_path: Path, evaluate: 
     (tmp_path / "one").touch()
     result = evaluate("{{ lookup('holdfast.persistence.secret', 'one', dir=folder) }}", folder=str(tmp_path))
     assert result["failed"]
-    assert f"secret: the file {tmp_path}/one is empty: write the secret into it, or delete it" in result["msg"]
+    assert f"secret: The file {tmp_path}/one is empty. Write the secret to it, or delete it" in result["msg"]
 
 
-def test_the_lookup_reports_a_folder_it_cannot_make(tmp_path: Path, evaluate: Evaluate) -> None:
+def test_lookup_reports_a_directory_that_cannot_be_created(tmp_path: Path, evaluate: Evaluate) -> None:
     (tmp_path / "file").touch()
     template = "{{ lookup('holdfast.persistence.secret', 'one', dir=folder) }}"
     result = evaluate(template, folder=str(tmp_path / "file"), **JUDGED)
@@ -155,8 +155,8 @@ def test_a_run_without_a_look_at_the_hosts_makes_no_secret(tmp_path: Path, evalu
     folder = tmp_path / "secrets"
     result = evaluate("{{ lookup('holdfast.persistence.secret', 'one', dir=folder) }}", folder=str(folder))
     assert result["failed"]
-    assert f"the file {folder}/one is missing, and only site.yml makes secrets" in result["msg"]
-    assert "bring the folder" in result["msg"]
+    assert f"The file {folder}/one is missing, and only site.yml generates secrets" in result["msg"]
+    assert "Copy the secrets directory" in result["msg"]
     assert not folder.exists()
 
 
@@ -169,5 +169,5 @@ def test_check_mode_makes_no_secret(tmp_path: Path) -> None:
 
 
 def test_check_mode_refuses_what_the_real_run_would(tmp_path: Path) -> None:
-    with pytest.raises(ValueError, match="bring the folder"):
+    with pytest.raises(ValueError, match="Copy the secrets directory"):
         read_or_create(str(tmp_path), "one", 40, check_mode=True, may_create=False)

@@ -58,7 +58,7 @@ def test_command_is_an_executable_file() -> None:
 
 
 def test_unknown_program_is_rejected() -> None:
-    with pytest.raises(Refusal, match=r"Program patroni-folow has to have its source in one role"):
+    with pytest.raises(Refusal, match=r"Helper patroni-folow must have exactly one source file"):
         arguments({"name": "patroni-folow"})
 
 

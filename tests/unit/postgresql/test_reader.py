@@ -22,7 +22,7 @@ class Driver:
 
 
 def fresh(monkeypatch, present):
-    """Load the reader anew where only these drivers are installed."""
+    """Reload the reader as if only the given drivers were installed."""
     for name in ("psycopg", "psycopg2"):
         monkeypatch.setitem(sys.modules, name, name if name in present else None)
     spec = importlib.util.spec_from_file_location(f"{reader.__package__}.fresh", reader.__file__)

@@ -289,7 +289,7 @@ def test_a_member_that_only_patroni_knows_must_stream():
     assert ("replica_streaming", "critical", "node4") in evaluate(patroni=patroni, declared=Declared())
 
 
-def test_two_primaries_are_a_split_brain_and_the_leader_is_judged():
+def test_two_primaries_are_a_split_brain_and_the_leader_is_checked():
     servers = [primary(), primary(synchronous_standby_names=""), replica("node3")]
     servers[1] = replace(servers[1], name="node2", senders=(), slots=())
     assert evaluate(servers)[0] == ("split_brain", "critical", "cluster")
@@ -453,5 +453,5 @@ def test_rights_that_pg_rewind_lacks_are_told_where_its_user_asks():
     servers = [primary(rewind_lacks=("pg_stat_file(text, boolean)",)), *HEALTHY[1:]]
     assert evaluate(servers) == []
     declared = replace(DECLARED, rewinds=True)
-    assert evaluate(servers, declared=declared) == [("rewind_rights", "warning", "node1, the user of pg_rewind")]
+    assert evaluate(servers, declared=declared) == [("rewind_rights", "warning", "node1, pg_rewind user")]
     assert evaluate(declared=declared) == []

@@ -15,7 +15,7 @@ KNOWN = (
 )
 
 
-def test_a_verifier_of_postgresql_is_recognised():
+def test_postgresql_verifier_is_recognized():
     assert matches(KNOWN, "pencil and paper")
     assert not matches(KNOWN, "pencil and paper ")
 

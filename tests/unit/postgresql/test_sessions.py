@@ -17,12 +17,12 @@ def reported(session, **changes):
 
 
 def test_a_lock_that_outlives_its_client():
-    found = "a connection that rests holds the session's advisory lock 822875848, taken 60 s to 15 min ago"
+    found = "an idle connection holds session-level advisory lock 822875848, acquired 60 s to 15 min ago"
     assert reported(LOCKED) == [("pool_locks", "node1, pool orderdb, user app", found)]
 
 
 def test_a_transaction_that_a_switchover_would_wait_for():
-    found = "a transaction is open for 14 min, idle in transaction, application report"
+    found = "a transaction has been open for 14 min, idle in transaction, application report"
     assert reported(OPEN, pid=8) == [("pool_transactions", "node1, pool orderdb, user app", found)]
 
 

@@ -75,33 +75,33 @@ def test_what_the_server_takes(name, value):
         (
             "work_mem",
             "16mb",
-            "of which the unit 'mb' is not known here; allowed is a number with or without one of B, kB, MB, GB, TB",
+            "but the unit 'mb' is invalid. Expected a number with an optional unit (B, kB, MB, GB, TB)",
         ),
-        ("work_mem", "32kB", "allowed is 64 to 2147483647 in units of kB"),
+        ("work_mem", "32kB", "but must be in the range 64 to 2147483647 in units of kB"),
         (
             "work_mem",
             "much",
-            "allowed is a number with or without one of B, kB, MB, GB, TB, 64 to 2147483647 in units of kB",
+            "but must be a number with an optional unit (B, kB, MB, GB, TB), in the range 64 to 2147483647 in units of kB",
         ),
-        ("shared_buffers", "64kB", "allowed is 16 to 1073741823 in units of 8kB"),
-        ("checkpoint_timeout", "10s", "allowed is 30 to 86400 in units of s"),
-        ("checkpoint_timeout", "15MB", "of which the unit 'MB' is not known here"),
+        ("shared_buffers", "64kB", "but must be in the range 16 to 1073741823 in units of 8kB"),
+        ("checkpoint_timeout", "10s", "but must be in the range 30 to 86400 in units of s"),
+        ("checkpoint_timeout", "15MB", "but the unit 'MB' is invalid"),
         (
             "max_connections",
             "200MB",
-            "of which the unit 'MB' is not known here; allowed is a number without a unit, 1 to 262143",
+            "but the unit 'MB' is invalid. Expected a number without a unit, in the range 1 to 262143",
         ),
-        ("max_connections", 0, "allowed is 1 to 262143"),
-        ("checkpoint_completion_target", 2, "allowed is 0 to 1"),
-        ("wal_level", "archived", "allowed are minimal, replica, logical"),
-        ("wal_level", "on", "allowed are minimal, replica, logical"),
-        ("track_io_timing", "maybe", "allowed are on and off"),
-        ("track_io_timing", "o", "allowed are on and off"),
-        ("work_mem", ["16MB"], "allowed is a single value"),
-        ("block_size", 8192, "which is fixed when the server is built"),
-        ("listen_addresses", "*", "is Patroni's own, it would drop it"),
-        ("wrok_mem", "16MB", "is not a setting of this PostgreSQL; did you mean work_mem?"),
-        ("pg_stat_statements.max", 5000, "is of an extension that is not loaded"),
+        ("max_connections", 0, "but must be in the range 1 to 262143"),
+        ("checkpoint_completion_target", 2, "but must be in the range 0 to 1"),
+        ("wal_level", "archived", "but must be one of minimal, replica, logical"),
+        ("wal_level", "on", "but must be one of minimal, replica, logical"),
+        ("track_io_timing", "maybe", "but must be on or off"),
+        ("track_io_timing", "o", "but must be on or off"),
+        ("work_mem", ["16MB"], "but must be a single value"),
+        ("block_size", 8192, "is fixed at build or initdb time"),
+        ("listen_addresses", "*", "is managed by Patroni and would be ignored"),
+        ("wrok_mem", "16MB", "is not a setting in this PostgreSQL version (did you mean work_mem?)"),
+        ("pg_stat_statements.max", 5000, "belongs to an extension that is not loaded"),
     ],
 )
 def test_what_the_server_refuses_is_told_with_what_is_allowed(name, value, text):
@@ -123,7 +123,7 @@ def test_settings_of_extensions_that_are_declared_or_loaded():
 
 
 @given(st.text(max_size=20), st.sampled_from(sorted(SETTINGS)))
-def test_any_text_is_judged(text, name):
+def test_validation_handles_arbitrary_text(text, name):
     assert isinstance(value_fault(SETTINGS[name], text), str)
 
 
@@ -147,7 +147,7 @@ def test_huge_pages_are_read_from_the_kernel():
 def test_a_library_that_the_host_has_not_is_told():
     loads = {"shared_preload_libraries": 'pg_stat_statements, "nosuch"', "session_preload_libraries": "auto_explain"}
     (found,) = host_problems(loads, lambda library: library != "nosuch", PAGES)
-    assert found.startswith("shared_preload_libraries names nosuch, which this host has not")
+    assert found.startswith("shared_preload_libraries lists nosuch, which is not installed on this host")
     assert list(host_problems(loads, lambda _library: True, PAGES)) == []
 
 

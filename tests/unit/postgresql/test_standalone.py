@@ -51,22 +51,22 @@ def test_a_plain_debian_server_that_listens_can_be_adopted() -> None:
 @pytest.mark.parametrize(
     ("server", "text"),
     [
-        (replace(SERVER, version="15"), "it is PostgreSQL 15, allowed is 17"),
-        (replace(SERVER, replica=True), "it is a replica"),
+        (replace(SERVER, version="15"), "runs PostgreSQL 15, but the cluster uses 17"),
+        (replace(SERVER, replica=True), "The server is a replica"),
         (replace(SERVER, tablespaces=("fast",)), "tablespaces fast"),
         (with_settings(listen_addresses="localhost"), "listen_addresses is 'localhost'"),
         (with_settings(wal_level="minimal"), "wal_level is minimal"),
         (with_settings(ssl="off"), "ssl is off"),
-        (with_settings(ssl_cert_file="/etc/own.pem"), "may trust its certificate /etc/own.pem"),
+        (with_settings(ssl_cert_file="/etc/own.pem"), "may rely on the certificate /etc/own.pem"),
         (with_settings(password_encryption="md5"), "password_encryption is md5"),
-        (with_settings(max_connections="500"), "max_connections is 500 there and 200 in the cluster"),
-        (with_settings(shared_preload_libraries="timescaledb, pg_cron"), "has pg_cron, timescaledb"),
-        (replace(SERVER, replicator=""), "has a user replicator already"),
-        (replace(SERVER, unlogged={"shop": 2}), "there are 2 in shop"),
+        (with_settings(max_connections="500"), "max_connections is 500 on the server but only 200 in the cluster"),
+        (with_settings(shared_preload_libraries="timescaledb, pg_cron"), "includes pg_cron, timescaledb"),
+        (replace(SERVER, replicator=""), "user replicator already exists"),
+        (replace(SERVER, unlogged={"shop": 2}), "empty after adoption: 2 in shop"),
         (replace(SERVER, altered=("work_mem",)), "ALTER SYSTEM has set work_mem"),
-        (replace(SERVER, md5=("old",)), "the passwords of old are md5"),
-        (replace(SERVER, slots=("cdc",)), "the replication slots cdc"),
-        (replace(SERVER, collations={"shop": "2.36"}), "the databases shop sort by another version"),
+        (replace(SERVER, md5=("old",)), "The passwords for old use md5"),
+        (replace(SERVER, slots=("cdc",)), "The replication slots cdc"),
+        (replace(SERVER, collations={"shop": "2.36"}), "The collation version of shop differs"),
     ],
 )
 def test_what_stands_against_it_is_named_with_its_remedy(server: Server, text: str) -> None:
@@ -87,7 +87,7 @@ def test_losses_can_be_accepted_and_nothing_else() -> None:
     assert "PostgreSQL 15" in found(replace(lossy, version="15"), *ACCEPTABLE)
 
 
-def test_our_own_user_of_an_earlier_run_is_no_stranger() -> None:
+def test_replication_user_from_an_earlier_run_is_accepted() -> None:
     assert found(replace(SERVER, replicator="holdfast.persistence")) == ""
 
 

@@ -17,7 +17,7 @@ PRIMARY, STANDBY = Site("42", False, "0/3000060", "00000002"), Site("42", True, 
 def test_promotion_needs_the_other_site_to_be_down_or_demoted() -> None:
     for upstream, beside_primary in ((None, False), (STANDBY, False), (PRIMARY, True)):
         check_promotion("east", upstream, beside_primary)
-    with pytest.raises(Refusal, match="east is a primary and takes writes"):
+    with pytest.raises(Refusal, match="east is a primary, so both sites would accept writes"):
         check_promotion("east", PRIMARY, False)
 
 

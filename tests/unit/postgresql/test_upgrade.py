@@ -51,15 +51,19 @@ def test_a_good_server_has_no_problems() -> None:
     ("changes", "word", "text"),
     [
         ({"version": 18}, "", "the target is 18"),
-        ({"prepared": ["transfer"]}, "", "(transfer): end each by COMMIT PREPARED"),
+        ({"prepared": ["transfer"]}, "", "(transfer). Resolve each with COMMIT PREPARED"),
         ({"tablespaces": ["fast"]}, "", "the tablespaces fast"),
-        ({"databases": [{"name": "a", "open": False, "limit": -1}]}, "", "a allow no connections"),
-        ({"databases": [{"name": "a", "open": True, "limit": -2}]}, "", "dropped halfway"),
-        ({"version": 16, "slots": [SLOT]}, "slots", "do not come along from PostgreSQL 16"),
+        ({"databases": [{"name": "a", "open": False, "limit": -1}]}, "", "a do not allow connections"),
+        ({"databases": [{"name": "a", "open": True, "limit": -2}]}, "", "partially dropped"),
+        ({"version": 16, "slots": [SLOT]}, "slots", "cannot be migrated from PostgreSQL 16"),
         ({"slots": [{**SLOT, "lost": True}]}, "", "have lost their WAL"),
-        ({"slots": [{**SLOT, "active": False}]}, "", "nobody reads"),
-        ({"set": ["old_snapshot_threshold"]}, "", "does not know the settings old_snapshot_threshold"),
-        ({"carried": {"shared_preload_libraries": "old_snapshot"}}, "", "has old_snapshot, which /usr/lib"),
+        ({"slots": [{**SLOT, "active": False}]}, "", "are inactive"),
+        ({"set": ["old_snapshot_threshold"]}, "", "does not support the settings old_snapshot_threshold"),
+        (
+            {"carried": {"shared_preload_libraries": "old_snapshot"}},
+            "",
+            "includes old_snapshot, which cannot be found in /usr/lib",
+        ),
     ],
 )
 def test_each_problem_is_told_alone(changes: dict[str, Any], word: str, text: str) -> None:
@@ -91,7 +95,7 @@ def test_another_release_round_is_told_in_words() -> None:
     )
     ((word, reported),) = prerequisites.rehearsed(said, 18)
     assert word == ""
-    assert "older release round" in reported
+    assert "predates the running server" in reported
     assert reported.count("pg_attver") == 1
 
 
@@ -165,7 +169,7 @@ def test_nobody_goes_back_or_cleans_up_at_the_wrong_time(state: dict[str, Any]) 
 
 
 @given(STATES)
-def test_a_copy_has_a_way_back_after_clients_have_written_to_whoever_accepts_the_loss(state: dict[str, Any]) -> None:
+def test_logical_upgrade_can_roll_back_after_writes_if_the_loss_is_accepted(state: dict[str, Any]) -> None:
     copy = {**state, "way": steps.LOGICAL, "shares": False}
     steps.refuse_back(copy, [steps.WRITES])
     assert steps.is_whole(copy)

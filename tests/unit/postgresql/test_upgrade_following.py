@@ -46,9 +46,9 @@ def test_a_good_server_has_no_problems() -> None:
 @pytest.mark.parametrize(
     ("means", "slots", "databases", "word", "text"),
     [
-        ({}, [{"name": "feed"}], 1, "slots", "feed do not come along"),
-        ({}, [], 8, "", "needs 9 replication slots and WAL senders, and 8 are free"),
-        ({"max_wal_senders": 2}, [], 1, "", "and 0 are free"),
+        ({}, [{"name": "feed"}], 1, "slots", "feed will not be migrated"),
+        ({}, [], 8, "", "needs 9 replication slots and WAL senders, but 8 are free"),
+        ({"max_wal_senders": 2}, [], 1, "", "but 0 are free"),
         ({"statement_timeout": "30s"}, [], 1, "", "ALTER ROLE postgres SET statement_timeout = 0"),
     ],
 )
@@ -68,10 +68,10 @@ def test_slots_of_the_copy_itself_are_no_problem() -> None:
     ("changes", "word", "text"),
     [
         ({"objects": 3}, "", "3 large objects"),
-        ({"subscriptions": ["feed"]}, "slots", "subscribes to another server (feed)"),
+        ({"subscriptions": ["feed"]}, "slots", "has subscriptions (feed)"),
         ({"tables": [{**TABLE, "logged": False}]}, "unlogged", "unlogged tables public.t, which will be empty"),
-        ({"tables": [{**TABLE, "computed": True}]}, "", "has a generated column, which is not sent"),
-        ({"tables": [{**TABLE, "key": False, "incomparable": ["j"]}]}, "", "its columns j can't be compared"),
+        ({"tables": [{**TABLE, "computed": True}]}, "", "has a generated column, which is not replicated"),
+        ({"tables": [{**TABLE, "key": False, "incomparable": ["j"]}]}, "", "its columns j cannot be compared"),
     ],
 )
 def test_each_problem_of_a_database_is_told_alone(changes: dict[str, Any], word: str, text: str) -> None:
@@ -160,7 +160,7 @@ PLAN = {
 }
 
 
-def test_servers_of_a_copy_have_room_for_replication_and_leave_memory_to_the_old_one() -> None:
+def test_target_servers_have_replication_capacity_and_leave_memory_for_the_old_server() -> None:
     found = settings.running(PLAN, MEMBER, 18)
     assert found["max_connections"] == "200"
     assert found["wal_level"] == "replica"

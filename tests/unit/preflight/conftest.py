@@ -113,7 +113,7 @@ class Sample:
         return problem
 
     def verdict(self, *skip: str) -> validation.Verdict:
-        """Judge it."""
+        """Validate the sample inventory."""
         return validation.evaluate(self.inventory, skip)
 
     def _map(self, change, names: tuple[str, ...]) -> Sample:

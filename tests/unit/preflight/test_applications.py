@@ -9,7 +9,7 @@ from ansible_collections.holdfast.persistence.plugins.plugin_utils.preflight.var
 
 def test_an_application_without_users_is_named(sample) -> None:
     problem = sample.variables(cluster_applications=[{"name": "idle"}]).only("application_clash")
-    assert "the application idle without users" in problem.found
+    assert "application idle declares neither" in problem.found
 
 
 def test_a_tier_without_hosts_serves_no_application(sample) -> None:
@@ -22,10 +22,13 @@ def test_applications_of_one_group_alone_are_refused(sample) -> None:
     orders = [{"name": "orders", "valkey": True}]
     assert "application_groups" not in sample.variables(cluster_applications=orders).rules()
     problem = sample.variables("node2", "node3", cluster_applications=orders).only("application_groups")
-    assert (problem.subject, problem.found) == ("applications", "other entries on node2, node3 than on node1")
+    assert (problem.subject, problem.found) == (
+        "applications",
+        "the entries on node2, node3 differ from those on node1",
+    )
 
 
-def test_users_of_one_group_alone_are_refused_beside_applications_only(sample) -> None:
+def test_users_defined_for_one_group_are_rejected_only_if_applications_exist(sample) -> None:
     own = sample.variables("node3", valkey_users=[{"name": "shop", "password": "hidden"}])
     assert "application_groups" not in own.rules()
     problem = own.variables(cluster_applications=[{"name": "orders", "valkey": True}]).only("application_groups")

@@ -19,18 +19,18 @@ def test_names_of_applications(sample, name):
 @pytest.mark.parametrize(
     ("name", "words"),
     [
-        ("../ca", "other characters"),
-        ("order app", "other characters"),
-        ("a" * 65, "more than 64"),
-        ("", "other characters"),
-        ("replicator", "a user of the collection's own"),
-        ("root", "a user of the collection's own"),
-        ("node1", "the name of a host"),
-        ("pgbackrest-node1", "by which a service knows hosts"),
-        ("monitoring-me", "by which a service knows hosts"),
+        ("../ca", "not limited to letters"),
+        ("order app", "not limited to letters"),
+        ("a" * 65, "longer than 64"),
+        ("", "not limited to letters"),
+        ("replicator", "reserved for a system user"),
+        ("root", "reserved for a system user"),
+        ("node1", "used by a host"),
+        ("pgbackrest-node1", "reserved for service certificates"),
+        ("monitoring-me", "reserved for service certificates"),
     ],
 )
-def test_a_certificate_that_would_speak_for_a_member_is_refused(sample, name, words):
+def test_certificate_that_could_impersonate_a_member_is_rejected(sample, name, words):
     problem = sample.variables(tls_clients=[{"name": "orderapp"}, {"name": name}]).only("client_name")
     assert words in problem.found
 
@@ -55,7 +55,7 @@ def test_two_authorities_may_overlap_while_one_takes_the_others_place(sample):
     assert sample.variables(tls_provider="own").rules() == []
 
 
-def test_certificates_for_valkeys_clients_need_a_firewall_before_the_bus(sample):
+def test_valkey_client_certificates_require_a_firewalled_cluster_bus(sample):
     demanding = sample.variables(valkey_client_certificates=True)
-    assert "bus ports" in demanding.only("valkey_bus_open").found
+    assert "cluster bus" in demanding.only("valkey_bus_open").found
     assert demanding.variables(host_firewall=True).rules() == []

@@ -41,7 +41,7 @@ def test_a_newer_ansible_core_causes_a_warning_but_no_failure(sample, release):
     assert [warning.rule for warning in verdict.warnings] == ["ansible_core_untested"]
 
 
-def test_what_others_can_open_or_git_hands_on_is_told(sample, tmp_path):
+def test_exposed_or_git_tracked_secrets_are_reported(sample, tmp_path):
     secrets = tmp_path / "secrets"
     secrets.mkdir(mode=0o700)
     (secrets / "ca.key").write_text("x")
@@ -61,25 +61,25 @@ def test_what_others_can_open_or_git_hands_on_is_told(sample, tmp_path):
         "secrets_exposed",
         "secrets_tracked",
     ]
-    assert "with 1 file that they can read" in verdict.warnings[0].found
+    assert "and read 1 file" in verdict.warnings[0].found
 
 
-def test_bare_hosts_and_no_folder_are_a_new_cluster(sample):
+def test_fresh_hosts_without_a_directory_are_a_new_cluster(sample):
     assert folder(sample).rules() == []
 
 
-@pytest.mark.parametrize(("has", "words"), [((), "has none"), ((OTHERS,), "knows another authority")])
-def test_hosts_of_an_authority_that_the_folder_does_not_know_are_refused(sample, has, words):
+@pytest.mark.parametrize(("has", "words"), [((), "contains no CA"), ((OTHERS,), "contains a different CA")])
+def test_hosts_with_a_ca_unknown_to_the_controller_are_rejected(sample, has, words):
     problem = folder(sample, authorities=has).probe(authorities=frozenset({OURS})).only("authority")
     assert problem.hosts == ("node1", "node2", "node3")
     assert words in problem.found
-    assert "bring the folder /home/op/.secrets" in problem.remedy
+    assert "Copy /home/op/.secrets" in problem.remedy
 
 
 @pytest.mark.parametrize(
     ("on_hosts", "has"), [({OURS}, {OURS}), ({OURS}, {OURS, NEXT}), ({OURS, NEXT}, {NEXT}), (set(), {OURS})]
 )
-def test_an_authority_in_common_is_enough_as_in_a_rotation(sample, on_hosts, has):
+def test_one_shared_ca_is_sufficient_during_a_rotation(sample, on_hosts, has):
     assert folder(sample, authorities=has).probe(authorities=frozenset(on_hosts)).rules() == []
 
 
@@ -92,7 +92,7 @@ def test_one_host_of_another_cluster_is_refused_alone(sample):
     assert found.only("authority").hosts == ("node2",)
 
 
-def test_no_authority_is_made_while_hosts_are_left_out(sample):
+def test_ca_is_not_created_while_hosts_are_excluded(sample):
     problem = folder(sample).host("node3", probe=None).only("authority")
     assert "node3" in problem.found
     assert "without --limit" in problem.remedy
@@ -174,7 +174,7 @@ def test_host_and_controller_read_a_bundle_alike(tmp_path):
     assert action.read_authorities(str(tmp_path / "none")) == frozenset()
 
 
-def test_names_in_the_folder(tmp_path):
+def test_names_in_the_secrets_directory(tmp_path):
     (tmp_path / "etcd_root").touch()
     (tmp_path / "tls").mkdir()
     assert action.read_names(str(tmp_path)) == {"etcd_root"}

@@ -12,12 +12,15 @@ def databases(*extensions):
 
 @pytest.mark.parametrize(("name", "nearest"), [("pgvector", "vector"), ("PostGIS", "postgis"), ("cron", "pg_cron")])
 def test_unknown_extension_gets_a_suggestion(sample, name, nearest):
-    assert f"write {nearest} if" in sample.variables(patroni_databases=databases(name)).only("extension_unknown").remedy
+    assert (
+        f"Change the name to {nearest},"
+        in sample.variables(patroni_databases=databases(name)).only("extension_unknown").remedy
+    )
 
 
 def test_removed_contrib_module_is_rejected(sample):
     problem = sample.variables(patroni_databases=databases("adminpack")).only("extension_unknown")
-    assert "PostgreSQL 17 does not have" in problem.found
+    assert "is not available for PostgreSQL 17" in problem.found
 
 
 def test_described_extension_is_accepted(sample):

@@ -145,7 +145,7 @@ def test_templates_are_evaluated_for_each_host(written):
     assert [host.address for host in inventory.hosts] == ["198.51.100.1", "198.51.100.2", "198.51.100.3"]
 
 
-def test_a_variable_that_cannot_be_evaluated_is_named_and_the_others_are_still_judged(written):
+def test_variable_evaluation_error_is_reported_and_other_variables_are_still_validated(written):
     inventory = written("""
         cluster_vip: "{{ vip_of_the_site }}"
         patroni_timing: "{{ 'slow' }}"

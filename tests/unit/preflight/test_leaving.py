@@ -61,7 +61,7 @@ def test_too_few_primaries_that_a_leaving_host_makes(sample):
     assert rules(validation.evaluate_without(three, "node3", ["valkey"]).problems) == ["valkey_primaries"]
 
 
-def test_the_last_balancer_takes_the_virtual_address_with_it(sample):
+def test_last_balancer_cannot_be_removed_while_a_virtual_ip_is_set(sample):
     one = sample.groups(balancer=("node1",)).variables(cluster_vip="192.0.2.200").inventory
     assert rules(validation.evaluate_without(one, "node1", ["balancer"]).problems) == ["vip_without_balancer"]
 
@@ -114,11 +114,11 @@ def remove(tmp_path, members, *arguments):
 def test_remove_node_refuses_before_it_reaches_a_host(tmp_path):
     done = remove(tmp_path, 5)
     assert done.returncode != 0
-    assert "Without node1 in etcd site.yml would refuse the inventory" in done.stdout
-    assert "found 4 members" in done.stdout
+    assert "Without node1 in etcd, site.yml would reject the inventory" in done.stdout
+    assert "Found:    4 members" in done.stdout
     assert """{"preflight_skip_rules": ["etcd_members"]}""" in done.stdout
     assert "unreachable=1" not in done.stdout
     # Accepted, it goes on to the hosts, which nobody can reach here.
     accepted = remove(tmp_path, 5, "-e", '{"preflight_skip_rules": ["etcd_members"]}')
-    assert "site.yml would refuse" not in accepted.stdout
+    assert "site.yml would reject" not in accepted.stdout
     assert "Cannot connect to node1" in accepted.stdout

@@ -80,7 +80,7 @@ def run(tmp_path):
 
 
 def judgement(report: dict) -> dict:
-    """Return the one result of the task that judges."""
+    """Return the single result of the validation task."""
     tasks = {task["task"]["name"]: task for task in report["plays"][-1]["tasks"]}
     (result,) = tasks["holdfast.persistence.preflight : Validate the inventory and all hosts"]["hosts"].values()
     return result
@@ -93,7 +93,7 @@ def test_one_failure_lists_everything_and_nothing_changes(run, tmp_path):
     assert {problem["rule"] for problem in result["problems"]} >= EXPECTED
     assert all(f"[{rule}]" in result["msg"] for rule in EXPECTED)
     assert result["msg"].startswith(f"{len(result['problems'])} problems found; no host was changed.")
-    assert "rename it to cluster_name" in result["msg"]
+    assert "Rename it to cluster_name" in result["msg"]
     assert {host["changed"] for host in report["stats"].values()} == {0}
     assert not (tmp_path / ".secrets").exists()
     assert "changeme" not in text
@@ -179,7 +179,7 @@ valkey: {{hosts: {{node1: {{}}}}}}
     (problem,) = (item for item in judgement(report)["problems"] if item["rule"] == "package_unavailable")
     assert code != 0
     assert problem["where"] == "node1/package holdfast-no-such-package"
-    assert problem["found"].startswith("no such package in the package sources of Debian")
-    assert problem["remedy"] == "correct host_packages_extra, or add a package source that has it"
+    assert problem["found"].startswith("no such package in the package sources for Debian")
+    assert problem["remedy"] == "Correct host_packages_extra, or add a source that provides the package."
     assert {host["changed"] for host in report["stats"].values()} == {0}
     assert sorted((entry.name, entry.stat().st_mtime) for entry in os.scandir("/var/lib/apt/lists")) == lists

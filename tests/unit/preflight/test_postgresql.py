@@ -20,14 +20,14 @@ def test_names_that_pgbouncers_file_holds(sample, name):
 @pytest.mark.parametrize(
     ("name", "found"),
     [
-        ("order db", "can't begin with"),
-        ("order=db", "can't begin with"),
-        ("bücher", "can't begin with"),
-        ("-order", "can't begin with"),
-        ("", "can't begin with"),
-        ("a;b", "can't begin with"),
-        ("o" * 64, "which has 64 bytes"),
-        ("pgbouncer", "PgBouncer's own console"),
+        ("order db", "not valid in the PgBouncer configuration"),
+        ("order=db", "not valid in the PgBouncer configuration"),
+        ("bücher", "not valid in the PgBouncer configuration"),
+        ("-order", "not valid in the PgBouncer configuration"),
+        ("", "not valid in the PgBouncer configuration"),
+        ("a;b", "not valid in the PgBouncer configuration"),
+        ("o" * 64, "which is 64 bytes long"),
+        ("pgbouncer", "PgBouncer admin console"),
     ],
 )
 def test_names_that_it_cannot_hold_are_refused(sample, name, found):
@@ -36,7 +36,7 @@ def test_names_that_it_cannot_hold_are_refused(sample, name, found):
     assert found in problem.found
 
 
-def test_pgbouncers_own_names_are_judged_too(sample):
+def test_pgbouncer_database_names_are_validated(sample):
     problem = sample.variables(pgbouncer_databases=[{"name": "two words", "database": "orderdb"}]).only("database_name")
     assert problem.subject == "pgbouncer_databases[0].name"
 
@@ -61,17 +61,17 @@ def test_lines_for_applications(line):
         ("", "no rule"),
         ("# a note", "no rule"),
         ("include more.conf", "an include"),
-        ("hostls all all 192.0.2.0/24 reject", "the type hostls is none of"),
-        ("hostssl orderdb orderuser", "3 words, at least 5 are needed"),
-        ("local orderdb", "2 words, at least 4 are needed"),
-        ("hostssl orderdb orderuser 192.0.2.0/24 scram", "the method scram is none of"),
-        ("host replication all 192.0.2.0/24 reject", "replication is the cluster's own"),
-        ("hostssl all replicator 192.0.2.0/24 reject", "replicator: users of the cluster itself"),
-        ("hostssl all postgres,orderuser 192.0.2.0/24 scram-sha-256", "postgres: users of the cluster itself"),
-        ("hostssl all pgbouncer 0.0.0.0/0 reject", "pgbouncer: users of the cluster itself"),
-        ("local all all reject", "local connections of all users"),
-        ("host all all 0.0.0.0/0 reject", "it would lock out everybody"),
-        ("host all all all reject", "it would lock out everybody"),
+        ("hostls all all 192.0.2.0/24 reject", "the type hostls is not one of"),
+        ("hostssl orderdb orderuser", "3 fields, but at least 5 are required"),
+        ("local orderdb", "2 fields, but at least 4 are required"),
+        ("hostssl orderdb orderuser 192.0.2.0/24 scram", "the method scram is not one of"),
+        ("host replication all 192.0.2.0/24 reject", "replication rules are managed by the role"),
+        ("hostssl all replicator 192.0.2.0/24 reject", "system users (replicator)"),
+        ("hostssl all postgres,orderuser 192.0.2.0/24 scram-sha-256", "system users (postgres)"),
+        ("hostssl all pgbouncer 0.0.0.0/0 reject", "system users (pgbouncer)"),
+        ("local all all reject", "local connections for all users"),
+        ("host all all 0.0.0.0/0 reject", "would lock out all clients"),
+        ("host all all all reject", "would lock out all clients"),
         ("hostssl all all 192.0.2.0/24 trust", "trust for all users"),
     ],
 )
@@ -98,14 +98,14 @@ def test_pools_that_fit(sample):
 
 def test_pools_of_one_database_that_do_not_fit_are_refused(sample):
     problem = sample.variables(**{**POOLS, "patroni_max_connections": 150}).only("pool_size")
-    assert problem.found == "180 connections that the pools of one database may open on 3 balancers"
-    assert problem.allowed.startswith("at most 132: max_connections 150 less 18")
+    assert problem.found == "180 possible connections to a single database from 3 balancers"
+    assert problem.allowed.startswith("at most 132 (max_connections 150 minus 18")
 
 
 def test_pools_of_many_databases_are_a_warning(sample):
     problem = sample.variables(**{**POOLS, "patroni_databases": [{"name": "a"}, {"name": "b"}]}).only("pool_sizes")
     assert problem.warning
-    assert problem.found.startswith("360 connections")
+    assert problem.found.startswith("360 possible connections")
 
 
 def test_few_users_need_fewer_connections(sample):
@@ -115,7 +115,7 @@ def test_few_users_need_fewer_connections(sample):
 
 def test_own_sizes_of_a_database_count(sample):
     wide = {**POOLS, "pgbouncer_databases": [{"name": "orderdb", "max_connections": 100}]}
-    assert sample.variables(**wide).only("pool_size").found.startswith("300 connections")
+    assert sample.variables(**wide).only("pool_size").found.startswith("300 possible connections")
     replicas = {
         **POOLS,
         "pgbouncer_databases": [{"name": "orderdb_ro", "max_connections": 1000, "target": "read_only"}],
@@ -126,7 +126,7 @@ def test_own_sizes_of_a_database_count(sample):
 def test_a_database_whose_name_the_pools_answer_with_another_one_is_refused(sample):
     both = [{"name": "orderdb"}, {"name": "orderdb_ro"}]
     problem = sample.variables(patroni_databases=both).only("database_shadowed")
-    assert "orderdb_ro, whose name the pools answer with orderdb" in problem.found
+    assert "orderdb_ro is shadowed by a PgBouncer alias for orderdb" in problem.found
     pool = [{"name": "orderdb_session", "database": "orderdb"}]
     declared = [{"name": "orderdb"}, {"name": "orderdb_session"}]
     assert "database_shadowed" in sample.variables(patroni_databases=declared, pgbouncer_databases=pool).rules()
@@ -145,23 +145,22 @@ SESSIONS = {"pgbouncer_session_pool_size": 10, "pgbouncer_session_max_connection
 
 def test_sessions_are_added_to_the_pools_of_their_database(sample):
     problem = sample.variables(**{**POOLS, **SESSIONS}).only("pool_size")
-    assert (
-        problem.found
-        == "210 connections that the pools of one database may open on 3 balancers, 30 of them for sessions"
-    )
+    assert problem.found == "210 possible connections to a single database from 3 balancers, 30 of them for sessions"
     assert "pgbouncer_session_max_connections" in problem.remedy
     assert (
         "pool_size" not in sample.variables(**{**POOLS, **SESSIONS, "pgbouncer_max_database_connections": 50}).rules()
     )
 
 
-def test_databases_without_sessions_need_no_room_for_them(sample):
+def test_databases_without_session_pools_reserve_no_session_connections(sample):
     assert "pool_size" not in sample.variables(**{**POOLS, **SESSIONS, "pgbouncer_session_databases": []}).rules()
 
 
 def test_sessions_under_a_name_of_the_operators_count_once(sample):
     own = {"pgbouncer_databases": [{"name": "orderdb_session", "database": "orderdb", "max_connections": 1}]}
-    assert sample.variables(**{**POOLS, **SESSIONS, **own}).only("pool_size").found.startswith("183 connections")
+    assert (
+        sample.variables(**{**POOLS, **SESSIONS, **own}).only("pool_size").found.startswith("183 possible connections")
+    )
 
 
 def test_a_database_with_the_session_name_of_another_one_is_refused(sample):
@@ -171,7 +170,7 @@ def test_a_database_with_the_session_name_of_another_one_is_refused(sample):
     assert "database_shadowed" not in fewer.rules()
 
 
-def test_the_defaults_have_room_for_two_daemons_of_an_event_store_on_three_balancers(sample):
+def test_defaults_support_two_event_store_daemons_on_three_balancers(sample):
     pgbouncer, patroni = (
         yaml.safe_load((ROLES / name / "defaults/main.yml").read_text()) for name in ("pgbouncer", "patroni")
     )

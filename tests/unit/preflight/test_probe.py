@@ -226,7 +226,7 @@ def test_a_result_becomes_a_probe(tree, parameters):
     assert Probe.from_result({**result, "clock": None}).clock is None
 
 
-def test_debians_own_etcd_directory_counts_as_configured(tmp_path):
+def test_default_debian_etcd_directory_counts_as_configured(tmp_path):
     (tmp_path / "etcd/default/member/wal").mkdir(parents=True)
     (found,) = host_probe.etcd_dirs(f"{tmp_path}/etcd", [], f"{tmp_path}/etc")
     assert (found["populated"], found["configured"], found["owner"]) == (True, True, "")

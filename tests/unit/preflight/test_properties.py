@@ -37,7 +37,7 @@ def test_timings_pass_exactly_where_patroni_leaves_them_alone(ttl, loop_wait, re
         optional={"ttl": st.none() | st.text(letters), "loop_wait": st.booleans(), "retry_timeout": st.lists(seconds)},
     )
 )
-def test_timings_of_any_kind_are_judged_and_never_raise(values):
+def test_timing_validation_never_raises_on_arbitrary_values(values):
     assert timing_faults(values)
 
 
@@ -72,7 +72,7 @@ def test_two_readings_bound_better_than_one_unless_they_contradict():
 
 
 def test_a_controllers_clock_that_was_set_back_bounds_nothing():
-    with pytest.raises(ValueError, match="went back"):
+    with pytest.raises(ValueError, match="moved backward"):
         clock.offset(100.0, 90.0, 95.0)
 
 
@@ -128,7 +128,7 @@ def test_primaries_are_as_many_as_are_safe(counts, replicas):
 
 
 @given(st.sampled_from(KNOWN_GROUPS), st.data())
-def test_a_group_with_one_letter_lost_is_recognised(group, data):
+def test_group_name_with_a_missing_letter_is_recognized(group, data):
     position = data.draw(st.integers(0, len(group) - 1))
     assert groups.nearest_group(group[:position] + group[position + 1 :]) == group
 
@@ -168,7 +168,7 @@ def test_valkey_sizes(text, size):
 def test_a_secret_never_appears_in_what_is_said_about_it(secret, names):
     fault = secret_fault(secret, names)
     said = {"", "an empty secret", "a well-known default", "the name of the user, the cluster or the variable"}
-    said |= {"a secret of hardly any different characters", f"a secret of {len(secret.strip())} characters"}
+    said |= {"a secret with too few distinct characters", f"a secret of {len(secret.strip())} characters"}
     assert fault in said
     if len(secret.strip()) < 12:
         assert fault

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Each rule of the preflight: one planted violation, and the sound neighbour that must pass."""
+"""Test each preflight rule with one violation and a similar valid configuration."""
 
 from __future__ import annotations
 
@@ -68,7 +68,7 @@ class TestGroups:
         }
         assert sample.groups(**views).rules() == []
 
-    def test_a_group_with_strangers_is_refused_until_it_is_listed(self, sample):
+    def test_group_with_unmanaged_hosts_is_rejected_unless_listed(self, sample):
         with_strangers = sample.groups(all=(*THREE, "web1"), webservers=("web1", "node1"))
         assert "web1" in with_strangers.only("unknown_group").found
         assert with_strangers.options(extra_groups=frozenset({"webservers"})).rules() == []
@@ -122,10 +122,10 @@ class TestNetwork:
             ("192.0.2.0", "vip_network"),
         ],
     )
-    def test_a_bad_virtual_address(self, sample, vip, rule):
+    def test_invalid_virtual_ip(self, sample, vip, rule):
         assert sample.variables(cluster_vip=vip).only(rule).subject == "cluster_vip"
 
-    def test_a_good_virtual_address(self, sample):
+    def test_valid_virtual_ip(self, sample):
         assert sample.variables(cluster_vip="192.0.2.100").rules() == []
 
     def test_the_interface_decides_about_the_network(self, sample):
@@ -140,7 +140,7 @@ class TestNetwork:
             broken = broken.host(host, probe=None)
         assert broken.rules() == ["vip_network"]
 
-    def test_a_virtual_address_without_balancers(self, sample):
+    def test_virtual_ip_without_balancers(self, sample):
         assert sample.groups(balancer=()).variables(cluster_vip="192.0.2.100").rules() == ["vip_without_balancer"]
 
     def test_new_balancer_needs_the_other_balancers_in_the_run(self, sample):
@@ -154,7 +154,7 @@ class TestNetwork:
 
     def test_two_instances_on_one_port(self, sample):
         problem = sample.variables(valkey_instances=[{"port": 7001}, {"port": 7001}]).only("port_clash")
-        assert problem.found == "2 times Valkey instance 7001"
+        assert problem.found == "Valkey instance 7001 declared 2 times"
         assert problem.hosts == THREE
 
     @pytest.mark.parametrize(
@@ -176,7 +176,7 @@ class TestNetwork:
         broken = sample.variables(valkey_instances=[{"port": 7001}, {"port": port}])
         assert str(port) in broken.only("port_range").found
 
-    def test_a_stranger_on_our_port(self, sample):
+    def test_port_in_use_by_another_process(self, sample):
         taken = sample.probe("node2", listeners=(Listener(7001, "0.0.0.0", "redis-server", "/"),))
         problem = taken.only("port_taken")
         assert (problem.hosts, problem.subject) == (("node2",), "port 7001")
@@ -300,7 +300,7 @@ class TestVariables:
         assert foreign.rules() == ["unknown_variable"]
         assert foreign.options(extra_variables=frozenset({"patroni_dashboard_colour"})).rules() == []
 
-    def test_variables_of_others_are_not_ours_to_judge(self, sample):
+    def test_unrelated_variables_are_not_validated(self, sample):
         assert sample.variables(nginx_port=80, ntp_servers=[], __patroni_internal=1).rules() == []
 
     def test_a_typo_in_the_prefix_is_a_warning(self, sample):
@@ -312,7 +312,7 @@ class TestVariables:
             "unknown_variable"
         )
         assert problem.subject == "patroni_users[1].pasword"
-        assert problem.remedy == "rename it to password"
+        assert problem.remedy == "Rename it to password."
 
     def test_a_name_of_an_earlier_release_is_answered_with_those_of_today(self, sample):
         problem = sample.variables(cluster_client_certificates=False).only("unknown_variable")
@@ -337,14 +337,14 @@ class TestVariables:
     def test_text_that_a_role_would_take_for_something_else(self, sample, values):
         (name,) = values
         problem = sample.variables(**values).only("bad_value")
-        assert (problem.subject, problem.found) == (name, f"the text {values[name]!r}")
+        assert (problem.subject, problem.found) == (name, f"the string {values[name]!r}")
 
     def test_a_value_that_holds_secrets_is_not_shown(self, sample):
         problems = sample.variables(patroni_users=[{"superuser": "hunter2hunter2"}]).verdict().problems
         assert [problem.subject for problem in problems] == ["patroni_users[0].superuser", "patroni_users"]
         assert "hunter2" not in validation.render(problems)
 
-    def test_what_is_wrong_beside_a_secret_is_said_and_the_secret_is_not(self, sample):
+    def test_error_is_reported_without_revealing_the_secret(self, sample):
         problem = sample.variables(patroni_users=[{"name": "app", "superuser": "hunter2hunter2"}]).only("bad_value")
         assert (problem.subject, problem.allowed) == ("patroni_users[0].superuser", "bool")
         assert "hunter2" not in validation.render([problem])
@@ -450,7 +450,7 @@ class TestMachines:
     def test_a_slow_connection_is_not_a_wrong_clock(self, sample):
         assert sample.probe("node2", clock=(0.9, 6.0)).rules() == []
 
-    def test_no_time_synchronisation(self, sample):
+    def test_no_time_synchronization(self, sample):
         assert sample.probe(synchronized=False).rules() == ["time_sync"]
         in_container = sample.probe(synchronized=False, container="docker").verdict()
         assert ([item.rule for item in in_container.warnings], in_container.problems) == (["time_sync"], ())
@@ -479,7 +479,7 @@ class TestMachines:
         assert (fits.problems, [warning.rule for warning in fits.warnings]) == ((), ["memory_forks"])
         assert "shared_buffers 2000 MiB" in sample.variables(valkey_instances=limits).only("memory").found
         problem = sample.variables(valkey_instances=limits, patroni_parameters={"shared_buffers": "2GB"}).only("memory")
-        assert "together 8192 MiB" in problem.found
+        assert "total 8192 MiB" in problem.found
         assert "8000 MiB" in problem.allowed
 
     def test_the_share_of_instances_without_a_limit_counts(self, sample):
@@ -492,7 +492,7 @@ class TestMachines:
         own = sample.variables(patroni_memory=32000, patroni_host_parameters={"shared_buffers": "1GB"})
         assert own.rules() == []
 
-    def test_little_room(self, sample):
+    def test_low_disk_space(self, sample):
         full = sample.probe("node1", filesystems=(Filesystem("/var/lib/postgresql", "/", 900, 50000, False),))
         assert full.only("disk_space").subject == "/var/lib/postgresql"
         assert full.options(free_mib=500).rules() == []
@@ -526,15 +526,19 @@ class TestDataDirectories:
     @pytest.mark.parametrize(
         ("directory", "patroni", "words"),
         [
-            (PostgresqlDir(ours, "17", "7574563", False), {}, "no Patroni configuration"),
+            (PostgresqlDir(ours, "17", "7574563", False), {}, "not managed by Patroni"),
             (
                 PostgresqlDir(ours, "17", "7574563", False),
                 {"patroni_scope": "billing", "patroni_data_dir": ours},
-                "gives to billing",
+                "Patroni configuration (billing",
             ),
-            (PostgresqlDir(ours, "15", "7574563", False), {}, "data of PostgreSQL 15"),
-            (PostgresqlDir(ours, "", "", False), {}, "not PostgreSQL's"),
-            (PostgresqlDir("/var/lib/postgresql/15/orders", "15", "7574563", False), {}, "in PostgreSQL 15"),
+            (PostgresqlDir(ours, "15", "7574563", False), {}, "PostgreSQL 15 data"),
+            (PostgresqlDir(ours, "", "", False), {}, "do not belong to PostgreSQL"),
+            (
+                PostgresqlDir("/var/lib/postgresql/15/orders", "15", "7574563", False),
+                {},
+                "PostgreSQL 15 data for cluster",
+            ),
         ],
     )
     def test_a_directory_that_belongs_to_something_else(self, sample, directory, patroni, words):
@@ -636,20 +640,20 @@ class TestVerdict:
 
     def test_a_misspelt_rule_is_a_problem(self, sample):
         (problem,) = sample.verdict("etcd_member").problems
-        assert problem.remedy == "write etcd_members"
+        assert problem.remedy == "Change it to etcd_members."
 
     def test_a_line_says_where_what_and_what_to_do(self):
-        line = validation.render([Problem("rule", ("node1",), "variable", "this", "that", "so")])
-        assert line == "  1. node1/variable: found this; allowed that; do: so. [rule]"
+        line = validation.render([Problem("rule", ("node1",), "variable", "this", "that", "Fix it.")])
+        assert line == "  1. node1/variable [rule]\n     Found:    this\n     Expected: that\n     Remedy:   Fix it."
 
 
 @pytest.mark.parametrize(
     ("variables", "word"),
     [
         ({"backup_jobs": [{"name": "a", "kind": "logical", "calendar": "each night"}]}, "calendar"),
-        ({"backup_jobs": [{"name": "a", "kind": "prune", "calendar": "daily"}] * 2}, "two jobs are called a"),
-        ({"backup_retention": {"logical": {"keep": 3}}}, "keep is unknown"),
-        ({"backup_retention": {"mysql": {"count": 3}}}, "a rule for mysql"),
+        ({"backup_jobs": [{"name": "a", "kind": "prune", "calendar": "daily"}] * 2}, "duplicate job name a"),
+        ({"backup_retention": {"logical": {"keep": 3}}}, "unknown key keep"),
+        ({"backup_retention": {"mysql": {"count": 3}}}, "a rule for unknown engine mysql"),
         ({"backup_offsite": [{"name": "far", "retention": {"valkey": {"days": 0}}}]}, "keeps nothing"),
     ],
 )
@@ -703,7 +707,7 @@ def test_a_chosen_port_that_something_else_of_ours_has_is_refused(sample, chosen
 
 def test_a_taken_port_names_the_variable_that_moves_ours(sample):
     taken = sample.probe("node2", listeners=(Listener(6432, "0.0.0.0", "nginx", "/"),))
-    assert "or set cluster_port_pgbouncer to another port" in taken.only("port_taken").remedy
+    assert "Alternatively, set cluster_port_pgbouncer to another port" in taken.only("port_taken").remedy
     moved = taken.variables(cluster_port_pgbouncer=6433)
     assert "port_taken" not in moved.rules()
     postgresql = sample.probe(listeners=(Listener(5432, "0.0.0.0", "nginx", "/"),)).only("port_taken")
@@ -721,14 +725,14 @@ def test_a_member_of_a_running_cluster_keeps_its_ports(sample):
     assert "port_moved" not in standing.rules()
     moved = standing.variables(cluster_port_etcd_client=12379).only("port_moved")
     assert (moved.hosts, moved.subject) == (("node2",), "cluster_port_etcd_client")
-    assert moved.found == "12379, while etcd of the running cluster listens on 2379, 2380"
+    assert moved.found == "12379, but etcd is currently listening on 2379, 2380"
     assert standing.variables(cluster_port_patroni=8009).only("port_moved").subject == "cluster_port_patroni"
     # Another etcd on the host is no member of this cluster: the port leads past it.
     beside = sample.variables(cluster_name=name, cluster_port_etcd_client=12379, cluster_port_etcd_peer=12380)
     assert "port_moved" not in beside.probe("node2", listeners=listeners[:2]).rules()
 
 
-def test_postgresql_keeps_its_port_but_may_begin_beside_another_server(sample):
+def test_postgresql_keeps_its_port_but_can_be_installed_alongside_another_server(sample):
     def beside(folder):
         listeners = (Listener(5432, "0.0.0.0", "postgres", folder),)
         moved = sample.variables(cluster_name="shop", cluster_port_postgresql=5433)
@@ -743,7 +747,7 @@ def test_another_address_for_a_host_that_the_cluster_knows_is_refused(sample):
     assert "address_moved" not in sample.probe("node2", address=address).rules()
     moved = sample.probe("node2", address="198.18.99.12").only("address_moved")
     assert (moved.hosts, moved.subject) == (("node2",), "cluster_address")
-    assert moved.found == f"{address}, while the cluster knows the host at 198.18.99.12"
+    assert moved.found == f"{address}, but the host is registered as 198.18.99.12"
     assert "renumber.yml" in moved.remedy
 
 
@@ -780,19 +784,22 @@ class TestPackages:
     @pytest.mark.parametrize(
         ("package", "remedy"),
         [
-            ("rclone", "take backup_offsite out until the release has it, or add"),
-            ("keepalived", "leave cluster_vip out, or add"),
-            ("chrony", "set host_time_sync to false"),
-            ("nftables", "set host_internal_ports to open and host_firewall to false"),
-            ("patroni", "add a package source that has it, or use another release"),
-            ("htop", "correct host_packages_extra"),
+            ("rclone", "Add a source that provides the package, remove backup_offsite until"),
+            ("keepalived", "Add a source that provides the package, unset cluster_vip, or"),
+            ("chrony", "Add a source that provides the package, set host_time_sync to false"),
+            (
+                "nftables",
+                "Add a source that provides the package, set host_internal_ports to open and host_firewall to false",
+            ),
+            ("patroni", "Add a source that provides the package, or use a different release."),
+            ("htop", "Correct host_packages_extra"),
         ],
     )
     def test_a_package_that_cannot_be_had_has_a_remedy_of_its_own(self, sample, package, remedy):
         broken = sample.variables(host_packages_extra=["htop"]).host("node2", unavailable=(Unavailable(package),))
         problem = broken.only("package_unavailable")
         assert problem.where == f"node2/package {package}"
-        assert problem.found == "no such package in the package sources of Debian GNU/Linux 13 (trixie)"
+        assert problem.found == "no such package in the package sources for Debian GNU/Linux 13 (trixie)"
         assert problem.remedy.startswith(remedy)
 
     def test_hosts_that_lack_the_same_are_named_together(self, sample):
@@ -803,9 +810,12 @@ class TestPackages:
 
     def test_lists_that_did_not_come_and_packages_that_do_not_fit_are_told(self, sample):
         unreached = sample.host("node1", unavailable=(Unavailable("zstd", "Could not connect"),))
-        assert "(apt-get update says: Could not connect)" in unreached.only("package_unavailable").found
+        assert "(apt-get update reported: Could not connect)" in unreached.only("package_unavailable").found
         unfit = sample.host("node1", unavailable=(Unavailable("", "a : Depends: b"),)).only("package_unavailable")
-        assert (unfit.subject, unfit.found.endswith("refuses to install together: a : Depends: b")) == (
+        assert (
+            unfit.subject,
+            unfit.found.endswith("cannot be installed together on Debian GNU/Linux 13 (trixie): a : Depends: b"),
+        ) == (
             "packages",
             True,
         )
@@ -824,8 +834,8 @@ class TestDataDirectory:
         moved = self.running(sample).variables("node1", patroni_data_dir="/srv/new")
         problem = moved.only("postgresql_data_dir_moved")
         assert problem.where == "node1/patroni_data_dir"
-        assert problem.found == f"/srv/new, while the cluster's data is in {self.WANTED}"
-        assert problem.remedy.startswith(f"set patroni_data_dir to {self.WANTED}")
+        assert problem.found == f"/srv/new, but the cluster's data is in {self.WANTED}"
+        assert problem.remedy.startswith(f"Set patroni_data_dir to {self.WANTED}")
 
     def test_another_name_of_the_same_directory_is_fine(self, sample):
         link = PostgresqlDir("/srv/link", "17", "75", empty=False, real=self.WANTED)
@@ -848,7 +858,7 @@ class TestDataDirectory:
     def test_a_locale_that_a_host_lacks(self, sample):
         problem = sample.probe("node2", missing_locales=("de_DE.UTF-8",)).only("locale_missing")
         assert problem.where == "node2/patroni_initdb"
-        assert problem.found == "the locale de_DE.UTF-8, which the host does not have"
+        assert problem.found == "the locale de_DE.UTF-8 is not installed"
 
     @pytest.mark.parametrize("folder", ["wal", "/var/lib/postgresql/17/orders/wal", "/var/lib/postgresql", WANTED])
     def test_wal_lies_neither_in_the_data_nor_above_it(self, sample, folder):
@@ -870,12 +880,12 @@ class TestDataDirectory:
         assert [item.rule for item in verdict.warnings] == ["postgresql_wal_dir"] * mentioned
 
 
-def test_monitoring_needs_receivers_that_exist_and_room(sample) -> None:
+def test_monitoring_requires_defined_receivers_and_disk_space(sample) -> None:
     watched = sample.groups(monitoring=("node1",))
     reported = watched.variables("node1", monitoring_receiver={"slak_configs": []}).only("monitoring_receiver")
     assert reported.found == "slak_configs"
     mail = watched.variables("node1", monitoring_email_to=["a@example.org"]).only("monitoring_receiver")
-    assert mail.remedy == "set monitoring_smtp"
+    assert mail.remedy == "Set monitoring_smtp."
     small = watched.probe("node1", filesystems=(Filesystem("/var/lib/prometheus", "/", 4000, 5000, False),))
     assert "4.9 GiB" in small.variables("node1", monitoring_retention_gibibytes=8).only("monitoring_retention").found
 
@@ -883,12 +893,14 @@ def test_monitoring_needs_receivers_that_exist_and_room(sample) -> None:
 def test_what_a_monitoring_host_does_not_reach_is_told_once_for_each_host(sample) -> None:
     closed = tuple(Unreached("node2", "192.0.2.12", port, "timed out") for port in (9100, 8008))
     verdict = sample.groups(monitoring=("node1",)).probe("node1", unreached=closed).verdict()
-    assert [item.found for item in verdict.warnings] == ["no way to node2 (192.0.2.12) on port 9100, 8008: timed out"]
+    assert [item.found for item in verdict.warnings] == [
+        "cannot reach node2 (192.0.2.12) on port 9100, 8008: timed out"
+    ]
 
 
-def test_a_folder_for_dashboards_that_cannot_be_written_is_refused(tmp_path) -> None:
+def test_unwritable_dashboard_directory_is_rejected(tmp_path) -> None:
     assert read_unwritable(str(tmp_path / "new/deeper")) == ""
     (tmp_path / "dashboards").touch()
     hosts = tuple(Host(name, frozenset({"etcd"}), unwritable=read_unwritable(str(tmp_path))) for name in "ab")
     (problem,) = export_folder(Inventory(hosts, {}))
-    assert problem.found.startswith(f"{tmp_path}/dashboards on the controller")
+    assert problem.found.startswith(f"the current user cannot create files in {tmp_path}/dashboards on the controller")

@@ -18,7 +18,7 @@ HOME = "ansible_collections.holdfast.persistence.plugins.module_utils"
 
 
 def closure(program: str, **modules: str) -> Closure:
-    """Return the closure of a program in a collection of these modules; `area__name` stands in a folder."""
+    """Return a program's import closure in a collection with the given modules. `area__name` denotes a module in a subpackage."""
     files = {f"plugins/module_utils/{name.replace('__', '/', 1)}.py": text for name, text in modules.items()}
     return closure_of(PROGRAM, {**files, PROGRAM: program}.get)
 
@@ -77,14 +77,17 @@ def test_a_name_of_a_module_is_no_module() -> None:
 @pytest.mark.parametrize(
     ("text", "said"),
     [
-        (f"from {HOME}.area import nothing", r"imports .*\.area\.nothing, which the collection does not have"),
+        (f"from {HOME}.area import nothing", r"imports .*\.area\.nothing, which does not exist in the collection"),
         (
             "from ansible_collections.holdfast.persistence.plugins.modules import backup_info",
-            "which is no code for hosts",
+            "which cannot be deployed to managed hosts",
         ),
-        ("from ansible_collections.community.postgresql.plugins.module_utils import x", "which is no code for hosts"),
-        ("import importlib\nimportlib.import_module(name)", "imports by a name that only a run knows"),
-        ("from ansible.module_utils.basic import AnsibleModule", "imports Ansible, which hosts do not have"),
+        (
+            "from ansible_collections.community.postgresql.plugins.module_utils import x",
+            "which cannot be deployed to managed hosts",
+        ),
+        ("import importlib\nimportlib.import_module(name)", "uses a dynamic import"),
+        ("from ansible.module_utils.basic import AnsibleModule", "imports Ansible, which is not available"),
     ],
 )
 def test_what_a_host_cannot_have_is_refused(text: str, said: str) -> None:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""How a program's folder on a host compares with the collection's, and what earlier releases left."""
+"""Test comparing an installed program directory with the collection, and detecting files left by earlier releases."""
 
 from __future__ import annotations
 
@@ -59,8 +59,8 @@ def test_a_whole_build_of_another_collection_is_outdated(other: dict[str, str]) 
         (on_host({path: text for path, text in program().items() if path != "example.py"}), "example.py is missing"),
         (on_host({path: text for path, text in program().items() if path != "VERSION"}), "VERSION is missing"),
         (on_host({**program(), "VERSION": ""}), "VERSION content differs"),
-        (on_host({**program(), "more.py": ""}), "more.py does not belong there"),
-        (on_host(program(), owner="postgres"), "example.py belongs to postgres:postgres, not root:root"),
+        (on_host({**program(), "more.py": ""}), "more.py is not part of the build"),
+        (on_host(program(), owner="postgres"), "example.py is owned by postgres:postgres, not root:root"),
         (on_host(program(), mode=0o666), "example.py has mode 0666, not 0644"),
     ],
 )
@@ -99,13 +99,13 @@ def test_a_program_that_a_timer_calls_stays_with_its_code() -> None:
     assert remains_of(["holdfast-backup"], [], host) == []
 
 
-def test_a_folder_in_which_nothing_is_left_goes_as_a_whole() -> None:
+def test_directory_with_only_obsolete_files_is_removed() -> None:
     host = old("patroni/patroni-guard", "patroni/patroni-follow", code=(f"{LIBRARY}/patroni",))
     assert remains_of(["patroni-guard"], [], host) == [f"{LIBRARY}/patroni/patroni-guard"]
     assert f"{LIBRARY}/patroni" in remains_of(["patroni-guard", "patroni-follow", "patroni-fencing"], [], host)
 
 
-def test_scripts_beside_the_code_and_paths_that_are_still_called_stay() -> None:
+def test_adjacent_scripts_and_paths_still_in_use_are_kept() -> None:
     host = old(
         "pgbouncer/pgbouncer-hold",
         scripts=("pgbouncer/pgbouncer-serve", "pgbouncer/pgbouncer-reload"),
@@ -125,7 +125,7 @@ ENTRIES = st.dictionaries(
 
 
 @given(ENTRIES, st.sets(st.sampled_from(["one", "two", "three"])), st.sets(st.sampled_from(PLACES)))
-def test_no_code_goes_while_a_file_beside_it_imports_it(
+def test_code_is_kept_while_an_adjacent_file_imports_it(
     files: dict[str, bool], moved: set[str], code: set[str]
 ) -> None:
     gone = remains_of(moved, [], Old(files, sorted(code)))

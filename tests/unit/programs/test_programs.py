@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The collection's own programs: each is declared once, has all it imports and nothing else, and starts from its folder alone."""
+"""Test that each bundled program is declared once, ships exactly the modules it imports, and is self-contained."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ PACKAGES = {
     "valkey": {"python3-redis", "python3-valkey"},
     "redis": {"python3-redis"},
 }
-# For which hosts the packages of a role are installed. What judges any host asks Valkey only where Valkey is.
+# The hosts on which each role's packages are installed. Checks that run on all hosts query Valkey only on Valkey hosts.
 TIERS = {
     "monitoring": ("exporters", "valkey"),
     "patroni": ("postgresql",),
@@ -110,7 +110,7 @@ def test_every_program_is_declared_by_the_role_that_has_it() -> None:
 
 
 @pytest.mark.parametrize("name", SOURCES)
-def test_a_program_starts_from_its_folder_alone(name: str, tmp_path: Path) -> None:
+def test_program_starts_with_only_its_own_directory(name: str, tmp_path: Path) -> None:
     folder = write(name, tmp_path)
     reported = python(folder, "--version")
     assert reported.stdout == f"{name} {collection.version()} {layout.digest_of(collection.folder_of(name))[:12]}\n", (
@@ -146,7 +146,7 @@ def test_its_code_is_of_the_oldest_python_and_loaded_before_it_starts(name: str)
     for relative, text in collection.folder_of(name).items():
         if relative.endswith(".py"):
             tree = ast.parse(text, relative, feature_version=(3, 11))
-            # A running program whose folder is replaced never loads code of the next one.
+            # A running program must not load code from the new version after its directory is replaced.
             late = [node for node in ast.walk(tree) if isinstance(node, (ast.FunctionDef, ast.AsyncFunctionDef))]
             inner = [each for node in late for each in ast.walk(node) if isinstance(each, (ast.Import, ast.ImportFrom))]
             assert [ast.unparse(each) for each in inner if "holdfast" in ast.unparse(each)] == []

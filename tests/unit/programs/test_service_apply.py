@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The module that replaces programs' folders, on folders of the test's own."""
+"""Test the module that replaces program directories, using temporary directories."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ def program(text: str, version: str = "0.2.0") -> dict[str, str]:
 
 @pytest.fixture(name="library")
 def _library(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """The folder that stands for /usr/local/lib/holdfast."""
+    """Return a temporary replacement for /usr/local/lib/holdfast."""
     library = tmp_path / "holdfast"
     library.mkdir()
     monkeypatch.setattr(layout, "FOLDER", f"{library}/programs")
@@ -114,7 +114,7 @@ def test_code_that_the_new_build_has_not_is_gone(run: Run, library: Path) -> Non
 
 
 @pytest.mark.parametrize("path", ["library/words.py", "more.py", "VERSION"])
-def test_a_program_that_somebody_edited_is_named_and_mended(run: Run, library: Path, path: str) -> None:
+def test_modified_program_is_reported_and_repaired(run: Run, library: Path, path: str) -> None:
     run(program("one"))
     (library / "programs/example" / path).write_text("TEXT = 'edited'\n")
     found = run(program("one"))
@@ -124,7 +124,7 @@ def test_a_program_that_somebody_edited_is_named_and_mended(run: Run, library: P
 
 
 @pytest.mark.parametrize("lost", ["build", "link"])
-def test_a_program_that_somebody_deleted_is_named_and_mended(run: Run, library: Path, lost: str) -> None:
+def test_deleted_program_is_reported_and_repaired(run: Run, library: Path, lost: str) -> None:
     run(program("one"))
     link = library / "programs/example"
     if lost == "link":
@@ -213,7 +213,7 @@ def test_what_is_not_ours_is_not_replaced(run: Run, library: Path) -> None:
     (library / "programs/example").mkdir(parents=True)
     with pytest.raises(
         Refusal,
-        match=r"example is not a symbolic link: move it away and run again. Nothing was changed.",
+        match=r"example is not a symbolic link and must be moved out of the way. Nothing was changed.",
     ):
         run(program("one"))
 
@@ -228,6 +228,6 @@ def test_remains_are_told_once_no_timer_calls_them(run: Run, library: Path, tmp_
     timer.write_text(f"[Service]\nExecStart=/usr/bin/python3 {library}/example run\n")
     found = run(program("one"))
     assert (found["remains"], found["called"]) == ([], gone)
-    # The program's own unit is about to be written anew.
+    # The program's own unit is about to be rewritten.
     timer.rename(tmp_path / "units" / "example.service")
     assert run(program("one"))["remains"] == gone

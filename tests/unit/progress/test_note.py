@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Notes of work on a host: seen while their process works, and nothing else that lies beside them matters."""
+"""Test that progress notes are visible while their process runs and that unrelated files are ignored."""
 
 from __future__ import annotations
 

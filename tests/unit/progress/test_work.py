@@ -34,11 +34,14 @@ GIB = 2**30
             Work("Moving", 28, 0, 1204, 5461, "slots"),
             "Moving: 1,204 of 5,461 slots (22 %), 43 slots/s, 1 min 39 s left",
         ),
-        (Work("Moving", 28, 0, 1204, 5461, "slots", 1204), "Moving: 1,204 of 5,461 slots (22 %), for 28 s"),
+        (Work("Moving", 28, 0, 1204, 5461, "slots", 1204), "Moving: 1,204 of 5,461 slots (22 %), 28 s elapsed"),
         (Work("Copying", 60, 0, 3 * GIB, 12 * GIB, BYTES), "Copying: 3 GiB of 12 GiB (25 %), 51 MiB/s, 3 min left"),
-        (Work("Copying", 60, 0, 3 * GIB, 0, BYTES), "Copying: 3 GiB, 51 MiB/s, for 1 min"),
+        (Work("Copying", 60, 0, 3 * GIB, 0, BYTES), "Copying: 3 GiB, 51 MiB/s, 1 min elapsed"),
         (Work("Restoring", 50, 0, 20, 100, PERCENT), "Restoring: 20 %, 3 min 20 s left"),
-        (Work("Waiting", 130, 40, note="node2 starts"), "Waiting: for 2 min 10 s, node2 starts, nothing new for 40 s"),
+        (
+            Work("Waiting", 130, 40, note="node2 starts"),
+            "Waiting: 2 min 10 s elapsed, node2 starts, no progress for 40 s",
+        ),
     ],
 )
 def test_one_line_says_it(work: Work, text: str) -> None:

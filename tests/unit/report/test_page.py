@@ -144,8 +144,8 @@ def test_a_cluster_that_does_not_answer_has_a_page() -> None:
         answers=silent,
     )
     reported = Page(page.render(seen, [])).text
-    assert "nobody leads" in reported
-    assert reported.count("no answer") >= 4
+    assert "no leader" in reported
+    assert reported.count("no response") >= 4
 
 
 def test_runbooks_are_those_of_their_index() -> None:

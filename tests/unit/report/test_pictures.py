@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The geometry of the report's pictures: nothing is left out, nothing lies beside the paper."""
+"""Test that the report's diagrams include every element and stay within the canvas."""
 
 from __future__ import annotations
 

@@ -44,7 +44,7 @@ def defaults(role: str) -> dict[str, Any]:
 
 
 def yaml_files(*folders: Path) -> list[Path]:
-    """Return every YAML file below the folders."""
+    """Return all YAML files under the given directories."""
     return sorted(path for folder in folders for path in folder.rglob("*.yml"))
 
 

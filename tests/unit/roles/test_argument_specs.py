@@ -89,11 +89,11 @@ def test_specification_and_defaults_agree(role: str) -> None:
     ), "names or their order"
     for name in options.keys() & COMPUTED:
         assert "default" not in options[name], name
-        assert "Computed if not given, " in text_of(options[name]), f"{name}: say how"
+        assert "Defaults to " in text_of(options[name]), f"{name}: say how"
     for name, value in given.items():
         if is_computed(options[name], value):
             assert "default" not in options[name], name
-            assert "Computed if not given, " in text_of(options[name]), f"{name}: say how"
+            assert "Defaults to " in text_of(options[name]), f"{name}: say how"
         else:
             assert typed(options[name]["default"]) == typed(value), name
 

@@ -23,7 +23,7 @@ def admitted(text: str, port: int) -> set[str]:
 
 
 @pytest.mark.parametrize("firewall", [False, True])
-def test_internal_ports_are_for_the_tier_and_the_bus_for_hosts_with_valkey(firewall: bool) -> None:
+def test_internal_ports_are_restricted_to_members_and_the_bus_to_valkey_hosts(firewall: bool) -> None:
     text = rules(host_firewall=firewall)
     expected = dict.fromkeys([2379, 2380, 8008, 8432, 15432], TIER) | {
         port: {"db1", "cache1"} for port in (17001, 17002)
@@ -36,7 +36,7 @@ def test_a_host_with_valkey_alone_closes_its_bus() -> None:
     assert "tcp dport { 17001, 17002 } drop" in rules("cache1")
 
 
-def test_a_removed_host_is_a_stranger() -> None:
+def test_removed_host_loses_access() -> None:
     text = rules(remove_node_host="cache1")
     assert (admitted(text, 2379), admitted(text, 17001)) == (TIER - {"cache1"}, {"db1"})
 
@@ -56,7 +56,7 @@ def test_hosts_of_applications_reach_the_ports_for_clients() -> None:
         pytest.param("", False, id="no SSH"),
     ],
 )
-def test_rules_that_shut_the_run_out_are_refused(
+def test_rules_that_lock_out_the_controller_are_rejected(
     monkeypatch: pytest.MonkeyPatch, connection: str, refused: bool
 ) -> None:
     monkeypatch.setenv("SSH_CONNECTION", connection)
@@ -67,7 +67,7 @@ def test_rules_that_shut_the_run_out_are_refused(
         host_firewall_management=["198.51.100.0/24"],
         host_firewall_open=[{"port": 2200, "networks": ["203.0.113.0/24"]}],
     )
-    assert (done.returncode != 0, "would admit only" in done.stdout) == (refused, refused), done.stdout
+    assert (done.returncode != 0, "would allow only" in done.stdout) == (refused, refused), done.stdout
 
 
 def test_rules_do_not_depend_on_the_order_of_hosts() -> None:

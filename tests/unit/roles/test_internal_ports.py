@@ -35,7 +35,7 @@ def test_only_a_new_cluster_closes_its_internal_ports(facts: list[Facts], closed
 
 @pytest.mark.parametrize("facts", [BARE, OPEN])
 @pytest.mark.parametrize(("setting", "closed"), [("closed", True), ("open", False)])
-def test_explicit_setting_decides(facts: Facts, setting: str, closed: bool) -> None:
+def test_explicit_setting_takes_precedence(facts: Facts, setting: str, closed: bool) -> None:
     assert plan(facts=dict.fromkeys(HOSTS, facts), host_internal_ports=setting)["host"]["has_rules"] is closed
 
 

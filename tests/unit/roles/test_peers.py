@@ -11,7 +11,7 @@ from plans import ADDRESSES, ROOT, play, render
 
 
 @pytest.mark.parametrize("name", ["", "peers.example.net"])
-def test_members_with_certificates_from_elsewhere_demand_the_chosen_name(name: str) -> None:
+def test_members_with_external_certificates_require_the_configured_peer_name(name: str) -> None:
     lines = render("etcd/etcd.env", tls_provider="own", etcd_peer_name=name).splitlines()
     demanded = [line.partition("=")[2] for line in lines if line.startswith("ETCD_PEER_CERT_ALLOWED_HOSTNAME=")]
     assert demanded == ([name] if name else [])
@@ -25,7 +25,7 @@ def test_a_name_that_the_certificate_lacks_is_refused(tmp_path: Path, name: str,
     subprocess.run(["openssl", "req", "-x509", *key, *names, "-out", pem], capture_output=True, check=True)
     task = {"ansible.builtin.import_tasks": str(ROOT / "roles/etcd/tasks/validate.yml")}
     done = play([task], tls_provider="own", etcd_peer_name=name, cluster_tls_dir=str(tmp_path))
-    assert (done.returncode != 0, "lacks the name" in done.stdout) == (refused, refused), done.stdout
+    assert (done.returncode != 0, "does not contain the name" in done.stdout) == (refused, refused), done.stdout
 
 
 @pytest.mark.parametrize(
@@ -36,7 +36,7 @@ def test_a_name_that_the_certificate_lacks_is_refused(tmp_path: Path, name: str,
         pytest.param("2001:db8::9", ["2001:db8::1", "2001:db8::2"], "2001:db8::2", id="IPv6"),
     ],
 )
-def test_adverts_count_from_declared_balancers_alone(vip: str, addresses: list[str], peer: str) -> None:
+def test_vrrp_adverts_are_accepted_only_from_declared_balancers(vip: str, addresses: list[str], peer: str) -> None:
     known = {**ADDRESSES, **dict(zip(["db1", "db2"], addresses, strict=True))}
     text = render("haproxy/keepalived.conf", cluster_vip=vip, cluster_addresses=known)
     lines = [line.strip() for line in text.splitlines()]

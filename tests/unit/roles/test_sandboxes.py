@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What no service needs is left out of every sandbox: of units that templates write, that lie beside programs, and of jobs."""
+"""Test that the sandboxes of templated units, bundled units and jobs all deny privileges that no service needs."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ EXCEPTIONS = {
 
 
 @pytest.mark.parametrize("unit", UNITS)
-def test_a_sandbox_leaves_out_what_no_service_needs(unit: str) -> None:
+def test_sandbox_applies_the_shared_restrictions(unit: str) -> None:
     has = {line.replace("ProtectSystem=strict", "ProtectSystem=full") for line in UNITS[unit]}
     assert {line.partition("=")[0] for line in SHARED - has} == EXCEPTIONS.get(unit, set())
 
@@ -39,7 +39,7 @@ def test_a_sandbox_leaves_out_what_no_service_needs(unit: str) -> None:
 @pytest.mark.parametrize(
     ("role", "unit"), [("haproxy", "haproxy"), ("haproxy", "keepalived"), ("pgbackrest", "pgbackrest-server")]
 )
-def test_a_sandbox_is_no_reason_to_end_sessions_backups_or_the_hold_of_an_address(role: str, unit: str) -> None:
+def test_sandbox_change_does_not_interrupt_sessions_backups_or_the_vip(role: str, unit: str) -> None:
     """These services take their sandbox at their next start: a restart for it would be felt."""
     tasks = yaml.safe_load((ROOT / f"roles/{role}/tasks/main.yml").read_text(encoding="utf-8"))
     (options,) = [one for one in tasks[0][SERVICE]["units"] if one["name"] == f"{unit}.service"]

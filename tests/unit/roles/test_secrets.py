@@ -19,7 +19,7 @@ def test_no_secret_is_the_argument_of_a_filter() -> None:
     assert [str(path) for path in files if eager.search(path.read_text(encoding="utf-8"))] == []
 
 
-def test_a_user_with_a_password_has_no_secret(tmp_path: Path) -> None:
+def test_no_secret_is_generated_for_a_user_with_a_password(tmp_path: Path) -> None:
     """The ACL file of Valkey as the role makes it: the secret of the user without a password is made, no other."""
     secrets = tmp_path / "secrets"
     given = [{"name": "given", "password": "word"}, {"name": "made"}, {"name": "empty", "password": ""}]

@@ -86,8 +86,8 @@ def test_every_secret_is_found_under_its_name() -> None:
     }
 
 
-def test_every_secret_that_a_role_takes_comes_back() -> None:
-    """Whoever adds a secret says here where a host has it: without one of them, preflight refuses the folder that came back."""
+def test_every_secret_used_by_a_role_is_recovered() -> None:
+    """Add the host location of each new secret here. Preflight rejects a recovered directory if any secret is missing."""
     taken = {
         name
         for path in (Path(__file__).resolve().parents[3] / "roles").rglob("*")
@@ -111,8 +111,8 @@ def test_a_service_that_keeps_none_gives_none() -> None:
     assert secrets({"/etc/holdfast/backup.json": json.dumps({"postgresql": {"password": ""}, "valkey": {}})}) == {}
 
 
-def test_a_host_writes_no_file_outside_the_folder() -> None:
-    with pytest.raises(Refusal, match="can't be a file's name"):
+def test_host_cannot_write_files_outside_the_directory() -> None:
+    with pytest.raises(Refusal, match="not a valid file name"):
         secrets({"/etc/holdfast/kept-secrets.json": json.dumps({"../elsewhere": "x"})})
 
 
@@ -120,6 +120,6 @@ def test_a_host_writes_no_file_outside_the_folder() -> None:
     "found",
     ["abc", "#ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad", verifier("abc", b"salt", 4096)],
 )
-def test_a_password_in_the_folder_is_known_in_what_a_host_keeps_of_it(found: str) -> None:
+def test_controller_password_matches_the_form_stored_on_a_host(found: str) -> None:
     assert is_same("abc", found) and is_same(found, found)
     assert not is_same("abd", found)

@@ -53,9 +53,12 @@ def test_new_credentials_make_the_kit_outdated_but_not_useless(kit: str, tmp_pat
     ("change", "problem"),
     [
         ({"cluster_name": "other"}, "belongs to the cluster lab, but cluster_name is other"),
-        ({"pgbackrest_repositories": [{**S3, "bucket": "other"}]}, "another bucket for s3"),
-        ({"pgbackrest_repositories": [{**S3, "passphrase": "secret three"}]}, "another passphrase for s3"),
-        ({"secrets": {"pgbackrest_s3": "secret three"}}, "another pgbackrest_s3 than the secrets directory"),
+        ({"pgbackrest_repositories": [{**S3, "bucket": "other"}]}, "a different bucket for s3"),
+        ({"pgbackrest_repositories": [{**S3, "passphrase": "secret three"}]}, "a different passphrase for s3"),
+        (
+            {"secrets": {"pgbackrest_s3": "secret three"}},
+            "pgbackrest_s3 differs from the file in the secrets directory",
+        ),
     ],
 )
 def test_kit_of_other_backups_is_neither_used_nor_replaced(

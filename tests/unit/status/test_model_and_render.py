@@ -141,7 +141,7 @@ def golden(text):
 
 def test_a_healthy_cluster():
     assert screen(terminal.render(build())) == golden("""
-        lab: 2 hosts, timing fast, address 198.18.7.100 on node1  (2026-11-23 00:20:00 UTC)
+        lab: 2 hosts, timing fast, virtual IP 198.18.7.100 on node1  (2026-11-23 00:20:00 UTC)
 
         HOSTS
           host   address       services  certificates
@@ -153,25 +153,25 @@ def test_a_healthy_cluster():
           node1   leader          running           3
           node2   quorum standby  streaming         3  1.5 KiB
 
-        ETCD  leader node2, 2 of 2 answer
+        ETCD  leader node2, 2 of 2 healthy
           member  role      health   version  database
           node1   follower  healthy  3.5.16     20 KiB
           node2   leader    healthy  3.5.16     20 KiB
 
-        ROUTING  HAProxy sends to
+        ROUTING  HAProxy backends
           balancer  read-write  read-only  synchronous
           node1     node1       node2      node2
           node2     node1       node2      node2
 
         POOLS  PgBouncer
-          balancer  database        user       clients     servers     longest wait
-          node1     orderdb         orderuser  8 (1 wait)  6 (2 idle)         0.2 s
+          balancer  database        user       clients        servers     longest wait
+          node1     orderdb         orderuser  8 (1 waiting)  6 (2 idle)         0.2 s
           node2     no connections
 
         VALKEY  ok, 16384 of 16384 slots, 1 primaries, 1 replicas, 12 keys
-          node        role           slots    lag  keys  memory          note
-          node1:7001  primary        0-16383         12  3 MiB of 1 GiB
-          node2:7002  of node1:7001           0 B    12  3 MiB of 1 GiB
+          node        role                   slots    lag  keys  memory          note
+          node1:7001  primary                0-16383         12  3 MiB of 1 GiB
+          node2:7002  replica of node1:7001           0 B    12  3 MiB of 1 GiB
     """)
 
 
@@ -201,7 +201,7 @@ def trouble():
 
 def test_a_cluster_in_trouble():
     assert screen(terminal.render(build(trouble()))) == golden("""
-        lab: 2 hosts, timing fast, address 198.18.7.100 on node1  (2026-11-23 00:20:00 UTC)
+        lab: 2 hosts, timing fast, virtual IP 198.18.7.100 on node1  (2026-11-23 00:20:00 UTC)
 
         HOSTS
           host   address      services        certificates
@@ -215,24 +215,24 @@ def test_a_cluster_in_trouble():
           node2   quorum standby  streaming            3  1.5 KiB
           ! https://198.18.7.11:8008: no answer
 
-        ETCD  NO ANSWER
+        ETCD  NO RESPONSE
           ! etcd: timed out
 
-        ROUTING  HAProxy sends to
-          balancer  read-write  read-only  synchronous
-          node1     NO ANSWER
+        ROUTING  HAProxy backends
+          balancer  read-write   read-only  synchronous
+          node1     NO RESPONSE
           ! node1: /run/haproxy/admin.sock: No such file or directory
 
         POOLS  PgBouncer
-          balancer  database        user       clients     servers     longest wait
-          node1     orderdb PAUSED  orderuser  8 (1 wait)  6 (2 idle)         0.2 s
-          node2     NO ANSWER
+          balancer  database        user       clients        servers     longest wait
+          node1     orderdb PAUSED  orderuser  8 (1 waiting)  6 (2 idle)         0.2 s
+          node2     NO RESPONSE
           ! node2: refused
 
         VALKEY  fail, 0 of 16384 slots, 1 primaries, 1 replicas, 12 keys, NODES DISAGREE
-          node        role           slots    lag  keys  memory          note
-          node1:7001  primary        0-16383         12  3 MiB of 1 GiB
-          node2:7002  of node1:7001           -       -  -               NO ANSWER, LINK DOWN
+          node        role                   slots    lag  keys  memory          note
+          node1:7001  primary                0-16383         12  3 MiB of 1 GiB
+          node2:7002  replica of node1:7001           -       -  -               NO RESPONSE, LINK DOWN
           ! node2:7002: refused
     """)
 
@@ -243,7 +243,7 @@ def test_work_under_way_is_shown():
     reported["patroni"][0]["result"]["members"][1].update(state="creating replica", lag=None)
     reported["patroni"][0]["result"]["copies"] = [{"member": "node2", "bytes": 3 * 2**30, "total": 12 * 2**30}]
     text = screen(terminal.render(build(reported)))
-    assert "\nAT WORK\n  node1: Moving slots: 1,204 of 5,461 slots (22 %), 1 min left\n\nHOSTS\n" in text
+    assert "\nIN PROGRESS\n  node1: Moving slots: 1,204 of 5,461 slots (22 %), 1 min left\n\nHOSTS\n" in text
     assert re.search(r"node2 .* creating replica .* copied 3 GiB of 12 GiB\n", text)
 
 
@@ -253,18 +253,18 @@ def test_everything_is_down():
     text = screen(terminal.render(build(reported)))
     assert text.count("UNREACHABLE\n") == 2
     assert "  ! node2: no route\n" in text
-    assert "address 198.18.7.100 on NO HOST" in text
+    assert "virtual IP 198.18.7.100 on NO HOST" in text
     for engine in ("POSTGRESQL", "ETCD", "VALKEY"):
-        assert f"{engine}  NO ANSWER\n  ! no host of its group can be reached" in text
+        assert f"{engine}  NO RESPONSE\n  ! no host in the group is reachable" in text
 
 
 def test_engines_that_the_inventory_lacks_are_not_shown():
     reported = {kind: [{}, {}] for kind in answers()}
     reported["host"] = answers()["host"]
     text = screen(terminal.render(build(reported, engines=[], vip="")))
-    assert "NO ANSWER" not in text
+    assert "NO RESPONSE" not in text
     assert "POOLS" not in text
-    assert "address 198.18.7.100" not in text
+    assert "virtual IP 198.18.7.100" not in text
 
 
 def test_the_model_is_json():
@@ -314,7 +314,7 @@ def test_a_member_that_others_look_for_elsewhere_is_found():
     assert rules(reported) == [
         ("member_address", "critical", "node1, etcd"),
         ("member_address", "critical", "node1, Patroni"),
-        ("member_address", "critical", "Valkey's node 198.18.6.11:7001"),
+        ("member_address", "critical", "Valkey node 198.18.6.11:7001"),
     ]
 
 
@@ -331,13 +331,13 @@ def test_a_check_that_could_not_run_is_a_finding():
     assert rules(answers(), checks) == [("check_ran", "critical", "postgresql"), ("check_ran", "critical", "valkey")]
 
 
-def test_engines_that_the_inventory_lacks_are_not_judged():
+def test_engines_absent_from_the_inventory_are_not_checked():
     reported = {**answers(), **{engine: [{}, {}] for engine in model.ENGINES}}
     assert rules(reported, {"postgresql": None, "valkey": None}, engines=[]) == []
 
 
 @given(st.integers(-10, 60))
-def test_certificates_are_judged_by_days(days):
+def test_certificates_are_checked_by_days_until_expiry(days):
     reported = answers()
     reported["host"][0]["result"]["certificates"] = [{"file": "x.pem", "days_left": days}]
     expected = "critical" if days <= 7 else "warning" if days <= 30 else None
@@ -348,7 +348,7 @@ def test_certificates_are_judged_by_days(days):
     ("first", "second", "known", "found"),
     [
         (["aa"], ["aa"], ["aa"], []),
-        # While an authority is replaced hosts trust two of them.
+        # Hosts trust both CAs during a CA rotation.
         (["aa", "bb"], ["aa"], ["aa", "bb"], []),
         (["aa"], ["bb"], ["bb"], [("authority_shared", "critical", "certificates")]),
         (["aa"], ["aa"], ["bb"], [("authority_known", "critical", "node1"), ("authority_known", "critical", "node2")]),
@@ -356,7 +356,7 @@ def test_certificates_are_judged_by_days(days):
         ([], [], [], []),
     ],
 )
-def test_hosts_and_controller_have_an_authority_in_common(first, second, known, found):
+def test_hosts_and_controller_share_a_ca(first, second, known, found):
     reported = answers()
     for answer, held in zip(reported["host"], (first, second), strict=True):
         answer["result"]["authorities"] = held
@@ -372,7 +372,7 @@ def test_hosts_and_controller_have_an_authority_in_common(first, second, known, 
         (["aa", "cc"], ["aa", "cc"], [("authorities_apart", "warning", "node1, node2")]),
     ],
 )
-def test_one_authority_for_members_and_clients_is_found(members, clients, found):
+def test_single_ca_for_members_and_clients_is_reported(members, clients, found):
     reported = answers()
     for answer in reported["host"]:
         answer["result"] |= {"authorities": members, "client_authorities": clients}
@@ -396,7 +396,7 @@ def broken(model_):
     return [(finding.rule, finding.severity, finding.where) for finding in verdict.evaluate(model_, {})]
 
 
-def test_what_answers_behind_a_balancer_is_shown_and_judged():
+def test_server_behind_a_balancer_is_shown_and_checked():
     good = through(
         ("node1", "read_write", "node1", False, ""),
         ("node1", "pools", "node1", False, ""),
@@ -407,14 +407,14 @@ def test_what_answers_behind_a_balancer_is_shown_and_judged():
     assert broken(seen) == []
     text = screen(terminal.render(seen))
     assert "  max_connections 200, work_mem 4MB\n" in text
-    assert "node1     node1       node2      node2        node1, node1 through the pool\n" in text
+    assert "node1     node1       node2      node2        node1, node1 via PgBouncer\n" in text
 
 
 @pytest.mark.parametrize(
     ("answer", "severity", "found"),
     [
-        (("node1", "read_write", "node2", True, ""), "critical", "node2 answers, a replica"),
-        (("node1", "read_write", "node2", False, ""), "critical", "node2 answers"),
+        (("node1", "read_write", "node2", True, ""), "critical", "connections reach node2, a replica"),
+        (("node1", "read_write", "node2", False, ""), "critical", "connections reach node2"),
         (("node1", "read_write", "", None, "timeout expired"), "critical", "timeout expired"),
         (("node1", "read_only", "", None, "timeout expired"), "warning", "timeout expired"),
     ],
@@ -449,7 +449,7 @@ def test_the_last_changes_of_the_leader_are_shown():
         for number in range(1, 6)
     ]
     lines = screen(terminal.render(build(reported)))
-    assert "  timeline 5 ended 2026-11-23 00:05:00, then led node1\n" in lines
+    assert "  timeline 5 ended 2026-11-23 00:05:00, new leader node1\n" in lines
     assert "timeline 2 " not in lines
 
 
@@ -468,16 +468,16 @@ def test_findings_are_listed_with_their_remedies():
         lab: 1 warning, 1 info
 
         WARNING  node1, slot x  [slot_active]
-            found    unused
-            allowed  active
-            remedy   Drop it.
+            Found:    unused
+            Expected: active
+            Remedy:   Drop it.
 
         INFO  node1  [archiving_off]
-            found    off
-            allowed  on
-            remedy   Configure backups.
+            Found:    off
+            Expected: on
+            Remedy:   Configure backups.
     """)
-    assert screen(verdict.text("lab", [])) == "lab: every rule holds\n"
+    assert screen(verdict.text("lab", [])) == "lab: all checks passed\n"
 
 
 @pytest.mark.parametrize(

@@ -129,7 +129,7 @@ def test_record_of_another_invocation_is_not_believed():
 def test_changed_restart_file_restarts_even_if_its_time_is_old():
     plan = make_plan(desired(), status(), on_disk(config="c2"), LOADED)
     assert plan.actions == ("restart",)
-    assert plan.reasons == (f"{CONFIG} is not as the running unit loaded it",)
+    assert plan.reasons == (f"{CONFIG} has changed since the unit loaded it",)
 
 
 def test_only_a_reload_file_changed_reloads():
@@ -283,7 +283,7 @@ def test_enabled_is_left_alone_where_not_asked():
         ({"unit_file_state": "static"}, "cannot be enabled"),
     ],
 )
-def test_impossible_wishes_are_refused(changes, words):
+def test_invalid_desired_state_is_rejected(changes, words):
     with pytest.raises(Refusal, match=words):
         make_plan(desired(), status(**changes), on_disk(), None)
 

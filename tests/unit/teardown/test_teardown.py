@@ -24,12 +24,14 @@ PATHS = st.lists(NAMES, min_size=1, max_size=4).map(lambda names: "/srv/" + "/".
 
 @pytest.mark.parametrize("path", [*sorted(SHARED), "/etc/", "//etc", "/var/lib/x/..", "/etc/./ssl"])
 def test_what_belongs_to_the_system_is_refused(path):
-    with pytest.raises(Refusals, match="belongs to the system"):
+    with pytest.raises(Refusals, match="is a system directory"):
         check_paths([path], [])
 
 
 def test_all_problems_are_told_at_once():
-    with pytest.raises(Refusals, match=r"/etc belongs.*/srv/a/wal is mounted inside .*'here' is not an absolute path"):
+    with pytest.raises(
+        Refusals, match=r"/etc is a system.*/srv/a/wal is mounted inside .*'here' is not an absolute path"
+    ):
         check_paths(["here", "/etc", "/srv/a"], ["/", "/srv/a/wal"])
 
 
@@ -73,7 +75,7 @@ def run(paths, *, check=False):
         return failure.result
 
 
-def test_it_deletes_files_folders_and_links_but_not_what_they_lead_to(tmp_path):
+def test_deletes_files_directories_and_links_but_not_link_targets(tmp_path):
     kept, folder, link = tmp_path / "kept", tmp_path / "folder", tmp_path / "link"
     kept.mkdir()
     (kept / "file").write_text("kept")
@@ -97,5 +99,5 @@ def test_a_refusal_deletes_nothing(tmp_path):
     (tmp_path / "file").write_text("kept")
     result = run([tmp_path / "file", "/etc"])
     assert result["failed"]
-    assert "/etc belongs to the system" in result["msg"]
+    assert "/etc is a system directory" in result["msg"]
     assert (tmp_path / "file").exists()

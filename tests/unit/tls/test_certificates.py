@@ -64,19 +64,19 @@ def test_client_certificate_of_etcd_has_no_common_name():
     [
         ({"common_name": "node2"}, "subject is 'CN=node1,O=lab'"),
         ({"organization": "other"}, "subject is 'CN=node1,O=lab'"),
-        ({"names": (*WISH.names, "db.example")}, "lacks the names db.example"),
-        ({"names": ("node1", "198.18.0.11", "localhost")}, "has the names ::1 too much"),
-        ({"usages": ("server",)}, "has more usages than wished"),
+        ({"names": (*WISH.names, "db.example")}, "is missing the names db.example"),
+        ({"names": ("node1", "198.18.0.11", "localhost")}, "has the unexpected names ::1"),
+        ({"usages": ("server",)}, "has unexpected key usages"),
     ],
 )
-def test_another_wish_issues_anew(changed, reason):
+def test_changed_desired_state_reissues_the_certificate(changed, reason):
     leaf = issue(WISH, AUTHORITY, NOW, 365)
     assert reason_to_issue(leaf, dataclasses.replace(WISH, **changed), AUTHORITY, NOW, MONTH) == reason
 
 
 def test_missing_usage_is_told():
     leaf = issue(dataclasses.replace(WISH, usages=("client",)), AUTHORITY, NOW, 365)
-    assert reason_to_issue(leaf, WISH, AUTHORITY, NOW, MONTH) == "is not for use as server"
+    assert reason_to_issue(leaf, WISH, AUTHORITY, NOW, MONTH) == "is not valid for server authentication"
 
 
 def test_addresses_compare_in_their_normal_form():
@@ -91,12 +91,12 @@ def test_leaf_is_renewed_before_it_expires():
     assert reason_to_issue(leaf, WISH, AUTHORITY, later, MONTH) == "expires at 2027-01-01 00:00 UTC"
 
 
-def test_leaf_of_another_authority_is_replaced():
+def test_leaf_from_another_ca_is_replaced():
     leaf = issue(WISH, new_authority(), NOW, 365)
-    assert reason_to_issue(leaf, WISH, AUTHORITY, NOW, MONTH) == "issued by another authority"
+    assert reason_to_issue(leaf, WISH, AUTHORITY, NOW, MONTH) == "issued by a different CA"
 
 
-def test_leaf_never_outlives_the_authority():
+def test_leaf_never_outlives_the_ca():
     short = new_authority(days=100)
     assert issue(WISH, short, NOW, 365).certificate.not_valid_after_utc == NOW + datetime.timedelta(days=100)
 
@@ -104,16 +104,16 @@ def test_leaf_never_outlives_the_authority():
 def test_key_that_does_not_fit_is_refused():
     leaf = issue(WISH, AUTHORITY, NOW, 365)
     pem = key_pem(make_key()) + certificate_pem([leaf.certificate])
-    with pytest.raises(Refusal, match="does not belong"):
+    with pytest.raises(Refusal, match="does not match"):
         parse_leaf(pem)
 
 
-def test_key_of_another_authority_is_refused():
-    with pytest.raises(Refusal, match="none of its certificates"):
+def test_key_from_another_ca_is_rejected():
+    with pytest.raises(Refusal, match="does not match any of the CA certificates"):
         parse_authority(certificate_pem(AUTHORITY.certificates), key_pem(make_key()))
 
 
-def test_authority_of_several_certificates_trusts_all_and_signs_with_its_own():
+def test_ca_bundle_trusts_all_certificates_and_signs_with_the_one_matching_its_key():
     former, own = new_authority(), new_authority()
     both = Authority((*former.certificates, *own.certificates), own.key)
     assert both.signing == own.certificates[0]
@@ -127,7 +127,7 @@ def test_foreign_certificate_may_have_more_but_not_less():
     late = NOW + datetime.timedelta(days=400)
     desired = dataclasses.replace(WISH, names=("10.0.0.1",))
     problems = problems_of_foreign(leaf, desired, new_authority(), late)
-    assert [problem.split()[0] for problem in problems] == ["does", "is", "lacks"]
+    assert [" ".join(problem.split()[:2]) for problem in problems] == ["does not", "is only", "is missing"]
     assert "common name" in problems_of_foreign(leaf, CLIENT, AUTHORITY, NOW)[0]
 
 
@@ -201,16 +201,16 @@ def test_client_key_of_a_killed_run_is_replaced(tmp_path):
     assert list(provide(tmp_path).issued) == ["clients/app"]
 
 
-def test_authority_without_its_key_serves_until_something_must_be_issued(tmp_path):
+def test_ca_key_is_required_only_to_issue_certificates(tmp_path):
     provide(tmp_path)
     (tmp_path / "ca.key").unlink()
     assert provide(tmp_path).issued == {}
-    with pytest.raises(Refusals, match="put it back into"):
+    with pytest.raises(Refusals, match="Restore it to"):
         provide(tmp_path, desired_items={"etcd": dataclasses.replace(WISH, common_name="node2")})
 
 
-def test_authority_about_to_expire_is_refused_not_renewed_for_ever(tmp_path):
-    with pytest.raises(Refusals, match="make a new authority"):
+def test_expiring_ca_is_rejected_instead_of_causing_endless_renewals(tmp_path):
+    with pytest.raises(Refusals, match="Create a new CA"):
         provide(tmp_path, terms=dataclasses.replace(TERMS, ca_days=20))
 
 
@@ -219,7 +219,7 @@ def test_renewal_ahead_of_the_whole_life_is_refused(tmp_path):
         provide(tmp_path, terms=dataclasses.replace(TERMS, renew_days=365))
 
 
-def test_foreign_folder_names_every_problem(tmp_path):
+def test_every_problem_in_an_external_directory_is_reported(tmp_path):
     with pytest.raises(Refusals, match=r"ca\.crt is missing"):
         foreign(str(tmp_path), "node1", {"etcd": WISH}, NOW)
     provide(tmp_path)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""An authority is made only by a run that has looked at the hosts."""
+"""Test that a CA is created only after the hosts have been inspected."""
 
 from __future__ import annotations
 
@@ -33,11 +33,9 @@ def params(folder: Path) -> dict[str, object]:
     }
 
 
-def test_a_folder_that_is_not_the_clusters_is_refused_and_nothing_is_written(tmp_path: Path) -> None:
+def test_directory_not_matching_the_cluster_is_rejected_without_changes(tmp_path: Path) -> None:
     folder = tmp_path / "tls"
-    with pytest.raises(
-        Refusals, match=r"tls/ca.crt is missing, and only site.yml makes an authority.*bring the folder"
-    ):
+    with pytest.raises(Refusals, match=r"tls/ca.crt is missing, and only site.yml creates a CA.*Copy the directory"):
         collect(params(folder), check_mode=False, now=NOW)
     assert not folder.exists()
 

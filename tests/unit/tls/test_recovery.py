@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A certificates' folder that was lost comes back from what hosts have, and goes on to a new authority."""
+"""Test recovering a lost certificate directory from the hosts and then rotating to a new CA."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ def trusted(folder: Path) -> list[x509.Certificate]:
     return x509.load_pem_x509_certificates((folder / "ca.crt").read_bytes())
 
 
-def test_certificates_hold_until_the_new_authority_is_trusted(tmp_path: Path) -> None:
+def test_certificates_are_kept_until_the_new_ca_is_trusted(tmp_path: Path) -> None:
     files = on_the_host(tmp_path / "lost")
     (old,) = trusted(tmp_path / "lost")
     folder = tmp_path / "new"

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Revoked certificates as OpenSSL judges them, through a rotation; and a site that borrows the authorities' keys."""
+"""Test certificate revocation with OpenSSL across a rotation, and a second site that uses the first site's CA keys."""
 
 from __future__ import annotations
 
@@ -57,7 +57,7 @@ def test_keys_are_needed_only_if_the_list_changes(tmp_path, revoked):
     (tmp_path / "ca.key").unlink()
     again = provide(tmp_path, revoked=revoked)
     assert (again.issued, again.revoked) == ({}, first.revoked)
-    with pytest.raises(Refusals, match="its key is not there"):
+    with pytest.raises(Refusals, match="the CA key is not available"):
         provide(tmp_path, revoked=revoked | {7})
 
 
@@ -76,16 +76,16 @@ def test_every_step_of_a_rotation_has_the_lists_that_the_next_one_needs(tmp_path
 
 @pytest.mark.parametrize("text", ["orderapp", "", "00", "serial=1F", "F" * 40])
 def test_what_is_no_serial_number_is_refused(text):
-    with pytest.raises(Refusals, match="allowed are serial numbers"):
+    with pytest.raises(Refusals, match="Invalid serial number"):
         serial_numbers(["0A:1f", text])
 
 
-def test_a_second_site_gets_certificates_and_no_key_of_an_authority(tmp_path):
+def test_second_site_receives_certificates_but_no_ca_keys(tmp_path):
     first, second = tmp_path / "first", tmp_path / "second"
     with pytest.raises(Refusals, match=r"has no ca\.crt"):
         provide(second, keys=str(first))
     provide(first)
-    with pytest.raises(Refusals, match="has not the authorities"):
+    with pytest.raises(Refusals, match="do not match those in tls_keys_folder"):
         provide(second, keys=str(first))
     second.mkdir()
     for path in first.glob("*ca.crt"):

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Steps of a rotation: their order, what each leaves in the folder, and that a killed one continues."""
+"""Test the order of the rotation steps, the files that each produces, and resuming an interrupted rotation."""
 
 from __future__ import annotations
 
@@ -70,14 +70,14 @@ def client(folder):
 
 
 def provide_with_one_authority(folder):
-    """Leave what an earlier release made: one authority for members and clients."""
+    """Create the layout of an earlier release, with a single CA for members and clients."""
     provide(folder, NOW)
     for end in ("key", "crt"):
         (folder / f"clients-ca.{end}").unlink()
-    assert provide(folder, NOW).issued == {"clients/orderapp": "issued by another authority"}
+    assert provide(folder, NOW).issued == {"clients/orderapp": "issued by a different CA"}
 
 
-def test_all_certificates_are_issued_anew_once(tmp_path):
+def test_all_certificates_are_reissued_once(tmp_path):
     before = provide(tmp_path, NOW)
     rotate(tmp_path).take("leaves")
     during = provide(tmp_path)
@@ -89,7 +89,7 @@ def test_all_certificates_are_issued_anew_once(tmp_path):
     assert not (tmp_path / "rotation.json").exists()
 
 
-def test_an_authority_is_replaced_in_three_steps(tmp_path):
+def test_ca_is_replaced_in_three_steps(tmp_path):
     provide(tmp_path, NOW)
     (old,) = trusted(tmp_path)
     (old_clients,) = trusted(tmp_path, "clients-ca")
@@ -111,7 +111,7 @@ def test_an_authority_is_replaced_in_three_steps(tmp_path):
         parse_authority((tmp_path / f"{name}.crt").read_bytes(), (tmp_path / f"{name}.key").read_bytes())
 
 
-def test_a_cluster_with_one_authority_keeps_it_until_a_rotation(tmp_path):
+def test_cluster_keeps_a_single_ca_until_a_rotation(tmp_path):
     provide_with_one_authority(tmp_path)
     outcome = provide(tmp_path)
     assert outcome.issued == {}
@@ -119,7 +119,7 @@ def test_a_cluster_with_one_authority_keeps_it_until_a_rotation(tmp_path):
     assert not (tmp_path / "clients-ca.crt").exists()
 
 
-def test_a_rotation_brings_the_second_authority_and_no_client_notices(tmp_path):
+def test_rotation_adds_the_second_ca_without_affecting_clients(tmp_path):
     provide_with_one_authority(tmp_path)
     (old,) = trusted(tmp_path)
     certificate_of_an_application = client(tmp_path)
@@ -138,8 +138,8 @@ def test_a_rotation_brings_the_second_authority_and_no_client_notices(tmp_path):
     assert sorted(path.name for path in tmp_path.iterdir()) == FILES
 
 
-def test_each_step_issues_anew(tmp_path):
-    # Patroni reads the trusted certificates only together with another one of its own.
+def test_each_step_reissues_certificates(tmp_path):
+    # Patroni reloads the trusted CAs only when its own certificate changes.
     provide(tmp_path, NOW)
     for hour, step in enumerate(("begin", "switch", "finish"), 1):
         now = NOW + datetime.timedelta(hours=hour)
@@ -148,7 +148,7 @@ def test_each_step_issues_anew(tmp_path):
         rotate(tmp_path).prove(step)
 
 
-def test_what_the_operator_trusts_beside_stays_trusted(tmp_path):
+def test_additional_operator_cas_remain_trusted(tmp_path):
     other = tmp_path / "other"
     provide(other, NOW)
     folder = tmp_path / "own"
@@ -163,7 +163,7 @@ def test_what_the_operator_trusts_beside_stays_trusted(tmp_path):
     assert len(trusted(folder)) == 2
 
 
-def test_servers_are_shown_the_authority_to_come_and_the_one_that_went(tmp_path):
+def test_servers_are_probed_with_the_new_and_old_cas(tmp_path):
     provide(tmp_path, NOW)
     (old,) = trusted(tmp_path)
     assert strangers(str(tmp_path), "lab", LATER) == (State(), {})
@@ -182,7 +182,7 @@ def test_servers_are_shown_the_authority_to_come_and_the_one_that_went(tmp_path)
     assert signed_by(pems["distrusted"], old)
 
 
-def test_where_clients_keep_their_authority_no_server_has_to_refuse_it(tmp_path):
+def test_servers_need_not_reject_a_ca_that_clients_keep(tmp_path):
     provide_with_one_authority(tmp_path)
     shown = {}
     for step in ("begin", "switch", "finish"):
@@ -224,7 +224,7 @@ def test_a_killed_step_goes_on(tmp_path, monkeypatch, start, step, writes):
         patch.setattr(os, "replace", dying(os.replace))
         with contextlib.suppress(KilledError):
             rotate(tmp_path).take(step)
-    # A run of site.yml between finds a sound folder.
+    # The directory must be consistent if site.yml runs at this point.
     provide(tmp_path, LATER)
     rotate(tmp_path).take(step)
     outcome = provide(tmp_path, LATER)
@@ -240,14 +240,14 @@ def test_check_mode_touches_nothing(tmp_path):
     provide(tmp_path, NOW)
     before = {path: path.read_bytes() for path in tmp_path.rglob("*") if path.is_file()}
     taken = rotate(tmp_path, check_mode=True).take("begin")
-    assert "trust the new authority for clients, too" in taken.texts
+    assert "trust the new CA for clients" in taken.texts
     assert {path: path.read_bytes() for path in tmp_path.rglob("*") if path.is_file()} == before
 
 
 def test_a_missing_key_is_refused_before_anything_changes(tmp_path):
     provide(tmp_path, NOW)
     (tmp_path / "ca.key").unlink()
-    with pytest.raises(Refusals, match=r"ca\.key is missing: put it back"):
+    with pytest.raises(Refusals, match=r"ca\.key is missing\. Restore it"):
         rotate(tmp_path).take("begin")
     assert not (tmp_path / "rotation.json").exists()
 
@@ -265,12 +265,12 @@ def test_the_old_key_stays_until_the_end(tmp_path):
 @pytest.mark.parametrize(
     ("state", "step", "text"),
     [
-        (State(), "switch", "no new authority is begun: run it with rotate_certificates_ca=begin first"),
-        (State("begin", NOW, False), "switch", "run it again with rotate_certificates_ca=begin"),
-        (State("begin", NOW, True), "finish", "run it with rotate_certificates_ca=switch now"),
-        (State("switch", NOW, True), "leaves", "run it with rotate_certificates_ca=finish now"),
-        (State("leaves", NOW, False), "begin", "run it again without rotate_certificates_ca"),
-        (State("finish", NOW, False), "begin", "run it again with rotate_certificates_ca=finish"),
+        (State(), "switch", "No CA rotation is in progress. Run the playbook with rotate_certificates_ca=begin first"),
+        (State("begin", NOW, False), "switch", "Rerun the playbook with rotate_certificates_ca=begin"),
+        (State("begin", NOW, True), "finish", "Run the playbook with rotate_certificates_ca=switch next"),
+        (State("switch", NOW, True), "leaves", "Run the playbook with rotate_certificates_ca=finish next"),
+        (State("leaves", NOW, False), "begin", "Rerun the playbook without rotate_certificates_ca"),
+        (State("finish", NOW, False), "begin", "Rerun the playbook with rotate_certificates_ca=finish"),
     ],
 )
 def test_steps_out_of_order_are_refused_with_what_is_due(state, step, text):
@@ -297,24 +297,24 @@ GOOD = Handshake("", "aa", True)
     ("seen", "text"),
     [
         (Seen(GOOD), ""),
-        (Seen(Handshake("refused")), "a client of the cluster cannot connect: refused"),
+        (Seen(Handshake("refused")), "cannot connect with the cluster's certificate: refused"),
         (
             Seen(Handshake("", "bb", True)),
-            "it shows another certificate than the one in /etc/ssl/holdfast/postgresql.pem",
+            "the server certificate does not match /etc/ssl/holdfast/postgresql.pem",
         ),
-        (Seen(Handshake("", "aa", False)), "it refuses the cluster's own certificate"),
+        (Seen(Handshake("", "aa", False)), "the server rejects the cluster's own certificate"),
         (Seen(GOOD, trusted=GOOD), ""),
-        (Seen(GOOD, trusted=Handshake("", "aa", False)), "it does not trust the new authority yet"),
-        (Seen(GOOD, trusted=Handshake("unknown ca")), "it does not trust the new authority yet (unknown ca)"),
-        (Seen(GOOD, distrusted=GOOD), "it still trusts the old authority"),
+        (Seen(GOOD, trusted=Handshake("", "aa", False)), "the server does not trust the new CA yet"),
+        (Seen(GOOD, trusted=Handshake("unknown ca")), "the server does not trust the new CA yet (unknown ca)"),
+        (Seen(GOOD, distrusted=GOOD), "the server still trusts the old CA"),
         (Seen(GOOD, distrusted=Handshake("unknown ca")), ""),
     ],
 )
-def test_what_a_server_shows_and_takes_is_judged(seen, text):
+def test_presented_and_accepted_certificates_are_checked(seen, text):
     assert problem(ENDPOINT, "aa", seen) == text
 
 
-def test_a_server_that_demands_no_certificate_proves_nothing_by_taking_one():
+def test_acceptance_is_ignored_if_the_server_requires_no_client_certificate():
     free = Endpoint("PgBouncer", "198.18.0.11", 6432, "/x.pem", "postgresql", demands=False)
     assert problem(free, "aa", Seen(GOOD, distrusted=GOOD)) == ""
 
@@ -326,7 +326,7 @@ def readable_keys(folder):
     return [path.name for path in folder.glob("*ca.key*") if "BEGIN ENCRYPTED" not in path.read_text()]
 
 
-def test_a_passphrase_encrypts_the_keys_once_and_openssl_opens_them(tmp_path, monkeypatch):
+def test_passphrase_encrypts_keys_once_and_openssl_can_decrypt_them(tmp_path, monkeypatch):
     provide(tmp_path)
     before = (tmp_path / "ca.key").read_bytes()
     monkeypatch.setenv(VARIABLE, PASSPHRASE)
@@ -358,9 +358,9 @@ def test_only_a_run_that_issues_needs_the_passphrase(tmp_path, monkeypatch):
     assert provide(tmp_path).pems == before.pems
     with pytest.raises(Refusals, match=f"must be issued.*set {VARIABLE}"):
         provide(tmp_path, LATER + datetime.timedelta(days=350))
-    with pytest.raises(Refusals, match=f"ca.key is encrypted: set {VARIABLE}"):
+    with pytest.raises(Refusals, match=f"ca.key is encrypted. Set {VARIABLE}"):
         rotate(tmp_path).take("begin")
-    for wrong, reported in ((PASSPHRASE.upper(), "does not open"), ("short", "has 5 characters")):
+    for wrong, reported in ((PASSPHRASE.upper(), "does not decrypt"), ("short", "has 5 characters")):
         monkeypatch.setenv(VARIABLE, wrong)
         with pytest.raises(Refusals, match=reported):
             provide(tmp_path)
@@ -371,7 +371,7 @@ def test_certificates_of_clients_can_be_shorter(tmp_path):
     def provided(days):
         return Store(str(tmp_path), Terms("lab", NOW, 365, 30, 3650, days), False).provide("node1", WISHES, CLIENTS)
 
-    with pytest.raises(Refusals, match="tls_client_days 30"):
+    with pytest.raises(Refusals, match="tls_client_days is 30"):
         provided(30)
     pems = provided(60).pems["etcd"], client(tmp_path)
     assert [(parse_leaf(pem.encode()).certificate.not_valid_after_utc - NOW).days for pem in pems] == [365, 60]

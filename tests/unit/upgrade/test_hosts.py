@@ -29,7 +29,7 @@ def test_what_serves_nobody_goes_first_and_the_leader_last() -> None:
     assert order(HOSTS, "trixie", leader="node1") == (["backup1", "node2", "node3"], ["node1"])
 
 
-def test_the_virtual_address_comes_to_a_host_that_is_through() -> None:
+def test_virtual_ip_moves_to_an_upgraded_host() -> None:
     holder = changed("node2", has_address=True)
     assert order(holder, "trixie", leader="node1") == (["backup1", "node3", "node2"], ["node1"])
     assert order(holder, "trixie", leader="node2") == (["backup1", "node1", "node3"], ["node2"])
@@ -44,13 +44,21 @@ def test_an_interrupted_host_goes_first_though_its_release_says_it_is_through() 
 @pytest.mark.parametrize(
     ("hosts", "target", "text"),
     [
-        (HOSTS, "", "upgrade_to is missing; allowed are trixie, forky"),
-        (HOSTS, "bookworm", "upgrade_to is 'bookworm'; allowed are trixie, forky"),
-        (HOSTS, "forky", "node1 has Debian bookworm, and forky is reached from trixie alone"),
+        (
+            HOSTS,
+            "",
+            "upgrade_to is missing. Rerun the playbook with -e upgrade_to=RELEASE, choosing from trixie, forky",
+        ),
+        (
+            HOSTS,
+            "bookworm",
+            "upgrade_to is 'bookworm'. Rerun the playbook with -e upgrade_to=RELEASE, choosing from trixie, forky",
+        ),
+        (HOSTS, "forky", "node1 runs Debian bookworm, but upgrading to forky requires trixie"),
         (changed("node2", foreign=("vendor.list: bookworm-vendor",)), "trixie", "vendor.list: bookworm-vendor"),
         (changed("backup1", free_mib=100), "trixie", "backup1 has 100 MiB free for packages"),
-        (changed("backup1", work=("Backing up PostgreSQL",)), "trixie", "backup1 is at work (Backing up PostgreSQL)"),
-        (HOSTS[1:], "trixie", "the group etcd has node2, node3 alone"),
+        (changed("backup1", work=("Backing up PostgreSQL",)), "trixie", "backup1 is busy (Backing up PostgreSQL)"),
+        (HOSTS[1:], "trixie", "The etcd group contains only node2, node3"),
     ],
 )
 def test_each_thing_in_the_way_is_named(hosts: list[Host], target: str, text: str) -> None:
@@ -59,7 +67,7 @@ def test_each_thing_in_the_way_is_named(hosts: list[Host], target: str, text: st
 
 def test_nothing_is_in_the_way_of_a_sound_cluster() -> None:
     assert problems(HOSTS, "trixie", RELEASES) == []
-    # Who is through needs neither room nor company.
+    # Hosts that are already upgraded need neither free disk space nor peers.
     done = [replace(host, release="trixie", free_mib=1) for host in HOSTS[2:]]
     assert problems(done, "trixie", RELEASES) == []
 

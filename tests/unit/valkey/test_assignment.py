@@ -110,21 +110,21 @@ def test_weights_hold_within_one_slot_with_the_fewest_moves(asked: dict[str, int
 
 def test_open_slots_come_first() -> None:
     plan, lines = planned(Request(drain=("node3",)), marks=f"[99->-{1:040x}]")
-    assert lines == ["clear marks of 99 on node1"]
+    assert lines == ["clear the migration state of 99 on node1"]
     assert plan.move == ()
 
 
 @pytest.mark.parametrize(
     ("request_", "message"),
     [
-        (Request(layout=(("node1", ranges.parse_ranges("0-16382")),)), "leaves 1 slots without a node: 16383"),
+        (Request(layout=(("node1", ranges.parse_ranges("0-16382")),)), "leaves 1 slots unassigned: 16383"),
         (
             Request(pins=(("node1", ranges.parse_ranges("1-3")), ("node2", ranges.parse_ranges("2")))),
-            "slots 2 are given to node1 and to node2",
+            "Slots 2 are assigned to both node1 and node2",
         ),
-        (Request(drain=("node9",)), "node9 is not a member of the cluster. Name one of node1, node2, node3"),
-        (Request(weights={"node4": Fraction(1)}), "node4 is a replica of node2 and can't own slots. Name node2"),
-        (Request(drain=("node1",), pins=(("node1", ranges.parse_ranges("5")),)), "node1 is drained, and slots 5"),
+        (Request(drain=("node9",)), "node9 is not a member of the cluster. Choose from node1, node2, node3"),
+        (Request(weights={"node4": Fraction(1)}), "node4 is a replica of node2 and cannot own slots. Specify node2"),
+        (Request(drain=("node1",), pins=(("node1", ranges.parse_ranges("5")),)), "Cannot drain node1: slots 5"),
     ],
 )
 def test_refusals(request_: Request, message: str) -> None:
@@ -134,7 +134,7 @@ def test_refusals(request_: Request, message: str) -> None:
 
 
 def test_all_drained_is_refused() -> None:
-    with pytest.raises(Refusal, match="no node to go to"):
+    with pytest.raises(Refusal, match="cannot be assigned to any node"):
         planned(Request(drain=("node1", "node2", "node3")))
 
 
@@ -144,12 +144,12 @@ def servers(free: int) -> dict[str, Server]:
     return {"a": full, "b": limited, "c": SERVER}
 
 
-def test_room_is_counted_by_average_keys() -> None:
+def test_required_memory_is_estimated_from_average_key_size() -> None:
     to_b, to_c = Move(0, 99, "a", "b"), Move(100, 199, "a", "c")
     assert memory_check.limited([to_b, to_c, Move(1, 1, "", "b")], servers(0)) == [to_b]
     memory_check.check([Load(to_b, 500)], servers(50 * MEGABYTE), {})
     with pytest.raises(
-        Refusal, match=r"node2 would get about 50.0 MiB and has room for 49.0 MiB \(maxmemory 100.0 MiB\)"
+        Refusal, match=r"node2 would receive about 50.0 MiB but has only 49.0 MiB free \(maxmemory 100.0 MiB\)"
     ):
         memory_check.check([Load(to_b, 250), Load(to_b, 250)], servers(49 * MEGABYTE), {"b": "node2"})
     memory_check.check([Load(to_b, 0)], servers(0), {})

@@ -38,7 +38,7 @@ def test_target_by_address_and_id() -> None:
 
 def test_nothing_to_do() -> None:
     assert "already" in failover.decide(view(), SERVERS, "planned", target="aaa").reason
-    assert "leads no slots" in failover.decide(view(), SERVERS, "planned", away_from="ddd").reason
+    assert "owns no slots" in failover.decide(view(), SERVERS, "planned", away_from="ddd").reason
 
 
 def test_the_replica_that_received_most_takes_over() -> None:
@@ -58,13 +58,13 @@ def test_the_replica_that_received_most_takes_over() -> None:
             NODES,
             "planned",
             {"target": "ddd"},
-            "full copy",
+            "still synchronizing",
         ),
-        ({"aaa": UP}, NODES, "planned", {"target": "ddd"}, "10.0.0.2:7002 does not answer"),
-        ({"aaa": UP}, NODES, "force", {"target": "ddd"}, "10.0.0.2:7002 does not answer"),
-        ({"ddd": UP}, NODES, "planned", {"target": "ddd"}, "the primary 10.0.0.1:7001 does not answer"),
-        ({"aaa": UP}, NODES, "planned", {"away_from": "aaa"}, "no replica that is in sync"),
-        (SERVERS, NODES.replace(" master", " master,fail"), "force", {"target": "ddd"}, "no majority"),
+        ({"aaa": UP}, NODES, "planned", {"target": "ddd"}, "10.0.0.2:7002 is unreachable"),
+        ({"aaa": UP}, NODES, "force", {"target": "ddd"}, "10.0.0.2:7002 is unreachable"),
+        ({"ddd": UP}, NODES, "planned", {"target": "ddd"}, "the primary 10.0.0.1:7001 is unreachable"),
+        ({"aaa": UP}, NODES, "planned", {"away_from": "aaa"}, "no in-sync replica"),
+        (SERVERS, NODES.replace(" master", " master,fail"), "force", {"target": "ddd"}, "requires a majority"),
     ],
 )
 def test_refusals(servers: dict[str, Server], text: str, mode: str, options: dict[str, str], message: str) -> None:
@@ -74,17 +74,17 @@ def test_refusals(servers: dict[str, Server], text: str, mode: str, options: dic
 
 def test_what_may_be_lost_is_said() -> None:
     servers = {**SERVERS, "aaa": replace(UP, offset=150)}
-    assert "(50 bytes" in failover.decide(view(), servers, "force", target="ddd").risk
+    assert "(lag: 50 bytes" in failover.decide(view(), servers, "force", target="ddd").risk
     down = NODES.replace(" master", " master,fail")
     takeover = failover.decide(view(down), {"ddd": UP}, "takeover", target="ddd")
     assert "unknown" in takeover.risk
-    assert "nobody votes" in takeover.risk
+    assert "skips the election" in takeover.risk
 
 
 def test_members_that_do_not_see_it_yet() -> None:
     decision = failover.Decision("ddd", "aaa")
     slots = view().by_id["aaa"].slots
-    assert "does not see it" in failover.not_yet({"a": view()}, decision, slots)[0]
+    assert "does not list it" in failover.not_yet({"a": view()}, decision, slots)[0]
     after = NODES.replace("myself,master - 0 0 1 connected 0-5460", "myself,slave ddd 0 0 6 connected").replace(
         "slave aaa 0 0 1 connected\neee", "master - 0 0 6 connected 0-5460\neee"
     )
@@ -104,8 +104,8 @@ def test_forget_only_what_is_gone() -> None:
 @pytest.mark.parametrize(
     ("gone", "answering", "message"),
     [
-        (GONE, {GONE[0]: "ddd"}, "still answers"),
-        (GONE, {}, "not seen as down"),
+        (GONE, {GONE[0]: "ddd"}, "still a running cluster member"),
+        (GONE, {}, "not been marked as failed"),
         ([Endpoint("10.0.0.2", 7001)], {}, "owns slots 5461-10922"),
     ],
 )

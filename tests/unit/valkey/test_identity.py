@@ -29,9 +29,9 @@ def reported(text: str = TEXT, epoch: int = 7) -> dict[Endpoint, identity.Report
     [
         (None, "is missing"),
         ("\n", "is empty"),
-        (TEXT[:60], "can't be read"),
+        (TEXT[:60], "cannot be parsed"),
         (TEXT, "has no epochs"),
-        (TEXT.replace("myself,", "") + VARS, "does not say which node this is"),
+        (TEXT.replace("myself,", "") + VARS, "does not identify the local node"),
         (TEXT + VARS, ""),
     ],
 )
@@ -41,7 +41,7 @@ def test_a_file_can_be_used_or_not(text: str | None, reason: str) -> None:
 
 
 @given(st.text())
-def test_nothing_in_a_file_breaks_the_judgement(text: str) -> None:
+def test_validation_handles_arbitrary_file_content(text: str) -> None:
     assert isinstance(identity.problem(text), str)
 
 
@@ -73,6 +73,6 @@ def test_the_member_that_knows_most_is_believed() -> None:
 
 def test_an_owner_without_data_stays_down() -> None:
     view = parse_nodes(TEXT)
-    with pytest.raises(Refusal, match="owns slots 8192-16383 and has no data"):
+    with pytest.raises(Refusal, match="owns slots 8192-16383 but has no data"):
         identity.refuse_empty(view.by_id[TWO], "10.0.0.2:7001")
     identity.refuse_empty(view.by_id[THREE], "10.0.0.2:7002")

@@ -137,8 +137,8 @@ def test_a_host_with_a_majority_gives_it_up() -> None:
     assert placed.follows == {"b2": "a1", "a2": "c1", "c2": "b1"}
 
 
-def test_majorities_are_mended_along_a_chain() -> None:
-    """The only way off host a leads through host b, which then has to give way to host c."""
+def test_majority_is_resolved_by_a_chain_of_failovers() -> None:
+    """A primary can move from host a only to host b, so another must then move from b to c."""
     seats = [
         Seat("a1", "a", shard="a1"), Seat("a2", "a", shard="a2"), Seat("b1", "b", shard="b1"),
         Seat("b2", "b", shard="a1"), Seat("b3", "b", shard="a2"), Seat("c1", "c", shard="b1"),
@@ -184,7 +184,7 @@ def test_the_cost_of_a_placement_grows_no_faster_than_the_square_of_nodes() -> N
 @pytest.mark.parametrize(
     ("seats", "replicas", "message"),
     [
-        (grid(2, 2), 1, "fewer than 3"),
+        (grid(2, 2), 1, "requires at least 3"),
         (grid(1, 6), 1, "6 of 6 nodes are on host h0"),
         ([*grid(1, 4), Seat("x", "h1"), Seat("y", "h2")], 1, "4 of 6 nodes are on host h0"),
         ([replace(seat, hint="primary") for seat in grid(3, 2)], 1, "6 nodes are declared as primaries"),

@@ -70,7 +70,7 @@ def test_crashed_primary_waits_for_a_replica_that_only_the_sentinels_reach():
         (group((PRIMARY, REPLICA, None)), "not replicating"),
         (group((PRIMARY, REPLICA, replace(REPLICA, upstream=str(B)))), "not replicating"),
         (group(sentinels=(SENTINEL, SENTINEL, replace(SENTINEL, primary=B))), "in progress"),
-        (group(sentinels=(SENTINEL, SENTINEL, replace(SENTINEL, undemoted=frozenset({B})))), "not yet noticed"),
+        (group(sentinels=(SENTINEL, SENTINEL, replace(SENTINEL, undemoted=frozenset({B})))), "not yet detected"),
         (group(sentinels=[Sentinel("shop", A)] * 3), "no replica"),
     ],
 )

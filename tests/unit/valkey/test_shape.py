@@ -153,7 +153,7 @@ def test_open_slots_are_finished_before_anything_else() -> None:
     assert ("slots_open", "warning") in world.rules()
 
 
-def test_a_majority_on_one_host_is_mended_by_failover() -> None:
+def test_majority_on_one_host_is_resolved_by_failover() -> None:
     world = World().formed()
     # The replica of node2's primary stands on node3 and has taken over.
     world.slots.update({1: "", 5: "5462-10922"})
@@ -183,7 +183,7 @@ def test_refusals() -> None:
 
     world = lone()
     world.keys[3] = 7
-    assert "node1:7003 is not empty: 7 keys" in error(world)
+    assert "node1:7003 is not empty: it contains 7 keys" in error(world)
 
     world = World()
     world.groups = [{0, 1, 2}, {3, 4, 5}]
@@ -192,7 +192,7 @@ def test_refusals() -> None:
 
     world = World().formed()
     world.slots[1] = "5461-10922"
-    assert "slots 5461 have two owners" in error(world)
+    assert "Slots 5461 have two owners" in error(world)
 
     world = World().formed()
     world.declared[3] = replace(world.declared[3], pinned=(SlotRange(1, 2),))
@@ -221,7 +221,7 @@ def test_data_does_not_go_to_an_older_major_version() -> None:
     world = versions(World().formed(), 0)
     world.primary.pop(4)
     planner = world.planner()
-    with pytest.raises(Refusal, match="it would be replicated from node1:7000"):
+    with pytest.raises(Refusal, match="Cannot replicate from node1:7000"):
         shape.check_versions(planner.plan(), world.states(), planner.names)
 
     world = versions(World().formed(), 2)
@@ -230,8 +230,8 @@ def test_data_does_not_go_to_an_older_major_version() -> None:
     shape.check_versions(planner.plan(), world.states(), planner.names)
 
 
-def test_a_primary_older_than_its_replica_keeps_leading() -> None:
-    """Half-way through an upgrade it could not follow; afterwards the majority is mended."""
+def test_primary_older_than_its_replica_remains_primary() -> None:
+    """During an upgrade, the older server cannot replicate from the newer one. Primaries are rebalanced afterward."""
     world = World().formed()
     world.slots.update({1: "", 5: "5462-10922"})
     world.primary = {3: 2, 4: 0, 1: 5}
@@ -249,11 +249,11 @@ def test_declarations_that_contradict_themselves() -> None:
     world = World()
     for index in (0, 1):
         world.declared[index] = replace(world.declared[index], pinned=(SlotRange(5, 6 + index),))
-    with pytest.raises(Refusal, match="slots 5-6 are pinned to node1:7000 and to node2:7001"):
+    with pytest.raises(Refusal, match="Slots 5-6 are pinned to both node1:7000 and node2:7001"):
         shape.check_declaration(world.declared)
     world = World()
     world.declared[0] = replace(world.declared[0], weight=Fraction(-1))
-    with pytest.raises(Refusal, match="weight -1 of node1:7000 is negative"):
+    with pytest.raises(Refusal, match=r"node1:7000 has a negative weight \(-1\)"):
         shape.check_declaration(world.declared)
 
 

@@ -143,8 +143,8 @@ def test_known_sizes(old: int, new: int, moved: int) -> None:
     assert len(plan.moves) <= old + new
 
 
-def test_growing_by_one_takes_neighbours() -> None:
-    """3 -> 4: the two pieces at a border become one, so the new node has two ranges and the others keep one."""
+def test_added_node_receives_adjacent_ranges() -> None:
+    """From 3 to 4 nodes, two adjacent ranges merge, so the new node has two ranges and the others keep one each."""
     owned = even(3)
     plan = slots.plan(owned, DesiredState(dict.fromkeys(NAMES[:4], 1)))
     after = {node: ranges.to_ranges(taken) for node, taken in applied(owned, plan).items()}
@@ -160,7 +160,7 @@ def test_people_read_a_plan() -> None:
 
 
 def scattered(nodes: int) -> tuple[dict[str, tuple[ranges.SlotRange, ...]], dict[str, int]]:
-    """Every slot with a random node, and a wish that moves many of them."""
+    """Return a random slot assignment and a target distribution that moves many slots."""
     generator = random.Random(7)
     names = [f"n{index}" for index in range(nodes)]
     taken: dict[str, list[int]] = {}
@@ -179,15 +179,15 @@ def test_the_cost_of_a_plan_grows_more_slowly_than_the_square_of_nodes() -> None
     assert slots.plan(many[0], DesiredState(many[1])).slots_moved == least_moves(*many)
 
 
-def test_wishes_that_contradict_themselves() -> None:
+def test_contradictory_desired_state() -> None:
     one = ranges.parse_ranges("0-9")
-    with pytest.raises(Refusal, match="slot 0 is pinned to a and to b"):
+    with pytest.raises(Refusal, match="Slot 0 is pinned to both a and b"):
         slots.plan({}, DesiredState({"a": 1, "b": 1}, {"a": one, "b": one}))
-    with pytest.raises(Refusal, match="not among the primaries"):
+    with pytest.raises(Refusal, match="which is not a primary"):
         slots.plan({}, DesiredState({"a": 1}, {"b": one}))
-    with pytest.raises(Refusal, match="no node to go to"):
+    with pytest.raises(Refusal, match="cannot be assigned to any node"):
         slots.plan({}, DesiredState({"a": 0}))
     with pytest.raises(Refusal, match="negative"):
         slots.plan({}, DesiredState({"a": -1, "b": 2}))
-    with pytest.raises(Refusal, match="slot 0 has two owners, a and b"):
+    with pytest.raises(Refusal, match="Slot 0 has two owners, a and b"):
         slots.plan({"a": one, "b": one}, DesiredState({"a": 1, "b": 1}))

@@ -1,20 +1,20 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# How Ansible logs in. It needs root on the hosts, directly or by sudo.
+# SSH user for Ansible. It needs root privileges, either directly or through sudo.
 ansible_user: root
-# One round trip for a task in place of three. sudo has to do without requiretty, as Debian's does.
+# Pipelining reduces round trips from three to one per task. It requires sudo without requiretty, which is the Debian default.
 ansible_pipelining: true
 
-# A name for the whole: Patroni's scope, part of paths, and what destroy.yml asks for. It can't be changed later.
+# Used as the Patroni scope, in paths, and as the confirmation for destroy.yml. It cannot be changed later.
 cluster_name: orders
 
-# One address for applications; keepalived moves it to a balancer that lives. Empty for none.
+# Virtual IP for applications. keepalived assigns it to a healthy balancer. Leave it empty to disable it.
 cluster_vip: 192.0.2.10
 cluster_vip_prefix: 24
 
-# How soon a lost machine counts as lost: fast (a local network), standard, patient (networks that stall now and then).
+# Failure detection profile: fast (local networks), standard, or patient (networks with occasional stalls).
 patroni_timing: fast
 
-# Generated secrets and the internal CA: a private folder on this machine, which git ignores. To bring secrets of your own,
-# set variables such as cluster_postgresql_superuser_password in a file that ansible-vault encrypts.
+# Private directory on the controller for generated secrets and the internal CA, ignored by Git. To provide your own secrets,
+# set variables such as cluster_postgresql_superuser_password in a file encrypted with ansible-vault.
 cluster_secrets_dir: "{{ inventory_dir }}/.secrets"

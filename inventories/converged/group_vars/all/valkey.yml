@@ -1,10 +1,10 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# Two instances a machine make three primaries and three replicas, each replica on another machine than its primary.
+# Two instances per host provide three primaries and three replicas. Each replica runs on a different host from its primary.
 valkey_instances:
   - port: 7001
   - port: 7002
 
-# Users of applications. Without `password` one is generated into cluster_secrets_dir.
+# Application users. If `password` is omitted, one is generated and stored in cluster_secrets_dir.
 valkey_users:
   - name: orderapp

@@ -3,7 +3,7 @@
 cluster_name: lab
 cluster_vip: "{{ lab_network }}.100"
 
-# Three hosts of the lab share one machine.
+# The three lab hosts share one machine.
 patroni_memory: 1024
 
 patroni_databases:

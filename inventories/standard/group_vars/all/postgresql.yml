@@ -1,6 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# Databases and the users who own them. Without `password` one is generated into cluster_secrets_dir.
+# Databases and their owners. If `password` is omitted, one is generated and stored in cluster_secrets_dir.
 patroni_databases:
   - name: orderdb
     owner: orderuser

@@ -1,9 +1,9 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# One instance a machine: three primaries and three replicas on six machines.
+# One instance per host: three primaries and three replicas on six hosts.
 valkey_instances:
   - port: 7001
 
-# Users of applications. Without `password` one is generated into cluster_secrets_dir.
+# Application users. If `password` is omitted, one is generated and stored in cluster_secrets_dir.
 valkey_users:
   - name: orderapp

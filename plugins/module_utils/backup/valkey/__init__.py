@@ -1,2 +1,2 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Backups of a Valkey cluster, and how they are restored."""
+"""Backup and restore of Valkey clusters."""

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""A backup of a whole Valkey cluster: who gives the files, whether they are one cut, whether they are complete. No I/O.
+"""Source selection, consistency checks and completeness checks for Valkey cluster backups. No I/O.
 
-A backup has one file a shard. While the files begin, writes are paused on all primaries, so together they are the cluster
-at one moment: whatever was acknowledged before the pause is in them, and nothing that came after it.
+A backup has one file per shard. Writes are paused on all primaries while the snapshots start, so the files form a consistent
+point-in-time copy: they contain every write acknowledged before the pause and none after it.
 File format: https://valkey.io/topics/rdb-file-format/ (the header and the last nine bytes only).
 """
 
@@ -22,7 +22,7 @@ RDB = "rdb"
 AOF = "aof"
 KINDS = (RDB, AOF)
 
-# An append-only file as a server with the settings of the package finds it: https://valkey.io/topics/persistence/
+# AOF layout expected by a server with the package's default settings: https://valkey.io/topics/persistence/
 AOF_FOLDER = "appendonlydir"
 AOF_BASE = "appendonly.aof.1.base.rdb"
 AOF_INCREMENT = "appendonly.aof.1.incr.aof"
@@ -34,7 +34,7 @@ PRIMARY = "primary"
 REPLICA = "replica"
 SOURCES = (AUTO, PRIMARY, REPLICA)
 
-# A replica that is farther behind would have writers wait for it.
+# With more lag than this, writes would stay paused while the replica catches up.
 READY_LAG = 1 << 20
 REDACTED = "(not kept)"
 _SECRETS = re.compile(r"pass|auth$|masterauth|primaryauth|requirepass")
@@ -46,7 +46,7 @@ _END = 0xFF
 
 @dataclass(frozen=True)
 class Giver:
-    """Who gives the file of a shard: source is the node that is asked, primary the shard's own."""
+    """The backup source of a shard. source is the node to copy from, and primary is the shard's primary."""
 
     slots: Ranges
     primary: Node
@@ -54,20 +54,20 @@ class Giver:
 
     @property
     def name(self) -> str:
-        """Name of the shard's file, without what kind of file it is."""
+        """Name of the shard's file, without an extension."""
         return f"shard-{self.slots[0].first:05d}"
 
     @property
     def from_replica(self) -> bool:
-        """Whether a replica gives it."""
+        """Whether the source is a replica."""
         return self.source.id != self.primary.id
 
 
 @dataclass(frozen=True)
 class Sample:
-    """One key as clients could read it at the moment of the backup.
+    """A sampled key at the time of the backup.
 
-    expires: milliseconds since 1970, -1 for never. sha256: of its value, see digest. database: where it is.
+    expires is a Unix time in milliseconds, or -1 if the key has no TTL. sha256 is the checksum of its value (see the digest module).
     """
 
     key: str
@@ -78,10 +78,10 @@ class Sample:
 
 
 def unready(views: Iterable[View]) -> str:
-    """Return why the cluster can't be backed up now, empty when it can. views: as each primary sees it."""
+    """Return the reason the cluster cannot be backed up now, or an empty string. views contains each primary's topology."""
     views = tuple(views)
     if len({view.signature for view in views}) > 1:
-        return "its members don't agree on roles and slots yet"
+        return "the nodes do not agree on roles and slots yet"
     for view in views:
         missing = view.unassigned
         if missing:
@@ -90,15 +90,15 @@ def unready(views: Iterable[View]) -> str:
         if dead:
             return f"{', '.join(dead)} failed and has not been replaced by a replica"
         if view.myself.marks:
-            return f"slots are on their way ({len(view.myself.marks)} open on {view.myself.endpoint})"
+            return f"slots are being migrated ({len(view.myself.marks)} open on {view.myself.endpoint})"
     return ""
 
 
 def choose(view: View, servers: Mapping[str, Server], desired: str) -> tuple[Giver, ...]:
-    """Return who gives the file of each shard, in the order of slots.
+    """Return the backup source of each shard, in slot order.
 
-    Parameters: servers, what INFO says of each node that answers, by id; wish, AUTO takes a replica that has caught up and the
-    primary where there is none, PRIMARY and REPLICA take nothing else. Raises Refusal.
+    servers contains the INFO data of each reachable node, by ID. With desired=AUTO, an up-to-date replica is preferred and the primary is
+    the fallback. PRIMARY and REPLICA have no fallback. Raises Refusal.
     """
     return tuple(Giver(node.slots, node, _source(view, servers, node, desired)) for node in view.primaries)
 
@@ -107,8 +107,8 @@ def _source(view: View, servers: Mapping[str, Server], primary: Node, desired: s
     leader = servers.get(primary.id)
     if leader is None:
         raise Refusal(
-            f"{primary.endpoint} (slots {ranges.text(primary.slots)}) does not answer",
-            "Repair it, or let a replica lead",
+            f"{primary.endpoint} (slots {ranges.text(primary.slots)}) is unreachable",
+            "Repair the node, or fail over to a replica",
         )
     if desired == PRIMARY:
         return primary
@@ -117,8 +117,8 @@ def _source(view: View, servers: Mapping[str, Server], primary: Node, desired: s
         return max(fit, key=lambda node: (servers[node.id].offset, node.id))
     if desired == REPLICA:
         raise Refusal(
-            f"no replica of {primary.endpoint} is linked and within {READY_LAG} bytes of it",
-            "Wait until one has caught up, or set source to auto",
+            f"{primary.endpoint} has no connected replica with at most {READY_LAG} bytes of lag",
+            "Wait for a replica to catch up, or set source to auto",
         )
     return primary
 
@@ -131,10 +131,10 @@ def _caught_up(server: Server | None, leader: Server) -> bool:
 
 @dataclass(frozen=True)
 class Fork:
-    """The moment of one shard's file.
+    """The point at which a shard's snapshot started.
 
-    paused: replication offset of the primary after writes were paused. offset: the one that the file has (FULLRESYNC).
-    counting: whether the primary counts at all; without a replica it does not. at: seconds since the pause was asked for.
+    paused is the primary's replication offset after writes were paused, and offset is the snapshot's (FULLRESYNC). counting is false if
+    the primary does not track offsets because it has no replica. at is the number of seconds since the pause was requested.
     """
 
     paused: int
@@ -144,53 +144,55 @@ class Fork:
 
 
 def torn(forks: Sequence[Fork], bound: float) -> str:
-    """Return why the files are not one cut, empty when they are. bound: seconds for which servers hold writes by themselves."""
+    """Return the reason the snapshots are inconsistent, or an empty string. bound is the pause timeout in seconds."""
     late = max(fork.at for fork in forks)
     if late >= bound:
-        return f"the last snapshot began after {late * 1000:.0f} ms, writes are held for {bound * 1000:.0f} ms"
+        return (
+            f"the last snapshot began after {late * 1000:.0f} ms, but writes were paused for only {bound * 1000:.0f} ms"
+        )
     moved = [fork for fork in forks if fork.counting and fork.offset != fork.paused]
     if moved:
-        return f"{len(moved)} shard(s) went on between pause and snapshot, as after a CLIENT UNPAUSE of somebody else"
+        return f"{len(moved)} shard(s) accepted writes during the pause, possibly because another client ran CLIENT UNPAUSE"
     return ""
 
 
 def uncovered(owned: Iterable[Ranges]) -> str:
-    """Return which slots the files don't hold exactly once, empty when they hold all."""
+    """Describe the slots that are not covered exactly once, or return an empty string."""
     seen: set[int] = set()
     twice: set[int] = set()
     for slots in owned:
         for slot in ranges.expand(slots):
             (twice if slot in seen else seen).add(slot)
     missing = ranges.to_ranges(set(range(ranges.SLOT_COUNT)) - seen)
-    found = [f"slots {ranges.text(missing)} are in no file"] if missing else []
+    found = [f"slots {ranges.text(missing)} are not in any file"] if missing else []
     if twice:
         found.append(f"slots {ranges.text(ranges.to_ranges(twice))} are in two files")
     return "; ".join(found)
 
 
 def rdb_version(head: bytes) -> int:
-    """Return the version of an RDB file by its first nine bytes. Raises ValueError."""
+    """Return the RDB version from the first nine bytes of a file. Raises ValueError."""
     match = _HEADER.match(head)
     if not match:
-        raise ValueError(f"{head[:9]!r} is not how an RDB file begins")
+        raise ValueError(f"{head[:9]!r} is not an RDB header")
     return int(match[1] or match[2])
 
 
 def is_rdb_end(tail: bytes) -> bool:
-    """Whether these nine bytes may be the end of an RDB file: the mark of its end, and a checksum."""
+    """Return whether nine bytes look like an RDB trailer: the EOF marker followed by a checksum."""
     return len(tail) == END_BYTES and tail[0] == _END
 
 
 def written_by(version: Sequence[int]) -> int:
-    """Return the version of RDB files (and DUMP payloads) that a server writes, by its own version."""
+    """Return the RDB (and DUMP payload) version written by a server version."""
     return 80 if tuple(version) >= (9, 0) else 11
 
 
 def kept_settings(settings: Mapping[str, str]) -> dict[str, str]:
-    """Return a server's settings without secrets: which are set is kept, not what they are."""
+    """Return a server's settings with secret values redacted."""
     return {name: REDACTED if value and _SECRETS.search(name) else value for name, value in sorted(settings.items())}
 
 
 def aof_manifest() -> str:
-    """Return the text of the manifest of an append-only file: an RDB file, and the writes after it."""
+    """Return an AOF manifest that lists one base RDB file and one incremental file."""
     return f"file {AOF_BASE} seq 1 type b\nfile {AOF_INCREMENT} seq 1 type i\n"

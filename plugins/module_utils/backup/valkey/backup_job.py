@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""The job that backs the Valkey cluster up, for the program of the backup host."""
+"""The Valkey backup job of holdfast-backup."""
 
 from __future__ import annotations
 
@@ -19,11 +19,11 @@ ROOM = 64 << 20
 
 
 def run(context: Context, job: Job) -> Result:
-    """Make a backup. Raises Refusal."""
+    """Take a backup. Raises Refusal."""
     if connection.library is None:
-        raise Refusal("this host has neither python3-redis nor python3-valkey. Run site.yml.")
+        raise Refusal("Neither python3-redis nor python3-valkey is installed on this host. Run site.yml")
     config = context.section("valkey")
-    contexts.require_space(f"{context.backup_dir}/{backup.ENGINE}", ROOM, "a backup of Valkey")
+    contexts.require_space(f"{context.backup_dir}/{backup.ENGINE}", ROOM, "a Valkey backup")
     try:
         desired = DesiredState(
             nodes=tuple(Endpoint(node["address"], int(node["port"])) for node in config["nodes"]),
@@ -38,14 +38,14 @@ def run(context: Context, job: Job) -> Result:
     except ValkeyError as error:
         raise Refusal(str(error)) from error
     except OSError as error:
-        raise Refusal(f"{context.backup_dir}: {error}. Nothing was kept of this backup.") from error
+        raise Refusal(f"{context.backup_dir}: {error}. The incomplete backup was discarded") from error
     held = taken.manifest.position["held_ms"]
-    message = f"{desired.kind} backup {taken.manifest.label}, writes held {held} ms"
+    message = f"{desired.kind} backup {taken.manifest.label}, writes paused for {held} ms"
     return Result(message, {backup.ENGINE: [taken.manifest.label]}, taken.manifest.bytes)
 
 
 def options_of(config: Mapping[str, Any]) -> Options:
-    """Return how to reach the cluster's servers, out of the host's configuration."""
+    """Return the Valkey connection options from the host's configuration."""
     return Options(
         username=config["username"],
         password=config["password"],

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Brings the files of a backup home, all shards at once, each in a thread."""
+"""Download the files of a backup in parallel, with one thread per shard."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ SPARE_BYTES = 64 << 20
 
 
 class Space:
-    """Lets a file begin only where there is room for it and for what is left of those that have begun. note: gets what is written."""
+    """Tracks disk space reservations for concurrent downloads and reports progress to note."""
 
     def __init__(self, folder: str, note: Note) -> None:
         self._folder = folder
@@ -31,30 +31,30 @@ class Space:
         self._left = self._total = 0
 
     def reserve(self, size: int) -> None:
-        """Take room for a file. Raises Refusal where there is none."""
+        """Reserve disk space for a file. Raises Refusal if there is not enough."""
         with self._lock:
             state = os.statvfs(self._folder)
             free = state.f_bavail * state.f_frsize
             if free - self._left - size < SPARE_BYTES:
                 raise Refusal(
-                    f"{os.path.dirname(self._folder)} has {free >> 20} MiB free; this file needs {size >> 10} KiB, the others"
-                    f" {self._left >> 10} KiB, and {SPARE_BYTES >> 20} MiB stay free",
-                    "Nothing was kept of this backup. Free space, or name another backup_dir",
+                    f"{os.path.dirname(self._folder)} has {free >> 20} MiB free, but this file needs {size >> 10} KiB, the other files need"
+                    f" {self._left >> 10} KiB, and {SPARE_BYTES >> 20} MiB must remain free",
+                    "The incomplete backup was discarded. Free disk space, or change backup_dir",
                 )
             self._left += size
             self._total += size
 
     def use(self, size: int) -> None:
-        """Note what was written of what was taken."""
+        """Deduct the written bytes from the reservation."""
         with self._lock:
             self._left -= size
             self._note.publish(self._total - self._left, self._total)
 
 
 class Receivers:
-    """Threads that write files until all are there; an error in one ends all.
+    """A group of download threads. An error in one stops all of them.
 
-    Parameters: streams by the name of the file, each asked already; follow, whether writes after the file belong to it.
+    streams maps file names to streams on which PSYNC has been sent. With follow, writes after the snapshot are also recorded.
     """
 
     def __init__(self, streams: Mapping[str, ReplicaStream], folder: str, rate: float | None, *, follow: bool) -> None:
@@ -62,7 +62,7 @@ class Receivers:
         self._folder = folder
         self._follow = follow
         self._bucket = Bucket(rate, time.monotonic, time.sleep)
-        self._note = Note("Copying Valkey's data", unit=BYTES)
+        self._note = Note("Copying Valkey data", unit=BYTES)
         self._space = Space(folder, self._note)
         self._ends: dict[str, int] = {}
         self._copied = {name: threading.Event() for name in streams}
@@ -80,18 +80,18 @@ class Receivers:
         self._note.__exit__()
 
     def copied(self) -> None:
-        """Wait until all files are here, with the writes after them still coming. Raises the first error."""
+        """Wait until all snapshots have been received. Later writes keep streaming. Raises the first error."""
         for event in self._copied.values():
             event.wait()
         if self._errors:
             raise self._errors[0]
 
     def until(self, ends: Mapping[str, int]) -> None:
-        """Say up to which offset the writes belong to the backup."""
+        """Set the replication offset at which each stream ends."""
         self._ends.update(ends)
 
     def result(self) -> dict[str, list[Received]]:
-        """Wait for all; the RDB file comes first. Raises the first error."""
+        """Wait for all downloads and return each shard's files, RDB file first. Raises the first error."""
         found = {}
         for name, job in self._jobs.items():
             try:

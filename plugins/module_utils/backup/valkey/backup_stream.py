@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""The copy of a shard that a server sends to a new replica: an RDB file, and every write after it.
+"""Receive a shard over the replication protocol: an RDB snapshot followed by all later writes.
 
-Protocol: https://valkey.io/topics/replication/ . A client that does not announce the capability `eof` makes the server fork
-at once, without its `repl-diskless-sync-delay`, and send the file from its own disk when it is complete: the fork lasts as
-long as the server's disk takes, not as long as the network does, and no setting of the server is touched.
-The answer FULLRESYNC comes when the fork is made, with the offset that the file has.
+Protocol: https://valkey.io/topics/replication/ . If a client does not announce the `eof` capability, the server forks immediately,
+ignoring `repl-diskless-sync-delay`, and sends the finished file from disk. The fork's lifetime then depends on disk speed rather than
+network speed, and no server setting has to change.
+The server replies with FULLRESYNC and the snapshot's offset as soon as it has forked.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ ACK_SECONDS = 1.0
 
 @dataclass(frozen=True)
 class Received:
-    """A file that came home. rdb: version of the format of an RDB file."""
+    """A downloaded file. rdb is the format version if it is an RDB file."""
 
     path: str
     bytes: int
@@ -37,7 +37,7 @@ class Received:
 
 
 class _Link:
-    """One connection to a server, and what is sent and read on it. Raises UnreachableError, RefusedError."""
+    """A raw connection to a server. Raises UnreachableError, RefusedError."""
 
     def __init__(self, endpoint: Endpoint, options: Options) -> None:
         self.endpoint = endpoint
@@ -49,18 +49,18 @@ class _Link:
             self.call(*login)
 
     def wait(self, seconds: float) -> None:
-        """Let reads wait for so many seconds."""
+        """Set the read timeout."""
         self._socket.settimeout(seconds)
 
     def close(self) -> None:
-        """Close the connection; the server gives up what it still had to send."""
+        """Close the connection, which aborts the transfer."""
         with contextlib.suppress(OSError):
-            # Wakes a thread that waits for it.
+            # Wake any thread that is blocked on the socket.
             self._socket.shutdown(socket.SHUT_RDWR)
         self._socket.close()
 
     def take(self, most: int) -> bytes:
-        """Return the next bytes, as many as there are up to the most. Raises TimeoutError, UnreachableError."""
+        """Read up to `most` bytes. Raises TimeoutError, UnreachableError."""
         if self._pending:
             part, self._pending = self._pending[:most], self._pending[most:]
             return part
@@ -94,7 +94,7 @@ class _Link:
             raise self.lost(error) from error
 
     def call(self, *words: str) -> None:
-        """Send a command that the server answers with a status."""
+        """Send a command and check its status reply."""
         self.send(*words)
         try:
             line = self.line()
@@ -106,16 +106,18 @@ class _Link:
             )
 
     def lost(self, why: object) -> UnreachableError:
-        """Return the error of a connection that broke."""
+        """Return the exception for a lost connection."""
         return UnreachableError(
-            self.endpoint, f"the copy broke off: {why}", "Run again; if it stays, see the server's log"
+            self.endpoint,
+            f"the transfer was interrupted: {why}",
+            "Retry the backup. If the error persists, check the server log",
         )
 
 
 class ReplicaStream:
-    """One connection that behaves as a new replica would.
+    """A connection that acts as a new replica.
 
-    Parameters: version, of the server, which it shall take for ours; follow, whether writes shall come after the file.
+    version is the server's version, which is announced as the replica's. With follow, writes are streamed after the snapshot.
     Raises UnreachableError, RefusedError.
     """
 
@@ -123,21 +125,21 @@ class ReplicaStream:
         self.endpoint = endpoint
         self.offset = 0
         self._link = _Link(endpoint, options)
-        # Unknown words are ignored by servers that don't have them.
+        # Servers ignore options that they do not support.
         self._link.call("REPLCONF", "version", version)
         if not follow:
             self._link.call("REPLCONF", "rdb-only", "1")
 
     def close(self) -> None:
-        """Close the connection; the server gives up what it still had to send."""
+        """Close the connection, which aborts the transfer."""
         self._link.close()
 
     def ask(self) -> None:
-        """Ask for a copy without waiting for the answer."""
+        """Request a full sync without waiting for the reply."""
         self._link.send("PSYNC", "?", "-1")
 
     def forked(self, seconds: float) -> bool:
-        """Wait until the copy begins, for seconds at most. Returns whether it did; offset is known then."""
+        """Wait up to `seconds` for the snapshot to start, and return whether it did. Sets offset on success."""
         deadline = time.monotonic() + seconds
         while True:
             left = deadline - time.monotonic()
@@ -164,18 +166,18 @@ class ReplicaStream:
         """Wait until the server has written the file, and return its size. Raises UnreachableError."""
         try:
             while not (line := self._link.line()):
-                # While it writes, the server sends an empty line each second.
+                # The server sends an empty line every second while it writes the file.
                 continue
         except OSError as error:
             raise self._link.lost(error) from error
         if not line.startswith("$") or not line[1:].isdigit():
-            raise UnreachableError(self.endpoint, f"the copy was not made: {line}", "See the server's log")
+            raise UnreachableError(self.endpoint, f"the snapshot failed: {line}", "Check the server log")
         return int(line[1:])
 
     def receive(self, path: str, size: int, pace: Callable[[int], None]) -> Received:
-        """Write the file of that size to path. pace is called with the bytes that came.
+        """Receive a file of `size` bytes and write it to path. pace is called with the size of each chunk.
 
-        Raises UnreachableError, OSError where it can't be written, ValkeyError where it is not an RDB file.
+        Raises UnreachableError, OSError if the file cannot be written, or ValkeyError if it is not an RDB file.
         """
         digest = hashlib.sha256()
         left, head, tail = size, b"", b""
@@ -192,17 +194,15 @@ class ReplicaStream:
         try:
             version = rdb_version(head)
         except ValueError as error:
-            raise ValkeyError(self.endpoint, f"the server sent what is not an RDB file: {error}") from error
+            raise ValkeyError(self.endpoint, f"the server sent an invalid RDB file: {error}") from error
         if not is_rdb_end(tail):
-            raise ValkeyError(
-                self.endpoint, "the server sent what is an RDB file without an end", "See the server's log"
-            )
+            raise ValkeyError(self.endpoint, "the server sent a truncated RDB file", "Check the server log")
         return Received(path, size, digest.hexdigest(), version)
 
     def follow(self, path: str, until: Callable[[], int | None]) -> Received:
-        """Write what comes after the file to path, up to an offset: until returns it, None while it is not known yet.
+        """Write the replication stream to path, up to the offset returned by until(), which is None while the end is unknown.
 
-        It has to know it before the server sends anything beyond. Raises UnreachableError, OSError.
+        The offset must be set before the server sends any data beyond it. Raises UnreachableError, OSError.
         """
         digest = hashlib.sha256()
         reached = self.offset
@@ -213,7 +213,7 @@ class ReplicaStream:
             with os.fdopen(descriptor, "wb", buffering=0) as file:
                 while (end := until()) is None or reached < end:
                     if time.monotonic() - reported >= ACK_SECONDS:
-                        # The server gives up a replica that is silent. 0: what we have must not count for a client's WAIT.
+                        # The server disconnects silent replicas. Acknowledge offset 0 so that this one never counts toward WAIT.
                         self._link.send("REPLCONF", "ACK", "0")
                         reported = time.monotonic()
                     try:
@@ -245,7 +245,7 @@ def _connected(endpoint: Endpoint, options: Options) -> socket.socket:
         ) from error
     except OSError as error:
         raise UnreachableError(
-            endpoint, f"unreachable: {error}", "Check that the server runs and that its port is open"
+            endpoint, f"unreachable: {error}", "Check that the server is running and that its port is open"
         ) from error
 
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Makes a backup of a Valkey cluster from a host that reaches its data ports. Modules and timers share it."""
+"""Back up a Valkey cluster from a host that can reach its data ports. Used by modules and scheduled jobs."""
 
 from __future__ import annotations
 
@@ -33,19 +33,19 @@ POLL = 0.1
 LAG_POLL = 0.001
 ATTEMPTS = 5
 SAMPLE_BYTES = 16384
-# What PEXPIRETIME says of a key that is not there.
+# The PEXPIRETIME reply for a missing key.
 GONE = -2
-# Forks of a server that keep another one from being made.
+# INFO fields that indicate a child process, which prevents another fork.
 BUSY = ("rdb_bgsave_in_progress", "aof_rewrite_in_progress", "aof_rewrite_scheduled", "module_fork_in_progress")
 
 
 @dataclass(frozen=True)
 class DesiredState:
-    """What to back up, and how.
+    """A backup request.
 
-    nodes: where members of the cluster listen; the first that answers is asked. set: id that backups of one run share.
-    source: backup.SOURCES. max_pause: seconds for which servers hold writes at most. wait: seconds for the cluster to be ready.
-    samples: keys of each shard whose digests go into the manifest. rate: bytes a second, None for no limit.
+    nodes are the seed nodes, of which the first reachable one is queried. set is the backup set ID. source is one of backup.SOURCES.
+    max_pause limits the write pause and wait limits the time for the cluster to become ready, both in seconds. samples is the number
+    of keys per shard whose checksums are stored in the manifest. rate is in bytes per second, or None for no limit.
     """
 
     nodes: tuple[Endpoint, ...]
@@ -62,8 +62,10 @@ class DesiredState:
 
 @dataclass(frozen=True)
 class ShardState:
-    """A shard while writes were held: replication offset, number of keys and bytes of memory that they took, whether it counts
-    offsets, samples of its keys, the databases that held keys."""
+    """The state of a shard during the write pause.
+
+    memory is the dataset size in bytes. counting is true if the primary tracks replication offsets. databases lists the non-empty ones.
+    """
 
     offset: int
     keys: int
@@ -74,7 +76,7 @@ class ShardState:
 
 
 class Candidate(NamedTuple):
-    """A key that may become a sample."""
+    """A key that is eligible for sampling."""
 
     database: int
     key: bytes
@@ -83,7 +85,7 @@ class Candidate(NamedTuple):
 
 @dataclass
 class Cut:
-    """The moment of a backup, and all shards at it by the names of their files. skew, held: seconds."""
+    """The consistency point of a backup and each shard's state at that point, by file name. skew and held are in seconds."""
 
     moment: datetime.datetime
     shards: dict[str, ShardState]
@@ -93,7 +95,7 @@ class Cut:
 
 
 def inspect(fleet: Fleet, nodes: Sequence[Endpoint]) -> tuple[View, Endpoint]:
-    """Return the cluster as the first member that answers sees it, and that member. Raises Refusal."""
+    """Return the topology reported by the first reachable node, and that node. Raises Refusal."""
     if fleet.options.sentinel_port:
         group = observe(fleet, nodes)
         return group.view(group.primary), group.require_primary()
@@ -104,29 +106,29 @@ def inspect(fleet: Fleet, nodes: Sequence[Endpoint]) -> tuple[View, Endpoint]:
         except UnreachableError as error:
             fleet.drop(endpoint)
             errors.append(str(error))
-    raise Refusal(f"no member of the cluster answers: {'; '.join(errors)}", "Repair one, or name others")
+    raise Refusal(f"No cluster node is reachable: {'; '.join(errors)}", "Repair a node, or specify different nodes")
 
 
 @dataclass
 class Streams:
-    """One connection a shard, in the order of its givers."""
+    """One replication stream per shard, in the same order as the sources."""
 
     all: list[ReplicaStream] = field(default_factory=list)
 
     def close(self) -> None:
-        """Close all."""
+        """Close all streams."""
         for stream in self.all:
             stream.close()
 
     def named(self, givers: Sequence[Giver]) -> dict[str, ReplicaStream]:
-        """Return them by the names of their files."""
+        """Return the streams keyed by file name."""
         return {giver.name: stream for giver, stream in zip(givers, self.all, strict=True)}
 
 
 class _Samples:
-    """A few keys of each shard, and what the primaries say of them and of themselves.
+    """Samples keys from each shard and reads the state of the primaries.
 
-    Parameters: number, of keys a shard; endpoint returns where a member listens.
+    number is the sample size per shard. endpoint returns a node's address.
     """
 
     def __init__(self, fleet: Fleet, number: int, endpoint: Callable[[Node], Endpoint]) -> None:
@@ -135,7 +137,7 @@ class _Samples:
         self._endpoint = endpoint
 
     def state(self, givers: Sequence[Giver], chosen: Mapping[str, Sequence[Candidate]]) -> Cut:
-        """Return what all primaries say of themselves and of the chosen keys, asked at once."""
+        """Read INFO and the chosen keys from all primaries in parallel."""
         moment = datetime.datetime.now(datetime.UTC)
         asked: dict[Endpoint, list[Command]] = {}
         for giver in givers:
@@ -166,7 +168,7 @@ class _Samples:
         return Cut(moment, shards)
 
     def choose(self, givers: Sequence[Giver], servers: Mapping[str, Server]) -> dict[str, list[Candidate]]:
-        """Return a few small keys of each shard with their types: of all its databases, or of as many as there are samples."""
+        """Select a few small keys from each shard, spread over as many databases as possible."""
         leaders = {self._endpoint(giver.primary): giver for giver in givers}
         picks = {w: picked(servers[giver.primary.id].filled, self._number) for w, giver in leaders.items()}
         found = self._each({where: [(number, [("RANDOMKEY",)]) for number in mine] for where, mine in picks.items()})
@@ -198,7 +200,7 @@ class _Samples:
     def _each(
         self, asked: Mapping[Endpoint, Sequence[tuple[int, Sequence[Command]]]]
     ) -> dict[Endpoint, list[list[Any]]]:
-        """Do groups of commands, each in its database, on all servers at once. Returns the replies of each group. Raises ValkeyError."""
+        """Run (database, commands) groups on all servers in parallel and return the replies by group. Raises ValkeyError."""
         answers = self._fleet.each(
             {w: [c for number, group in groups for c in (("SELECT", number), *group)] for w, groups in asked.items()}
         )
@@ -207,22 +209,24 @@ class _Samples:
 
 @contextlib.contextmanager
 def paused(fleet: Fleet, leaders: Sequence[Endpoint], most: float) -> Iterator[Callable[[], float]]:
-    """Hold writes on all primaries for the block, which gets the seconds since they were asked to. Lifted in any case:
-    here at the end, by the servers themselves after so many seconds at most."""
+    """Pause writes on all primaries, and yield a function that returns the seconds elapsed since the pause was requested.
+
+    The pause ends with the block, or expires on the servers after `most` seconds.
+    """
     begin = time.monotonic()
     try:
         fleet.all(leaders, "CLIENT", "PAUSE", int(most * 1000), "WRITE")
         yield lambda: time.monotonic() - begin
     finally:
         if fleet.options.sentinel_port:
-            # The pause runs out instead, because CLIENT UNPAUSE would also end that of a switchover, which would lose writes.
+            # Wait for the pause to expire. CLIENT UNPAUSE would also cancel a switchover's pause, which would lose writes.
             time.sleep(max(0, begin + most - time.monotonic()))
         else:
             _unpause(fleet, leaders)
 
 
 def _unpause(fleet: Fleet, leaders: Sequence[Endpoint]) -> None:
-    """One server that broke away must not keep the others from being freed."""
+    """Resume writes on all reachable primaries, even if some connections have failed."""
     try:
         fleet.all(leaders, "CLIENT", "UNPAUSE")
         return
@@ -233,7 +237,7 @@ def _unpause(fleet: Fleet, leaders: Sequence[Endpoint]) -> None:
 
 
 class Taking:
-    """One backup being made: of which cluster, and how far its servers are."""
+    """A backup in progress."""
 
     def __init__(self, desired: DesiredState, options: Options) -> None:
         self.desired = desired
@@ -249,17 +253,17 @@ class Taking:
         self.fleet.close()
 
     def endpoint(self, node: Node) -> Endpoint:
-        """Where a member listens for us."""
+        """Return the address for connecting to a node."""
         return self._entry if node.myself else Endpoint(node.address, node.port)
 
     def changed(self, view: View) -> str:
-        """Return what became another than it was when the givers were chosen, empty for nothing. Raises ValkeyError."""
+        """Describe any topology change since the sources were chosen, or return an empty string. Raises ValkeyError."""
         views = _views(self, view)
         moved = any(found.signature != view.signature for found in views)
-        return backup.unready(views) or ("roles or slots changed meanwhile" if moved else "")
+        return backup.unready(views) or ("roles or slots changed during the backup" if moved else "")
 
     def declarations(self, givers: Sequence[Giver]) -> dict[str, Any]:
-        """Return what the servers were told: users with hashed passwords, settings without secrets."""
+        """Return the server configuration: ACL users with hashed passwords, and settings with secrets redacted."""
         leaders = {self.endpoint(giver.primary): giver for giver in givers}
         answers = self.fleet.each({where: [("ACL", "LIST"), ("CONFIG", "GET", "*")] for where in leaders})
         servers = []
@@ -270,7 +274,7 @@ class Taking:
         return {"users": checked(next(iter(answers.values()))[0]), "servers": servers}
 
     def plan(self) -> tuple[View, tuple[Giver, ...]]:
-        """Wait until the cluster can be backed up, and return it with who gives the files. Raises Refusal, ValkeyError."""
+        """Wait until the cluster can be backed up, and return its topology and the backup sources. Raises Refusal, ValkeyError."""
         deadline = time.monotonic() + self.desired.wait
         while True:
             try:
@@ -283,8 +287,8 @@ class Taking:
                 return view, givers
             if time.monotonic() > deadline:
                 raise Refusal(
-                    f"the cluster was not ready within {self.desired.wait:.0f} s: {problem}",
-                    "Nothing was written. Repair it, see holdfast.persistence.check, and run again",
+                    f"The cluster was not ready within {self.desired.wait:.0f} s: {problem}",
+                    "Nothing was written. Run holdfast.persistence.check, repair the cluster and retry",
                 )
             time.sleep(POLL)
 
@@ -302,10 +306,10 @@ class Taking:
         self.servers = {name: parse_server(infos[where]) for name, where in members.items() if where in infos}
         givers = backup.choose(view, self.servers, self.desired.source)
         busy = [g.source.endpoint for g in givers if _is_busy(parse_info(infos[members[g.source.id]]))]
-        return view, givers, f"{', '.join(busy)} saves or rewrites already" if busy else ""
+        return view, givers, f"a background save or AOF rewrite is already running on {', '.join(busy)}" if busy else ""
 
     def open(self, givers: Sequence[Giver]) -> Streams:
-        """Return a stream for each shard, ready to be asked. Raises ValkeyError."""
+        """Open a replication stream for each shard. Raises ValkeyError."""
         streams = Streams()
         try:
             for giver in givers:
@@ -318,7 +322,7 @@ class Taking:
         return streams
 
     def cut(self, givers: Sequence[Giver], streams: Sequence[ReplicaStream]) -> tuple[Cut, str]:
-        """Let all files begin at one moment. Returns it, and why it is none, empty when it is. Raises ValkeyError."""
+        """Start all snapshots during one write pause. Returns the consistency point and any inconsistency. Raises ValkeyError."""
         chosen = self._samples.choose(givers, self.servers)
         forks: list[Fork] = []
         with self._paused(givers) as since:
@@ -337,9 +341,9 @@ class Taking:
         return cut, backup.torn(forks, self.desired.max_pause)
 
     def end(self, givers: Sequence[Giver], publish: Callable[[Mapping[str, int]], None]) -> tuple[Cut, str]:
-        """Read at one moment how far all shards are. Returns it, and why it is none. Raises ValkeyError.
+        """Read all shard offsets during one write pause. Returns the consistency point and any inconsistency. Raises ValkeyError.
 
-        tell gets the offsets while writes are held, so that whoever reads them knows where to stop.
+        publish is called with the offsets before writes resume, so that the receivers stop at the right position.
         """
         chosen = self._samples.choose(givers, self.servers)
         with self._paused(givers) as since:
@@ -356,17 +360,17 @@ class Taking:
         return paused(self.fleet, [self.endpoint(giver.primary) for giver in givers], self.desired.max_pause)
 
     def _await_offset(self, giver: Giver, offset: int, since: Callable[[], float]) -> None:
-        """Wait until a replica has all that its primary wrote before the pause. What it lacks shows in its offset."""
+        """Wait for a replica to reach the primary's offset. Any remaining lag is detected later from the snapshot offset."""
         client = self.fleet.client(self.endpoint(giver.source))
         while since() < self.desired.max_pause / 2:
             if parse_server(client.call("INFO")).offset >= offset:
                 return
-            # The replica tells its offset to whoever asks, and to nobody by itself.
+            # The replica sends no notification, so its offset must be polled.
             time.sleep(LAG_POLL)
 
 
 def _views(taking: Taking, view: View) -> list[View]:
-    """Return the current topology as each primary sees it, or in replication mode as the Sentinels do."""
+    """Return the topology reported by each primary or, in replication mode, by the Sentinels."""
     if taking.options.sentinel_port:
         return [inspect(taking.fleet, taking.desired.nodes)[0]]
     seen = taking.fleet.all([taking.endpoint(node) for node in view.primaries], "CLUSTER", "NODES")
@@ -374,25 +378,25 @@ def _views(taking: Taking, view: View) -> list[View]:
 
 
 def picked(filled: Sequence[int], number: int) -> list[int]:
-    """Return the database of each of so many samples: all that hold keys in turn, or some of more; none where there are no keys."""
+    """Choose a non-empty database for each sample: round-robin, or at random if there are more databases than samples."""
     if len(filled) > number:
         return random.sample(filled, number)
     return list(itertools.islice(itertools.cycle(filled), number))
 
 
 def _grouped(sizes: Sequence[int], replies: Sequence[Any]) -> list[list[Any]]:
-    """Return replies in groups of so many, each group's SELECT before it left out. Raises ReplyError."""
+    """Split replies into groups of the given sizes, dropping the SELECT reply before each group. Raises ReplyError."""
     found = iter([checked(reply) for reply in replies])
     return [[next(found) for _reply in range(size + 1)][1:] for size in sizes]
 
 
 def _samples(chosen: Sequence[Candidate], answers: Sequence[Any]) -> tuple[backup.Sample, ...]:
-    """Return the samples out of the answers for each: when it expires, what it holds. Keys that are gone are left out."""
+    """Build samples from the expiry and value replies, skipping keys that no longer exist."""
     found = []
     for item, selected, expires, value in zip(chosen, answers[::3], answers[1::3], answers[2::3], strict=True):
         checked(selected)
         if isinstance(value, ReplyError) or checked(expires) == GONE:
-            # Not what it was any more, or gone.
+            # The key has changed type or has been deleted.
             continue
         key, sha256 = item.key.decode("utf-8", "surrogateescape"), digest.digest(item.kind, _raw(value))
         found.append(backup.Sample(key, item.kind, expires, sha256, item.database))
@@ -400,7 +404,7 @@ def _samples(chosen: Sequence[Candidate], answers: Sequence[Any]) -> tuple[backu
 
 
 def _raw(reply: Any) -> Any:
-    """Return a reply's text as the bytes that came."""
+    """Convert the strings in a reply back to their original bytes."""
     if isinstance(reply, str):
         return reply.encode("utf-8", "surrogateescape")
     return [_raw(item) for item in reply] if isinstance(reply, list) else reply
@@ -412,16 +416,16 @@ def _is_busy(info: Mapping[str, str]) -> bool:
 
 @dataclass(frozen=True)
 class Taken:
-    """A backup that was made, and where it is."""
+    """A completed backup and its path."""
 
     path: str
     manifest: Manifest
 
 
 def take(desired: DesiredState, options: Options) -> Taken:
-    """Make a backup. Only for who holds the engine's lock.
+    """Take a backup. The caller must hold the engine's lock.
 
-    Raises Refusal, ValkeyError, OSError; nothing that looks like a backup is left then.
+    Raises Refusal, ValkeyError, OSError. A failure leaves nothing behind that could be mistaken for a backup.
     """
     with contextlib.closing(Taking(desired, options)) as taking:
         store.sweep(desired.backup_dir, backup.ENGINE)
@@ -432,14 +436,14 @@ def take(desired: DesiredState, options: Options) -> Taken:
             if taken is not None:
                 return taken
         raise Refusal(
-            f"in {ATTEMPTS} attempts no moment was found at which all shards could be cut; the last time {problem}",
-            "Nothing was kept. Raise max_pause, or check whether something else pauses clients or moves slots",
+            f"Failed to take a consistent snapshot of all shards after {ATTEMPTS} attempts. In the last attempt, {problem}",
+            "No backup was created. Increase max_pause, or check whether another process is pausing clients or migrating slots",
         )
 
 
 @dataclass(frozen=True)
 class _Work:
-    """A backup that is being made: of this cluster, by these givers, in this folder."""
+    """The topology, sources and directory of one backup attempt."""
 
     taking: Taking
     view: View
@@ -449,7 +453,7 @@ class _Work:
 
 
 def _attempt(taking: Taking, view: View, givers: tuple[Giver, ...], attempt: int) -> tuple[Taken | None, str]:
-    """Make a backup, unless the moment was none: then return why."""
+    """Attempt a backup. Returns the backup, or None and the reason if it was inconsistent."""
     desired = taking.desired
     label = manifests.new_label(
         datetime.datetime.now(datetime.UTC), taken=store.names(desired.backup_dir, backup.ENGINE)
@@ -472,7 +476,7 @@ Brought = tuple[Cut, str, dict[str, list[Received]]]
 
 
 def _rdb(work: _Work, streams: Streams) -> Brought:
-    """Bring files home that begin at one moment. Returns it, why it is none, and the files."""
+    """Download snapshots taken at the same point in time. Returns that point, any inconsistency and the files."""
     cut, problem = work.taking.cut(work.givers, streams.all)
     problem = problem or work.taking.changed(work.view)
     if problem:
@@ -482,13 +486,15 @@ def _rdb(work: _Work, streams: Streams) -> Brought:
 
 
 def _aof(work: _Work, streams: Streams) -> Brought:
-    """Bring files home that end at one moment, each with the writes since it began."""
+    """Download each shard's snapshot and its subsequent writes up to a common point in time."""
     desired = work.taking.desired
     for stream in streams.all:
         stream.ask()
     for stream in streams.all:
         if not stream.forked(desired.wait):
-            raise Refusal(f"{stream.endpoint} did not begin a copy within {desired.wait:.0f} s", "See its log")
+            raise Refusal(
+                f"{stream.endpoint} did not start a snapshot within {desired.wait:.0f} s", "Check the server log"
+            )
     with Receivers(streams.named(work.givers), work.folder, desired.rate, follow=True) as receivers:
         receivers.copied()
         cut, problem = work.taking.end(work.givers, receivers.until)
@@ -499,11 +505,11 @@ def _aof(work: _Work, streams: Streams) -> Brought:
 
 
 def _manifest(work: _Work, cut: Cut, received: Mapping[str, Sequence[Received]]) -> Manifest:
-    """Return the manifest of files that are there. Raises Refusal."""
+    """Build the manifest for the downloaded files. Raises Refusal."""
     taking, view, givers, folder = work.taking, work.view, work.givers, work.folder
     problem = backup.uncovered(giver.slots for giver in givers)
     if problem:
-        raise Refusal(problem, "Nothing was kept. Run again")
+        raise Refusal(f"The backup is invalid: {problem}", "It was discarded. Retry the backup")
     declared = os.path.join(folder, backup.SERVERS_FILE)
     replace_file(declared, json.dumps(taking.declarations(givers), indent=1) + "\n", mode=0o600)
     brought = [(item.path, item.bytes, item.sha256) for items in received.values() for item in items]

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Loads the newest backup of Valkey on this host and compares it with what its servers had, on a socket in a folder of its own."""
+"""Load the newest Valkey backup into an isolated local server and verify it against its manifest."""
 
 from __future__ import annotations
 
@@ -24,10 +24,10 @@ from .restore_source import Source
 
 
 def drill(context: Context, _job: Job) -> list[Seen]:
-    """Drill the newest backup on this host and in each off-site target, intact or not. Raises Refusal if this host has none."""
+    """Verify the newest backup, even if damaged, on this host and in each off-site target. Raises Refusal if this host has none."""
     known = store.labels(context.backup_dir, backup.ENGINE)
     if not known:
-        raise Refusal(f"{context.backup_dir} has no backup of Valkey")
+        raise Refusal(f"{context.backup_dir} has no Valkey backup")
     names = context.section("valkey").get("offsite", ())
     copies = [_drill_copy(context, target) for target in offsite.targets(context) if target.name in names]
     return [_load(store.inspect(context.backup_dir, backup.ENGINE, known[-1], deep=True), "local"), *copies]
@@ -36,12 +36,12 @@ def drill(context: Context, _job: Job) -> list[Seen]:
 def _drill_copy(context: Context, target: offsite.Target) -> Seen:
     """Download and load a target's newest copy, as a disaster recovery would."""
     directory, label, started = os.path.join(context.backup_dir, "scratch", "offsite"), "", time.monotonic()
-    # A drill that was killed has left its download behind.
+    # An interrupted drill may have left its download behind.
     shutil.rmtree(directory, ignore_errors=True)
     try:
         label = max((found.label for found in target.read(backup.ENGINE)), default="")
         if not label:
-            raise Refusal("it has no backup of Valkey", "Run backup.yml, and check the upload job")
+            raise Refusal("The target has no Valkey backup", "Run backup.yml, and check the upload job")
         target.get(backup.ENGINE, label, directory)
         return _load(store.inspect(directory, backup.ENGINE, label), target.name, time.monotonic() - started)
     except Refusal as error:
@@ -57,7 +57,7 @@ def _load(found: store.Found, repository: str, rto: float = 0.0) -> Seen:
     if found.problems or found.manifest is None:
         failure = Check("files", False, "; ".join(found.problems))
         return Seen(backup.ENGINE, found.label, repository, (failure,), None, None)
-    checks = [Check("files", True, f"{len(found.manifest.files)} files have the SHA-256 they were written with")]
+    checks = [Check("files", True, f"{len(found.manifest.files)} files match their SHA-256 checksums")]
     rpo = begin - manifests.seconds(found.manifest.position["moment"])
     try:
         for shard in restore.shards_of(found.manifest):
@@ -77,7 +77,7 @@ def _load(found: store.Found, repository: str, rto: float = 0.0) -> Seen:
 
 
 def _shard(source: Source, client: Any, shard: Shard, kind: str) -> list[Check]:
-    """Compare one shard's keys with what its servers had."""
+    """Compare a shard's key count and sampled keys with the manifest."""
     keys, expired, spaces = source.loaded(client)
     there = keys + expired
     ends = any(number for _keys, number in spaces.values())
@@ -96,5 +96,5 @@ def _shard(source: Source, client: Any, shard: Shard, kind: str) -> list[Check]:
         for key, value in reading.read(client, [key for at, key in lasting if at == database], database).items()
     }
     wrong = [repr(key[1]) for key, sample in lasting.items() if found.get(key) != (sample.sha256, sample.expires)]
-    detail = f"{len(lasting) - len(wrong)} of {len(lasting)} as clients read them"
-    return [*checks, Check(f"{shard.name} samples", not wrong, detail + (f", not {wrong[0]}" if wrong else ""))]
+    detail = f"{len(lasting) - len(wrong)} of {len(lasting)} sampled keys match"
+    return [*checks, Check(f"{shard.name} samples", not wrong, detail + (f"; {wrong[0]} differs" if wrong else ""))]

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Restoring a Valkey cluster into any number of shards: what is possible, what is left to do, what was proved. No I/O."""
+"""Validation and progress tracking for restoring a Valkey backup into any number of shards. No I/O."""
 
 from __future__ import annotations
 
@@ -19,23 +19,23 @@ REPLACE = "replace"
 FLUSH = "flush"
 EXISTING = (REFUSE, REPLACE, FLUSH)
 
-# How far a restore is: what is there was kept aside, was deleted, keys are written, all is there and compared.
+# Restore phases: planned, existing data backed up, ready to write keys, and restored and verified.
 PLANNED = "planned"
 KEPT = "kept"
 READY = "ready"
 DONE = "done"
 
-# What restoring takes beside the data that a file held when it was written.
+# Memory needed to load a shard, relative to its dataset size at backup time.
 MEMORY_FACTOR = 1.2
-# Milliseconds by which the end of a key may differ: a server passes on how long it has left.
+# Tolerance for expiry times in milliseconds, because MIGRATE transfers relative TTLs.
 EXPIRY_SLACK = 2000
 
 
 @dataclass(frozen=True)
 class Shard:
-    """One shard of a backup: its file below the backup's folder, its slots, the keys that it had and the memory they took.
+    """One shard of a backup: its relative file path, slots, key count and memory usage.
 
-    databases: those that held keys; None in a backup that was made before backups said so.
+    databases lists the non-empty databases. It is None for older backups, which did not record them.
     """
 
     file: str
@@ -47,12 +47,12 @@ class Shard:
 
     @property
     def name(self) -> str:
-        """Name of the shard: of its file, or of the folder of its append-only file."""
+        """Name of the shard, derived from its RDB file or AOF directory."""
         return self.file.split("/", 1)[0].removesuffix(".rdb")
 
 
 def shards_of(manifest: Manifest) -> tuple[Shard, ...]:
-    """Return the shards of a backup, each slot in exactly one of them. Raises Refusal."""
+    """Return the shards of a backup. Raises Refusal unless they cover every slot exactly once."""
     try:
         found = tuple(
             Shard(
@@ -67,24 +67,24 @@ def shards_of(manifest: Manifest) -> tuple[Shard, ...]:
         )
     except (KeyError, TypeError, ValueError) as error:
         raise Refusal(
-            f"{manifest.label}: its manifest does not say which file has which slots ({error!r})",
+            f"The manifest of {manifest.label} has no valid mapping of slots to files ({error!r})",
             "Restore another backup",
         ) from error
     listed = {file.path for file in manifest.files}
     lost = [shard.file for shard in found if shard.file not in listed]
     problem = backup.uncovered(shard.slots for shard in found)
     if lost:
-        problem = f"{', '.join(lost)} is not among its files"
+        problem = f"the manifest does not list {', '.join(lost)}"
     if problem:
         raise Refusal(f"{manifest.label}: {problem}", "Restore another backup")
     return found
 
 
 def needed_databases(shards: Iterable[Shard], declared: Mapping[str, Any]) -> int:
-    """Return how many databases a cluster needs to take a backup.
+    """Return the number of databases that the target cluster needs.
 
-    Those up to the last in which a shard has keys; of a backup that does not say which, as many as its servers had. declared: what
-    the servers of the backup were told, see backup.SERVERS_FILE.
+    This is determined by the highest non-empty database or, if the backup does not record it, by the source servers' configuration.
+    declared is the content of backup.SERVERS_FILE.
     """
     reported = [server["settings"].get(databases.SETTING, 1) for server in declared.get("servers", ())]
     had = max(map(int, reported), default=1)
@@ -92,25 +92,25 @@ def needed_databases(shards: Iterable[Shard], declared: Mapping[str, Any]) -> in
 
 
 def databases_problem(needed: int, targets: Mapping[str, int], setting: str = databases.SETTING) -> str:
-    """Return which server lacks a database of the backup, empty when none does. targets: how many each has, by address."""
+    """Return an error if any server has too few databases, or an empty string. targets maps addresses to database counts."""
     small = [f"{where} has {setting} {number}" for where, number in sorted(targets.items()) if number < needed]
-    return f"the backup needs {needed} databases, {', '.join(small)}" if small else ""
+    return f"The backup needs {needed} databases, but {', '.join(small)}" if small else ""
 
 
 def versions_problem(snapshot: str, own: Sequence[int], targets: Mapping[str, Sequence[int]]) -> str:
-    """Return which server can't take the data, empty when all can.
+    """Return an error if any server version is incompatible with the backup, or an empty string.
 
-    Parameters: snapshot, version of the servers of the backup; own, of the server on this host, that reads the files; targets, of
-    the cluster's servers by address.
+    snapshot is the version that created the backup. own is the version of the local server, which loads the files. targets maps the
+    addresses of the cluster's servers to their versions.
     """
     wanted = tuple(int(part) for part in snapshot.split("."))
     if tuple(own)[:2] < wanted[:2]:
-        return f"the snapshot is of Valkey {snapshot}, valkey-server on this host is {_text(own)}"
+        return f"The backup was created by Valkey {snapshot}, but valkey-server on this host is {_text(own)}"
     for where, version in sorted(targets.items()):
         if tuple(version)[:2] < wanted[:2]:
-            return f"the snapshot is of Valkey {snapshot}, {where} is {_text(version)}"
+            return f"The backup was created by Valkey {snapshot}, but {where} runs {_text(version)}"
         if backup.written_by(version) < backup.written_by(own):
-            return f"valkey-server on this host is {_text(own)} and writes what {where}, {_text(version)}, can't read"
+            return f"valkey-server on this host is {_text(own)} and writes a format that {where} ({_text(version)}) cannot read"
     return ""
 
 
@@ -119,9 +119,9 @@ def _text(version: Sequence[int]) -> str:
 
 
 def at_once(memory: Iterable[int], available: int, most: int) -> int:
-    """Return how many shards may be loaded side by side, 0 where not even one fits.
+    """Return the number of shards that can be loaded concurrently, or 0 if the largest does not fit in memory.
 
-    Parameters: memory that each shard's data took; available, bytes of this host; most, how many at most.
+    memory lists the shard sizes and available is the host's free memory, both in bytes. most is the upper limit.
     """
     largest = sorted((int(size * MEMORY_FACTOR) for size in memory), reverse=True)
     for number in range(min(most, len(largest)), 0, -1):
@@ -131,7 +131,7 @@ def at_once(memory: Iterable[int], available: int, most: int) -> int:
 
 
 def slot_of(key: bytes) -> int:
-    """Return the hash slot of a key (https://valkey.io/topics/cluster-spec/): of what stands in its first braces, if anything."""
+    """Return the hash slot of a key, honoring hash tags (https://valkey.io/topics/cluster-spec/)."""
     start = key.find(b"{")
     if start >= 0:
         end = key.find(b"}", start + 1)
@@ -141,7 +141,7 @@ def slot_of(key: bytes) -> int:
 
 
 def by_owner(keys: Iterable[bytes], owners: Sequence[str]) -> dict[str, list[bytes]]:
-    """Return keys by the node that owns their slot; owners: by slot."""
+    """Group keys by the node that owns their slot. owners is indexed by slot."""
     found: dict[str, list[bytes]] = {}
     for key in keys:
         found.setdefault(owners[slot_of(key)], []).append(key)
@@ -149,7 +149,7 @@ def by_owner(keys: Iterable[bytes], owners: Sequence[str]) -> dict[str, list[byt
 
 
 def same_expiry(one: int, other: int) -> bool:
-    """Whether two keys end at the same time, as PEXPIRETIME says it."""
+    """Return whether two PEXPIRETIME values match within the tolerance."""
     if one < 0 or other < 0:
         return one == other
     return abs(one - other) <= EXPIRY_SLACK
@@ -157,10 +157,10 @@ def same_expiry(one: int, other: int) -> bool:
 
 @dataclass(frozen=True)
 class Part:
-    """How far one shard is.
+    """The restore progress of one shard.
 
-    server: run id of the server that has the file; another one scans in another order. cursor: of the scan, in database. keys:
-    written. lasting: keys without an end, of the file. loaded, expired: of the file. compared: with the cluster's.
+    server is the run ID of the temporary server, because a SCAN cursor is not valid on another one. database and cursor give the scan
+    position. keys and compared count the keys written and verified. lasting (no TTL), loaded and expired count keys in the file.
     """
 
     server: str = ""
@@ -177,10 +177,10 @@ class Part:
 
 @dataclass(frozen=True)
 class State:
-    """How far a restore is, kept on the backup host until the next one.
+    """The progress of a restore, stored on the backup host until the next restore.
 
-    label: the backup. cluster: ids of the members it goes to. existing: EXISTING. reached: PLANNED to DONE. before: backup of
-    what was there. returning: whether it goes back to such a backup. parts: by shard.
+    cluster lists the target's node IDs. existing is one of EXISTING, and reached is the phase. before is the label of the pre-restore
+    backup, and returning is true during a rollback to it. parts is keyed by shard name.
     """
 
     label: str
@@ -198,7 +198,7 @@ class State:
         return sum(part.keys for part in self.parts.values())
 
     def with_part(self, name: str, part: Part) -> State:
-        """Return the state with another part."""
+        """Return a copy with one shard's progress updated."""
         return replace(self, parts={**self.parts, name: part})
 
 
@@ -208,16 +208,16 @@ def dump_state(state: State) -> dict[str, Any]:
 
 
 def load_state(content: Mapping[str, Any]) -> State:
-    """Return a state from plain data. Raises Refusal where it is none."""
+    """Parse a state from a dictionary. Raises Refusal if it is invalid."""
     try:
         parts = {name: Part(**part) for name, part in content["parts"].items()}
         return State(**{**content, "cluster": tuple(content["cluster"]), "parts": parts})
     except (KeyError, TypeError, AttributeError) as error:
-        raise Refusal(f"the state of the last restore can't be understood: {error!r}", "Delete it") from error
+        raise Refusal(f"Cannot parse the state of the last restore: {error!r}", "Delete the state file") from error
 
 
 def is_same(state: State | None, label: str, members: Iterable[str]) -> bool:
-    """Whether an unfinished restore is of this backup into this cluster."""
+    """Return whether state is an unfinished restore of this backup into this cluster."""
     return (
         state is not None
         and state.reached != DONE
@@ -227,5 +227,5 @@ def is_same(state: State | None, label: str, members: Iterable[str]) -> bool:
 
 
 def lost_keys(state: State, lasting: int) -> int:
-    """Return how many keys without an end the cluster lacks of those that the files have. lasting: the cluster's."""
+    """Return the number of keys without a TTL that are missing from the cluster. lasting is the cluster's count of such keys."""
     return max(0, sum(part.lasting for part in state.parts.values()) - lasting)

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Writes what a shard's server holds into a cluster, key by key, each to the owner of its slot.
+"""Copy the keys from a shard's temporary server to the cluster nodes that own their slots.
 
-The server sends the keys itself (MIGRATE with COPY): values never pass through this process. Batches may be sent twice, so a
-replay may be interrupted at any point and continues from its last cursor.
+The server sends the keys directly (MIGRATE with COPY), so values never pass through this process. Batches are idempotent, so an
+interrupted replay can resume from its last cursor.
 """
 
 from __future__ import annotations
@@ -21,36 +21,36 @@ from . import restore
 from .restore import Part
 
 SCAN = 1000
-# Keys whose values are compared at once.
+# Batch size for comparing values.
 COMPARE = 200
 MIGRATE_MILLISECONDS = 300_000
 RETRIES = 60
 RETRY_SECONDS = 0.5
-# What passes when a failover or a move of slots is over.
+# Transient errors during a failover or slot migration.
 PASSING = ("MOVED", "ASK", "CLUSTERDOWN", "TRYAGAIN", "LOADING", "READONLY", "IOERR", "NOREPLICAS", "OOM")
 
 
 @dataclass(frozen=True)
 class Target:
-    """The cluster: its view, and for each slot the node that owns it."""
+    """The target cluster's topology and the owner of each slot."""
 
     view: View
     owners: tuple[str, ...]
 
     @classmethod
     def of(cls, view: View) -> Target:
-        """Return the target of a view whose slots all have an owner."""
+        """Create a target from a view in which all slots are assigned."""
         return cls(view, tuple(view.owners[slot] for slot in range(len(view.owners))))
 
     def address(self, node: str) -> tuple[str, int]:
-        """Where the others reach a node."""
+        """Return a node's announced address and port."""
         return self.view.by_id[node].address, self.view.by_id[node].port
 
 
 class Replay:
     """Replays one shard.
 
-    Parameters: source, connection to the shard's server; fleet, of the cluster; look, which returns the cluster as it is now.
+    source connects to the temporary server and fleet to the cluster. inspect returns the current topology.
     """
 
     def __init__(self, source: Client, fleet: Fleet, inspect: Callable[[], View]) -> None:
@@ -60,7 +60,7 @@ class Replay:
         self._target = Target.of(inspect())
 
     def run(self, part: Part, databases: Sequence[int], over: Callable[[], bool], keep: Callable[[Part], None]) -> Part:
-        """Write keys from where part is; over says when to stop, keep gets each step. Raises Refusal, ValkeyError."""
+        """Resume copying from part until done or over() is true, calling keep after each batch. Raises Refusal, ValkeyError."""
         if not part.begun:
             part = replace(part, begun=True, database=databases[0] if databases else 0)
         for database in [number for number in databases if number >= part.database]:
@@ -80,7 +80,7 @@ class Replay:
         return replace(part, done=True)
 
     def _send(self, keys: Sequence[bytes], database: int) -> None:
-        """Have the server send keys to their owners. Raises Refusal when it can't for long."""
+        """Migrate keys to their owners, retrying transient errors. Raises Refusal."""
         left = list(keys)
         for attempt in range(RETRIES):
             groups = restore.by_owner(left, self._target.owners)
@@ -93,8 +93,8 @@ class Replay:
             lasting = [str(error) for error in failed.values() if not _passes(error)]
             if lasting or attempt == RETRIES - 1:
                 raise Refusal(
-                    f"a server did not take keys: {(lasting or [str(next(iter(failed.values())))])[0]}",
-                    "Run again when it is repaired: the restore continues where it stopped",
+                    f"A server rejected the restored keys: {(lasting or [str(next(iter(failed.values())))])[0]}",
+                    "Fix the error, then rerun the playbook to resume the restore",
                 )
             left = [key for node in failed for key in groups[node]]
             time.sleep(RETRY_SECONDS)
@@ -106,7 +106,7 @@ class Replay:
         return [*words, *authentication(self._fleet), "KEYS", *keys]
 
     def _functions(self) -> None:
-        """Give every primary the functions that the file has."""
+        """Restore the backup's function libraries on every primary."""
         [payload] = raw(self._source, [("FUNCTION", "DUMP")])
         [libraries] = raw(self._source, [("FUNCTION", "LIST")])
         if isinstance(payload, Exception) or not libraries:
@@ -116,9 +116,9 @@ class Replay:
             checked(raw(client, [("FUNCTION", "RESTORE", payload, "REPLACE")])[0])
 
     def compare(self, number: int, databases: Sequence[int]) -> tuple[int, list[str]]:
-        """Compare keys of the file with the cluster's: a random number of each database, all where it is 0.
+        """Compare `number` random keys per database, or all keys if it is 0, between the backup and the cluster.
 
-        Returns how many were compared, and the names of those that differ (50 at most).
+        Returns the number of keys compared and the names of up to 50 that differ.
         """
         total, wrong = 0, []
         for database in databases:
@@ -146,7 +146,7 @@ class Replay:
             wrong += [key for key in group if not _same(mine.get(key), theirs.get(key))]
         if not wrong:
             return []
-        # What has come to its end between the two looks is gone from the file's server now, too.
+        # A key that expired between the two reads has now expired on the temporary server as well.
         still = read(self._source, wrong, database)
         return [repr(key) for key in wrong if key in still]
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Restores a Valkey cluster from a backup of this host, a while at a time. What was done is kept in a file: any end is one."""
+"""Restore a Valkey cluster from a local backup in time-limited runs. Progress is saved to a file, so any run can be interrupted."""
 
 from __future__ import annotations
 
@@ -31,10 +31,10 @@ KEEP_SECONDS = 0.5
 
 @dataclass(frozen=True)
 class DesiredState:
-    """What to restore, and how.
+    """A restore request.
 
-    label: which backup, empty for the newest. existing: restore.EXISTING. compare: keys of each shard that are compared, 0 for
-    all. parallel: shards at once. budget: seconds, None for all in one go. program: valkey-server of this host.
+    label defaults to the newest backup. existing is one of restore.EXISTING. compare is the number of keys to verify per shard (0 for
+    all). parallel is the number of concurrent shards. budget is a time limit in seconds, or None. program is the local valkey-server.
     """
 
     nodes: tuple[Endpoint, ...]
@@ -50,7 +50,7 @@ class DesiredState:
 
 @dataclass(frozen=True)
 class Progress:
-    """How far a restore is. total: keys of the backup; loaded: of those that had no end yet."""
+    """The progress of a restore. total is the number of keys in the backup."""
 
     state: State
     total: int
@@ -58,73 +58,73 @@ class Progress:
 
 
 class _Record:
-    """The file that says how far a restore is: what a run does not know of another one stands there."""
+    """The state file that preserves restore progress between runs."""
 
     def __init__(self, path: str) -> None:
         self.path = path
 
     def read(self) -> State | None:
-        """Return how far the last restore came, None where there was none."""
+        """Return the state of the last restore, or None if there was none."""
         try:
             with open(self.path, encoding="utf-8") as file:
                 return restore.load_state(json.load(file))
         except FileNotFoundError:
             return None
         except ValueError as error:
-            raise Refusal(f"{self.path} can't be understood: {error}", "Delete it") from error
+            raise Refusal(f"Cannot parse {self.path}: {error}", "Delete the file") from error
 
     def keep(self, state: State) -> State:
-        """Write down how far it is."""
+        """Save the state and return it."""
         make_folders(os.path.dirname(self.path), 0o750)
         replace_file(self.path, json.dumps(restore.dump_state(state), indent=1) + "\n", mode=0o600)
         return state
 
     def forget(self) -> None:
-        """End what was begun."""
+        """Delete the state file."""
         with contextlib.suppress(FileNotFoundError):
             os.unlink(self.path)
 
 
 class Target:
-    """The cluster that a restore goes into."""
+    """The target cluster of a restore."""
 
     def __init__(self, nodes: Sequence[Endpoint], fleet: Fleet) -> None:
         self._nodes = nodes
         self.fleet = fleet
 
     def inspect(self) -> View:
-        """Return the cluster, which has to be whole. Raises Refusal, ValkeyError."""
+        """Return the topology. Raises Refusal if the cluster is not ready, or ValkeyError."""
         view, _entry = backup_take.inspect(self.fleet, self._nodes)
         problem = backup.unready([view])
         if problem:
-            raise Refusal(f"the cluster can't take keys: {problem}", "Repair it, then run again")
+            raise Refusal(f"The cluster is not ready for a restore: {problem}", "Repair it, then rerun the playbook")
         return view
 
     def inspect_alone(self, fleet: Fleet) -> Callable[[], View]:
-        """Return a function that looks at the cluster over connections of its own, until it is whole again."""
+        """Return a function that reads the topology over the given connections and fails if any slot is unassigned."""
 
         def inspect() -> View:
             view, _entry = backup_take.inspect(fleet, self._nodes)
             if view.unassigned:
                 raise Refusal(
-                    "slots have no owner", "Repair the cluster, then run again: the restore continues where it stopped"
+                    "Some slots have no owner", "Repair the cluster, then rerun the playbook to resume the restore"
                 )
             return view
 
         return inspect
 
     def servers(self, view: View) -> dict[str, Server]:
-        """Return what each primary says of itself, by id. Raises ValkeyError."""
+        """Return the INFO data of each primary, by node ID. Raises ValkeyError."""
         where = {node.id: Endpoint(node.address, node.port) for node in view.primaries}
         infos = self.fleet.all(where.values(), "INFO")
         return {node: parse_server(infos[endpoint]) for node, endpoint in where.items()}
 
     def flush(self, view: View) -> None:
-        """Delete all keys of the cluster."""
+        """Delete all keys in the cluster."""
         self.fleet.all([Endpoint(node.address, node.port) for node in view.primaries], "FLUSHALL")
 
     def require_databases(self, folder: str, shards: tuple[Shard, ...], view: View) -> None:
-        """Refuse a cluster that lacks a database of the backup."""
+        """Raise Refusal if the cluster has too few databases for the backup."""
         with open(os.path.join(folder, backup.SERVERS_FILE), encoding="utf-8") as file:
             needed = restore.needed_databases(shards, json.load(file))
         where = {node.endpoint: Endpoint(node.address, node.port) for node in view.primaries}
@@ -139,45 +139,48 @@ class Target:
             )
 
     def lasting(self, view: View) -> int:
-        """Return the number of keys without an end. Raises ValkeyError."""
+        """Return the number of keys without a TTL. Raises ValkeyError."""
         found = self.fleet.all([Endpoint(node.address, node.port) for node in view.primaries], "INFO", "keyspace")
         spaces = [space for text in found.values() for space in parse_spaces(parse_info(text)).values()]
         return sum(space.keys - space.ends for space in spaces)
 
 
 def find(folder: str, label: str, *, deep: bool) -> store.Found:
-    """Return the backup, whole. deep: its files are read and compared with their digests. Raises Refusal."""
+    """Find and validate a backup. With deep, also verify its checksums. Raises Refusal."""
     known = store.labels(folder, backup.ENGINE)
     if not label:
         good = [item for item in store.read(folder, backup.ENGINE) if not item.problems]
         if not good:
-            raise Refusal(f"{folder} has no good backup of Valkey", "Make a backup, or fetch a copy of one")
+            raise Refusal(f"{folder} has no valid Valkey backup", "Take a backup, or fetch an off-site copy")
         label = good[-1].label
     if label not in known:
-        raise Refusal(f"there is no backup {label} in {folder}", f"There are {', '.join(known[-10:]) or 'none'}")
+        raise Refusal(
+            f"There is no backup {label} in {folder}",
+            f"Nothing was changed. Available backups: {', '.join(known[-10:]) or 'none'}",
+        )
     found = store.inspect(folder, backup.ENGINE, label, deep=deep)
     if found.problems or found.manifest is None:
         raise Refusal(
-            f"{found.path} is not what was written: {'; '.join(found.problems)}",
-            "Nothing was changed. Restore another backup, or fetch a good copy of this one",
+            f"{found.path} is damaged: {'; '.join(found.problems)}",
+            "Nothing was changed. Restore another backup, or fetch an intact copy of this one",
         )
     return found
 
 
 def require_memory(shards: tuple[Shard, ...], servers: Mapping[str, Server], *, flushed: bool) -> None:
-    """Refuse data that is more than the cluster may hold, or a shard that is more than this host can load."""
+    """Raise Refusal if the data exceeds the cluster's maxmemory or a shard does not fit in this host's memory."""
     wanted = sum(shard.memory for shard in shards)
     bound = [server.max_memory for server in servers.values()]
     used = 0 if flushed else sum(server.used_memory for server in servers.values())
     if all(bound) and used + wanted > sum(bound):
         raise Refusal(
-            f"the data takes {wanted >> 20} MiB, {used >> 20} MiB are in use, and maxmemory of all"
+            f"The backup needs {wanted >> 20} MiB and {used >> 20} MiB is in use, but the total maxmemory of all"
             f" {len(servers)} primaries is {sum(bound) >> 20} MiB",
             "Nothing was changed. Raise maxmemory or add shards",
         )
     if not restore.at_once([shard.memory for shard in shards], available_memory(), 1):
         raise Refusal(
-            f"the largest shard takes {max(shard.memory for shard in shards) >> 20} MiB, this host has"
+            f"The largest shard is {max(shard.memory for shard in shards) >> 20} MiB, but this host has only"
             f" {available_memory() >> 20} MiB of memory available",
             "Nothing was changed. Restore from a host with more memory",
         )
@@ -185,7 +188,7 @@ def require_memory(shards: tuple[Shard, ...], servers: Mapping[str, Server], *, 
 
 @contextlib.contextmanager
 def leaving(folder: str) -> Iterator[None]:
-    """Say what a failure leaves behind: the servers that the next run continues with."""
+    """Extend errors with a list of the temporary servers that remain running for the next attempt."""
     try:
         yield
     except (Refusal, ValkeyError) as error:
@@ -193,8 +196,11 @@ def leaving(folder: str) -> Iterator[None]:
         if not left:
             raise
         hours = restore_source.KEEP_SECONDS // 3600
-        remedy = f"For the next run, which continues, {', '.join(left)} stays on this host for up to {hours} h; action back ends it"
-        raise Refusal(str(error), remedy) from error
+        remedy = (
+            f"The temporary servers in {', '.join(left)} keep running for up to {hours} h so that the restore can resume. "
+            "To stop them, roll back with action=back"
+        )
+        raise Refusal(str(error).rstrip("."), remedy) from error
 
 
 class Restoring:
@@ -212,7 +218,7 @@ class Restoring:
         self.target.fleet.close()
 
     def plan(self) -> tuple[State, Manifest, View]:
-        """Return where a restore begins or continues. Raises Refusal where none can, before anything is changed."""
+        """Return the starting point of a new or resumed restore. Changes nothing. Raises Refusal."""
         last = self.record.read()
         view = self.target.inspect()
         members = [node.id for node in view.members]
@@ -220,12 +226,12 @@ class Restoring:
         going_on = restore.is_same(last, label, members)
         if last and last.reached != restore.DONE and not going_on:
             raise Refusal(
-                f"a restore of {last.label} is unfinished ({self.record.path})",
-                f"Finish it (label {last.label}), or go back (action back), before another one",
+                f"A restore of {last.label} is unfinished ({self.record.path})",
+                f"Finish it (label={last.label}) or roll it back (action=back) before starting another",
             )
         found = find(self.desired.backup_dir, label, deep=not going_on)
         if found.manifest is None:
-            raise Refusal(f"{found.path} has no manifest any more", "Name another backup by its label")
+            raise Refusal(f"{found.path} no longer has a manifest", "Specify the label of another backup")
         servers = self.target.servers(view)
         problem = restore.versions_problem(
             found.manifest.versions["valkey"],
@@ -233,7 +239,7 @@ class Restoring:
             {view.by_id[node].endpoint: server.version for node, server in servers.items()},
         )
         if problem:
-            raise Refusal(problem, "Nothing was changed. Restore into servers that are not older")
+            raise Refusal(problem, "Nothing was changed. Use servers with the same or a newer version")
         self.target.require_databases(found.path, restore.shards_of(found.manifest), view)
         if going_on and last is not None:
             return last, found.manifest, view
@@ -241,18 +247,18 @@ class Restoring:
         keys = sum(server.keys for server in servers.values())
         if keys and self.desired.existing == restore.REFUSE:
             raise Refusal(
-                f"the cluster holds {keys} keys",
+                f"The cluster already contains {keys} keys",
                 "Nothing was changed. Restore into an empty cluster, or set existing (restore_existing) to replace or flush",
             )
         state = State(found.label, tuple(sorted(members)), self.desired.existing if keys else restore.REFUSE)
         return state, found.manifest, view
 
     def over(self) -> bool:
-        """Whether the time of this run is used up."""
+        """Return whether this run has exhausted its time budget."""
         return self.desired.budget is not None and time.monotonic() - self._begin >= self.desired.budget
 
     def run(self) -> Progress:
-        """Restore until all is there or the time is used up. Raises Refusal, ValkeyError, OSError."""
+        """Restore until finished or out of time. Raises Refusal, ValkeyError, OSError."""
         state, manifest, view = self.plan()
         shards = restore.shards_of(manifest)
         total = sum(shard.keys for shard in shards)
@@ -271,7 +277,7 @@ class Restoring:
         return Progress(self.record.keep(state), total, True)
 
     def _make_room(self, state: State, view: View) -> State:
-        """Keep what is there as a backup, then delete it where that is wished."""
+        """Back up the existing data, then flush it if requested."""
         if state.reached == restore.PLANNED:
             if state.existing != restore.REFUSE:
                 kept = backup_take.take(
@@ -287,36 +293,38 @@ class Restoring:
         return state
 
     def _count(self, state: State) -> None:
-        """Compare the number of keys without an end with what was read. Raises Refusal where keys are missing."""
+        """Raise Refusal if the cluster has fewer keys without a TTL than the backup."""
         lost = restore.lost_keys(state, self.target.lasting(self.target.inspect()))
         if lost:
             raise Refusal(
-                f"{lost} keys without an end are missing in the cluster that the backup has",
-                "Find out what deletes keys there, empty the cluster and restore again",
+                f"{lost} restored keys without a TTL are missing from the cluster",
+                "Find out what is deleting keys, then flush the cluster and repeat the restore",
             )
 
     def begun(self) -> State:
-        """Return the restore that was begun last. Raises Refusal where none was."""
+        """Return the state of the most recent restore. Raises Refusal if there is none."""
         state = self.record.read()
         if state is None:
-            raise Refusal(f"no restore was begun from {self.desired.backup_dir}", "There is nothing to undo")
+            raise Refusal(
+                f"No restore has been started from {self.desired.backup_dir}", "There is nothing to roll back"
+            )
         return state
 
     def back(self) -> State:
-        """Undo the last restore. Returns what is to be restored then: the backup of what was there, if there was anything.
+        """Start rolling back the last restore. The returned state refers to the pre-restore backup, if there is one.
 
-        Raises Refusal where there is nothing to undo.
+        Raises Refusal if there is nothing to roll back.
         """
         state = self.begun()
         if state.returning and state.reached == restore.DONE:
-            raise Refusal("that restore was undone already", "To restore a backup, name its label")
+            raise Refusal("The last restore has already been rolled back", "To restore a backup, specify its label")
         if not state.returning:
             state = self._undone(state)
         self.desired = replace(self.desired, label=state.label)
         return state
 
     def _stop_sources(self, label: str) -> None:
-        """End servers that a killed run left."""
+        """Stop the temporary servers left by an interrupted run."""
         found = store.inspect(self.desired.backup_dir, backup.ENGINE, label)
         if found.manifest is None:
             return
@@ -327,10 +335,10 @@ class Restoring:
         self._stop_sources(state.label)
         view = self.target.inspect()
         if not set(state.cluster).intersection(node.id for node in view.members):
-            raise Refusal(f"the restore of {state.label} went into another cluster", "Name a member of that one")
+            raise Refusal(f"Backup {state.label} was restored into another cluster", "Specify a node of that cluster")
         written = state.reached in (restore.READY, restore.DONE) or state.existing == restore.FLUSH
         if written and state.before:
-            # What was there comes back as a restore of its own, that may be interrupted like any other.
+            # The rollback runs as a regular restore of the previous data, so it can also be resumed.
             begun = State(state.before, state.cluster, restore.FLUSH, restore.KEPT, state.before, returning=True)
             return self.record.keep(begun)
         if written:
@@ -340,14 +348,14 @@ class Restoring:
 
 
 def available_memory() -> int:
-    """Return the bytes of memory that this host can still give."""
+    """Return this host's available memory in bytes."""
     with open("/proc/meminfo", encoding="ascii") as file:
         fields = dict(line.split(":", 1) for line in file)
     return int(fields["MemAvailable"].split()[0]) << 10
 
 
 class _Crew:
-    """Restores shards side by side."""
+    """Restores shards in parallel."""
 
     def __init__(self, restoring: Restoring, state: State, folder: str, kind: str, note: Note) -> None:
         self.state = state
@@ -360,7 +368,7 @@ class _Crew:
         self._kept = time.monotonic()
 
     def work(self, shards: list[Shard]) -> None:
-        """Restore shards until the time is used up. Raises the first error."""
+        """Restore shards until finished or out of time. Raises the first error."""
         number = restore.at_once([s.memory for s in shards], available_memory(), self._restoring.desired.parallel)
         with ThreadPoolExecutor(max(1, number)) as pool:
             jobs = [pool.submit(self._shard, shard) for shard in shards]
@@ -412,14 +420,14 @@ class _Crew:
             if wrong:
                 source.stop()
                 raise Refusal(
-                    f"{len(wrong)} of {compared} keys of {shard.file} differ in the cluster, {wrong[0]} among them",
-                    "Find out what writes there, empty the cluster and restore again",
+                    f"{len(wrong)} of {compared} keys from {shard.file} differ in the cluster, including {wrong[0]}",
+                    "Find out what is writing to the cluster, then flush the cluster and repeat the restore",
                 )
         source.stop()
         self._keep(shard.name, replace(part, compared=compared), now=True)
 
     def _wait(self, source: Source, client: restore_source.SourceClient) -> bool:
-        """Wait for the file to be loaded while there is time. At least a moment, so that a short budget comes to an end."""
+        """Wait for the file to load within the time budget. Always wait briefly so that short runs still make progress."""
         while not source.wait(client, 0.5):
             if self._over():
                 return False
@@ -427,10 +435,10 @@ class _Crew:
 
 
 def _check_loaded(shard: Shard, kind: str, part: Part, spaces: Mapping[int, tuple[int, int]]) -> None:
-    """Compare what was loaded with what the servers had. Raises Refusal."""
+    """Compare the number of loaded keys with the manifest. Raises Refusal."""
     there = part.loaded + part.expired
     ends = any(number for _keys, number in spaces.values())
-    # Between the files of an append-only file and the moment of the backup keys came to their end.
+    # In an AOF backup, keys may have expired since the base snapshot.
     exact = kind == backup.RDB or not ends
     if there > shard.keys or (exact and there != shard.keys):
-        raise Refusal(f"{shard.file} has {there} keys, its servers had {shard.keys}", "Restore another backup")
+        raise Refusal(f"{shard.file} has {there} keys, but the manifest records {shard.keys}", "Restore another backup")

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""A server of this host that holds one shard of a backup, for a restore or a drill. Only its own user and root reach it."""
+"""A temporary local server that loads one shard for a restore or a drill. Only its owner and root can connect."""
 
 from __future__ import annotations
 
@@ -27,15 +27,15 @@ RUN_DIR = "/run/holdfast"
 SERVER = "valkey-server"
 START_SECONDS = 20.0
 POLL = 0.05
-# Ends by itself when nobody comes back for it.
+# An abandoned server exits after this time.
 KEEP_SECONDS = 6 * 3600
-# One MIGRATE waits for the slowest value.
+# MIGRATE blocks until its slowest value has been transferred.
 REPLY_SECONDS = 600.0
 DATABASES = 1024
 
 
 class SourceClient(Client):
-    """A client that comes through the server's Unix socket."""
+    """A client that connects through the server's Unix socket."""
 
     def __init__(self, path: str) -> None:
         """Connect. Raises UnreachableError."""
@@ -50,38 +50,36 @@ class SourceClient(Client):
 
 
 def version(program: str = SERVER) -> tuple[int, ...]:
-    """Return the version of this host's server program. Raises Refusal."""
+    """Return the version of the local valkey-server. Raises Refusal."""
     try:
         _status, reported = run(program, "--version")
     except OSError as error:
-        raise Refusal(
-            f"{program} can't be run on this host: {error}", "Install valkey-server; site.yml does"
-        ) from error
+        raise Refusal(f"Cannot run {program} on this host: {error}", "Run site.yml to install valkey-server") from error
     match = re.search(r"v=(\d+)\.(\d+)\.(\d+)", reported)
     if not match:
-        raise Refusal(f"{program} --version says {reported.strip()!r}", "Install valkey-server")
+        raise Refusal(f"Unexpected output from {program} --version: {reported.strip()!r}", "Install valkey-server")
     return tuple(int(part) for part in match.groups())
 
 
 def _run_dir() -> str:
-    """Return the folder for servers of the user who works now."""
+    """Return the current user's runtime directory for temporary servers."""
     return RUN_DIR if os.geteuid() == 0 else account.RUN_DIR
 
 
 def _mark(folder: str) -> str:
-    """Return what folders of servers have in their names for a backup. Sockets have short paths."""
+    """Return a short hash of a backup path for use in directory names, because socket paths are limited in length."""
     return hashlib.sha256(folder.encode()).hexdigest()[:10]
 
 
 def left(folder: str) -> list[str]:
-    """Return the folders of servers that hold a backup's shards on this host now. folder: of the backup."""
+    """Return the directories of the temporary servers that exist for a backup path."""
     return sorted(glob.glob(os.path.join(_run_dir(), f"valkey-{_mark(folder)}-*")))
 
 
 class Source:
-    """The server of one shard. It survives this process, so that the next run continues with what is loaded.
+    """The temporary server for one shard. It outlives this process so that the next run does not have to reload the data.
 
-    Parameters: folder of the backup; options, certificates by which the server reaches the cluster.
+    `folder` is the backup directory. options provides the certificates for connecting to the cluster.
     """
 
     def __init__(self, folder: str, shard: Shard, kind: str, options: Options, program: str = SERVER) -> None:
@@ -94,7 +92,7 @@ class Source:
         self._socket = os.path.join(self._home, "s")
 
     def client(self) -> SourceClient:
-        """Return a connection, the server loads or serves. Starts it where it does not run. Raises Refusal."""
+        """Connect to the server, starting it if necessary. It may still be loading. Raises Refusal."""
         with contextlib.suppress(ValkeyError):
             return SourceClient(self._socket)
         self._prepare()
@@ -104,15 +102,17 @@ class Source:
             with contextlib.suppress(ValkeyError):
                 return SourceClient(self._socket)
             if process.poll() is not None or time.monotonic() > deadline:
-                # Its timeout hands the signal on.
+                # timeout(1) forwards the signal.
                 process.terminate()
                 process.wait()
-                raise Refusal(f"the server for {self.shard.file} did not start: {self.log()}", "See the message")
+                raise Refusal(
+                    f"The server for {self.shard.file} did not start: {self.log()}", "Fix the reported error and retry"
+                )
             time.sleep(POLL)
 
     @contextlib.contextmanager
     def useless(self) -> Iterator[None]:
-        """End the server where the block is refused: no run continues with what it has."""
+        """Stop the server if the block raises Refusal, because no later run can use its data."""
         try:
             yield
         except Refusal:
@@ -125,10 +125,10 @@ class Source:
             with open(os.path.join(self._home, "log"), encoding="utf-8", errors="replace") as file:
                 return " ".join(file.read().splitlines()[-6:])
         except FileNotFoundError:
-            return "it left no log"
+            return "no log was written"
 
     def wait(self, client: Client, seconds: float | None) -> bool:
-        """Wait until the file is loaded, for seconds at most. Returns whether it is. Raises Refusal."""
+        """Wait up to `seconds` for the file to load, and return whether it has loaded. Raises Refusal."""
         deadline = None if seconds is None else time.monotonic() + seconds
         while True:
             try:
@@ -144,7 +144,7 @@ class Source:
             time.sleep(POLL)
 
     def loaded(self, client: Client) -> tuple[int, int, dict[int, Space]]:
-        """Return how many keys were loaded and left out as expired, and the databases that hold them."""
+        """Return the numbers of loaded and expired keys, and the non-empty databases."""
         text = client.call("INFO", "all")
         info = parse_info(text)
         found = parse_spaces(info)
@@ -153,14 +153,14 @@ class Source:
         return sum(space.keys for space in found.values()), 0, found
 
     def stop(self) -> None:
-        """End the server, delete what it had besides the backup."""
+        """Stop the server and delete its working directory."""
         with contextlib.suppress(ValkeyError), contextlib.closing(SourceClient(self._socket)) as client:
             client.send([("SHUTDOWN", "NOSAVE", "NOW", "FORCE")])
             client.receive_raw()
         shutil.rmtree(self._home, ignore_errors=True)
 
     def _prepare(self) -> None:
-        """Lay the file where the server looks for it. What it may write to is a copy."""
+        """Link the backup into the server's directory. Files that the server may modify are copied instead."""
         shutil.rmtree(self._home, ignore_errors=True)
         make_folders(_run_dir())
         os.mkdir(self._home, 0o700)

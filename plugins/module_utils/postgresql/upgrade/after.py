@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""What the new version's primary needs before clients write, and soon afterwards."""
+"""Post-upgrade maintenance on the new primary."""
 
 from __future__ import annotations
 
@@ -12,12 +12,12 @@ from ..sql import identifier
 from . import queries
 from .server import Server
 
-# From this version on pg_upgrade carries the statistics of columns.
+# First version in which pg_upgrade preserves column statistics.
 CARRIES_STATISTICS = 18
 
 
 def sort_anew(server: Server, moved: Sequence[Mapping[str, Any]], jobs: int) -> None:
-    """Build indexes anew whose order may be another one now, then let every database know the order's version. Raises Refusal."""
+    """Rebuild indexes whose sort order may have changed, then refresh collation versions in every database. Raises Refusal."""
     with ThreadPoolExecutor(max_workers=max(1, jobs)) as workers:
         for _done in workers.map(lambda item: server.ask(f"REINDEX INDEX {item['name']}", item["database"]), moved):
             pass
@@ -30,7 +30,7 @@ def sort_anew(server: Server, moved: Sequence[Mapping[str, Any]], jobs: int) -> 
 
 
 def first_statistics(server: Server, jobs: int, seconds: float) -> bool:
-    """Look at a few rows of each table, so that the first queries find usable plans; return whether there was time for all."""
+    """Collect minimal statistics so that early queries get usable plans. Return False on timeout."""
     if server.version >= CARRIES_STATISTICS or not seconds:
         return True
     try:
@@ -43,7 +43,7 @@ def first_statistics(server: Server, jobs: int, seconds: float) -> bool:
 
 
 def statistics(server: Server, jobs: int, *, carried: bool = True) -> None:
-    """Make the statistics that pg_upgrade does not carry, or all where nothing was carried. Raises Refusal."""
+    """Collect the statistics pg_upgrade does not preserve, or all statistics if carried is false. Raises Refusal."""
     missing = ["--missing-stats-only"] if carried and server.version >= CARRIES_STATISTICS else []
     _vacuumdb(server, jobs, "--analyze-only", *missing)
     for database in server.read(queries.DATABASES):
@@ -52,7 +52,7 @@ def statistics(server: Server, jobs: int, *, carried: bool = True) -> None:
 
 
 def old_extensions(server: Server) -> dict[str, list[str]]:
-    """Return the extensions that have a newer release here than in the database, by database. Raises Refusal."""
+    """Return the extensions with an available update, keyed by database. Raises Refusal."""
     found = {database: server.read(queries.EXTENSIONS, database) for database in server.read(queries.DATABASES)}
     return {database: names for database, names in found.items() if names}
 

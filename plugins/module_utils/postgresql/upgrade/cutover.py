@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""The steps of an upgrade from the first start of the new version on: forward until the old data goes, or back until clients write."""
+"""Upgrade steps from the first start of the new version through cleanup or rollback."""
 
 from __future__ import annotations
 
@@ -23,23 +23,23 @@ from .host import Host
 from .server import POLL_SECONDS, Server
 
 ETCD_SECONDS = 5.0
-# A turn of Patroni takes about as long.
+# Approximate duration of a Patroni HA cycle.
 WAKE_SECONDS = 0.5
-# Looks in a row, some 30 ms each, without a client.
+# Number of consecutive polls (about 30 ms each) that must find no clients.
 QUIET_POLLS = 3
 
 
 def start(host: Host, config_file: str, *, lead: bool) -> None:
-    """Let Patroni find the new data at its next start. Raises Refusal, OSError, EtcdError.
+    """Configure Patroni to use the new data directory on its next start. Raises Refusal, OSError, EtcdError.
 
-    lead: whether this host leads the cluster, which etcd is told. It lets no client in, as replicas take no writes anyway.
+    If lead is true, also update etcd and block client connections. Replicas are read-only and need no such block.
     """
     if not os.path.exists(host.places.former):
         _write(host.places.former, read_text(config_file))
     text = read_text(host.places.coming)
     config = yaml_load(text)
     _replace(config_file, yaml_dump(handover.closed(config)) if lead else text)
-    # A server on the old data would write to shared files, and pgBackRest would find the old cluster's archive by it.
+    # A server started on the old data would modify shared files, and pgBackRest would select the old cluster's archive.
     host.hide_control()
     if lead:
         handover.hand_over(
@@ -49,25 +49,26 @@ def start(host: Host, config_file: str, *, lead: bool) -> None:
 
 
 def wait_until_leading(server: Server, seconds: float) -> None:
-    """Wait until a server answers, and takes writes. Raises Refusal."""
+    """Wait until the server accepts writes. Raises Refusal."""
     deadline = time.monotonic() + seconds
     while True:
-        # A server that starts refuses connections.
+        # The server refuses connections during startup.
         with contextlib.suppress(Refusal):
             if server.ask("SELECT pg_is_in_recovery()") == "f":
                 return
         if time.monotonic() >= deadline:
             raise Refusal(
-                f"PostgreSQL {server.version} does not lead after {seconds:.0f} s", "Look at the journal of Patroni"
+                f"PostgreSQL {server.version} did not become primary within {seconds:.0f} s",
+                "Check the Patroni journal",
             )
-        # Nothing tells of a promotion: the server has to be asked again.
+        # There is no notification for promotion, so poll.
         time.sleep(POLL_SECONDS)
 
 
 def wait_for_replica(host: Host, config_file: str, *, synchronous: bool, seconds: float) -> None:
-    """Wait until a replica has what is written here, and commits wait for that if synchronous. Raises Refusal, PatroniError.
+    """Wait for a streaming replica, which must be synchronous if requested. Raises Refusal, PatroniError.
 
-    Patroni looks at its replicas once in a loop, while clients wait: it is woken.
+    Patroni checks replicas only once per HA cycle, so wake it up to reduce downtime.
     """
     config = yaml_load(read_text(config_file))
     rest = config["restapi"]
@@ -80,51 +81,51 @@ def wait_for_replica(host: Host, config_file: str, *, synchronous: bool, seconds
     while host.new.ask(question) != "t":
         if time.monotonic() >= deadline:
             kind = "synchronous replica" if synchronous else "replica"
-            raise Refusal(f"no {kind} follows after {seconds:.0f} s", "Look at the journal of Patroni on the replicas")
+            raise Refusal(f"No {kind} is streaming after {seconds:.0f} s", "Check the Patroni journal on the replicas")
         waking.wake([patroni], call)
         time.sleep(WAKE_SECONDS)
 
 
 def let_in(host: Host, config_file: str) -> None:
-    """Let clients in: from here on there is no way back without a loss. Raises Refusal, OSError."""
+    """Allow client connections. After this point, a rollback would lose data. Raises Refusal, OSError."""
     text = read_text(host.places.coming)
     host.save(reached=steps.OPEN)
     _replace(config_file, text)
-    # Patroni reads its configuration once in a loop, and clients wait.
+    # Apply the rules directly, because Patroni would not reload them until its next HA cycle.
     admit(host.new, yaml_load(text)["postgresql"]["pg_hba"])
 
 
 def shut_out(old: Server, config_file: str) -> None:
-    """End the sessions of clients of the old server, and let none in again until Patroni writes its rules. Raises Refusal, OSError."""
+    """Disconnect clients from the old server and block them until Patroni rewrites pg_hba.conf. Raises Refusal, OSError."""
     admit(old, handover.closed(yaml_load(read_text(config_file)))["postgresql"]["pg_hba"])
     mine = ", ".join(f"'{name}'" for name in handover.OWN_USERS)
     clients = f"FROM pg_stat_activity WHERE backend_type = 'client backend' AND usename NOT IN ({mine})"
     end = f"SELECT count(pg_terminate_backend(pid, 1000)) {clients}"
-    # A server that reloads its rules may still let somebody in by those before.
+    # The reload is asynchronous, so clients may briefly still connect under the old rules.
     inspections = 0
     while inspections < QUIET_POLLS:
         inspections = inspections + 1 if old.ask(end) == "0" else 0
 
 
 def admit(server: Server, lines: Sequence[str]) -> None:
-    """Let a running server go by other lines of pg_hba.conf, until Patroni writes its own. Raises Refusal, OSError."""
+    """Replace and reload pg_hba.conf. The rules apply until Patroni rewrites the file. Raises Refusal, OSError."""
     with rights_of(server.data_dir):
         replace_file(os.path.join(server.data_dir, "pg_hba.conf"), "\n".join([*lines, ""]), mode=0o600)
     server.run("pg_ctl", "reload", f"--pgdata={server.data_dir}")
 
 
 def back(host: Host, config_file: str, *, lead: bool) -> None:
-    """Give the old data its place again. Raises Refusal, OSError, EtcdError.
+    """Roll back to the old data directory. Raises Refusal, OSError, EtcdError.
 
-    lead: whether this host's old data is the cluster's from now on. Old data that the new version wrote to is deleted, and Patroni copies
-    the leader's.
+    If lead is true, this host's old data becomes authoritative. Old data modified by the new version is deleted, and Patroni
+    clones the member from the leader.
     """
     for server in (host.new, host.old):
         if server.exists:
             server.stop()
     whole = steps.is_whole(host.state)
     if lead and not steps.can_lead_back(host.state):
-        raise Refusal(f"{host.old.data_dir} is not all that clients have written, or the new version wrote to it")
+        raise Refusal(f"{host.old.data_dir} is missing client writes or was modified by the new version")
     if steps.reached(host.state, steps.OPEN):
         host.save(rolling_back=True)
     host.remove_new()
@@ -144,7 +145,7 @@ def back(host: Host, config_file: str, *, lead: bool) -> None:
 
 
 def end(host: Host) -> None:
-    """Write down that the upgrade is finished, and delete what went between hosts: passwords are in there. Raises OSError."""
+    """Mark the upgrade complete and delete the transferred files, which contain passwords. Raises OSError."""
     for path in (host.places.archive, host.places.coming, host.places.former, host.places.takeover):
         with contextlib.suppress(FileNotFoundError):
             os.unlink(path)
@@ -152,7 +153,7 @@ def end(host: Host) -> None:
 
 
 def forget(host: Host) -> None:
-    """End an upgrade that went back, or never stopped anything. Raises Refusal, OSError."""
+    """Discard an upgrade that was rolled back or never stopped the cluster. Raises Refusal, OSError."""
     if host.new.exists:
         host.new.stop()
     host.remove_new()
@@ -172,6 +173,6 @@ def _write(path: str, text: str) -> None:
 
 
 def _replace(path: str, text: str) -> None:
-    """Write a file anew, with the rights that it has. Raises OSError."""
+    """Replace a file, preserving its ownership and mode. Raises OSError."""
     found = os.stat(path)
     replace_file(path, text, mode=found.st_mode & 0o7777, uid=found.st_uid, gid=found.st_gid)

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""The new data directory on its way from the primary to replicas: what both versions share stays where it is.
+"""Transfer the new data directory from the primary to replicas, excluding files shared with the old version.
 
-The archive holds catalogs, among them the passwords of users: only root reads it.
+The archive contains the catalogs, including user passwords, so it is readable only by root.
 """
 
 from __future__ import annotations
@@ -20,12 +20,12 @@ from ...refusal import Refusal
 from .shared import File, for_replica, links
 
 SHARED = "shared.json"
-# WAL is chosen by name; slots are the primary's; the log of pg_upgrade is nobody's.
+# WAL is added separately by name. Replicas need neither the primary's slots nor the pg_upgrade logs.
 _APART = ("pg_wal", "pg_replslot", "pg_upgrade_output.d")
 
 
 def files(folder: str, below: str = "") -> Iterator[File]:
-    """Give the files of a data directory, without WAL. Raises OSError."""
+    """Yield the files in a data directory, excluding WAL. Raises OSError."""
     for entry in os.scandir(os.path.join(folder, below)):
         path = os.path.join(below, entry.name)
         if entry.is_dir(follow_symlinks=False):
@@ -37,15 +37,15 @@ def files(folder: str, below: str = "") -> Iterator[File]:
 
 
 def folders(folder: str) -> list[str]:
-    """Return the folders of a data directory, each after the one around it. Those that are apart are empty. Raises OSError."""
+    """Return a data directory's subdirectories, parents first, omitting the contents of _APART. Raises OSError."""
     found = (os.path.relpath(path, folder) for path, _folders, _files in os.walk(folder) if path != folder)
     return [path for path in found if path.split(os.sep)[0] not in _APART] + ["pg_wal", "pg_replslot"]
 
 
 def pack(old: str, new: str, wal: str, archive: str) -> int:
-    """Write what a replica lacks of the new data directory into an archive; return how many files are shared instead.
+    """Archive the new files that replicas need, and return the number of shared files omitted.
 
-    wal: name of the WAL file with the last checkpoint. Raises OSError.
+    wal is the name of the WAL file containing the last checkpoint. Raises OSError.
     """
     with _created(archive) as stream, rights_of(new):
         found = list(files(new))
@@ -56,7 +56,7 @@ def pack(old: str, new: str, wal: str, archive: str) -> int:
             "own": own,
             "shared": {path: [file.path, file.size] for path, file in shared.items()},
         }
-        # The least compression: the archive is made, and goes to other hosts, while clients wait.
+        # Use the fastest compression, because the archive is created and transferred during downtime.
         with gzip.open(stream, "wb", compresslevel=1) as small, tarfile.open(fileobj=small, mode="w") as tar:
             text = json.dumps(description).encode()
             head = tarfile.TarInfo(SHARED)
@@ -68,16 +68,16 @@ def pack(old: str, new: str, wal: str, archive: str) -> int:
 
 
 def keep(archive: str, content: bytes) -> None:
-    """Write the archive that the primary has packed on a replica. Raises OSError."""
+    """Save the primary's archive on a replica. Raises OSError."""
     with _created(archive) as stream:
         stream.write(content)
 
 
 def build(archive: str, old: str, new: str) -> int:
-    """Make the new data directory of a replica from an archive and its own old files; return how many it shares.
+    """Build a replica's new data directory from the archive and its old files. Return the number of shared files.
 
-    The directory gets its name last: what has it is whole.
-    Raises Refusal where the old files are not the primary's, OSError.
+    The directory is renamed into place last, so it is complete if it exists.
+    Raises OSError, or Refusal if the old files do not match the primary's.
     """
     half = f"{new}.half"
     with (
@@ -114,22 +114,20 @@ def _private(path: str, flags: int) -> int:
 def _next(tar: tarfile.TarFile, name: str) -> IO[bytes]:
     member = tar.next()
     if member is None or member.name != name:
-        raise Refusal("the archive from the primary is damaged", "Run the playbook again")
+        raise Refusal("The archive from the primary is damaged", "Rerun the playbook")
     return _content(tar, member)
 
 
 def _content(tar: tarfile.TarFile, member: tarfile.TarInfo) -> IO[bytes]:
     content = tar.extractfile(member) if member.isfile() else None
     if content is None:
-        raise Refusal(
-            f"the archive from the primary holds {member.name}, which is not a file", "Run the playbook again"
-        )
+        raise Refusal(f"The archive from the primary contains {member.name}, which is not a file", "Rerun the playbook")
     return content
 
 
 def _below(folder: str, path: str) -> str:
-    """Return the path of a file in a folder. Raises Refusal for one that leads out of it."""
+    """Join a path to a directory. Raises Refusal if the result is outside the directory."""
     found = os.path.normpath(os.path.join(folder, path))
     if not found.startswith(f"{folder}/"):
-        raise Refusal(f"the archive from the primary names {path}, which is outside of the data directory")
+        raise Refusal(f"The archive from the primary refers to {path}, which is outside of the data directory")
     return found

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""What Patroni is told about the new data while no member of it runs: whose cluster it is, and who may connect until it is open. No I/O."""
+"""Prepare Patroni's DCS state and access rules for the upgraded data while all members are stopped. No I/O."""
 
 from __future__ import annotations
 
@@ -9,10 +9,10 @@ from typing import Any, Protocol
 
 from ...patroni.config import COPY_SLOTS
 
-# Who connects while clients must not write yet: Patroni, replicas, checks, exporters.
+# Patroni, replicas, checks and exporters can still connect while clients are blocked.
 OWN_USERS = ("postgres", "replicator", "rewinder", "monitor")
-# What is true of the other data only: the lock of a member that was stopped, who had every commit, who may lead while etcd is away, a
-# switchover that was asked for, timelines, and the position that a new leader may not be behind.
+# Keys that apply only to the previous data: the leader lock, synchronous state, failsafe members, pending switchover,
+# timeline history and last leader LSN.
 LEFT = ("leader", "sync", "failsafe", "failover", "history", "optime/leader")
 
 
@@ -20,17 +20,17 @@ class Store(Protocol):
     """Patroni's keys in etcd."""
 
     def get(self, name: str) -> Any:
-        """Return what a key holds, None where it does not exist."""
+        """Return a key's entry, or None if the key does not exist."""
 
     def put(self, name: str, value: str) -> None:
         """Write a key."""
 
     def delete(self, name: str) -> None:
-        """Delete a key, if it is there."""
+        """Delete a key if it exists."""
 
 
 def closed(config: Mapping[str, Any]) -> dict[str, Any]:
-    """Return a member's configuration that lets no client in."""
+    """Return a copy of a member's configuration that rejects client connections."""
     postgresql = config["postgresql"]
     kept = [line for line in postgresql["pg_hba"] if line.split()[2] in OWN_USERS]
     return {
@@ -40,10 +40,10 @@ def closed(config: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def with_new_settings(dynamic: Mapping[str, Any], member: Mapping[str, Any], *, copied: bool = False) -> dict[str, Any]:
-    """Return a dynamic configuration without the maintenance mode, and with settings that only another version has.
+    """Return the dynamic configuration with maintenance mode cleared and version-specific settings added.
 
-    Parameters: member, a member's configuration, whose section `bootstrap` has those that the inventory declares for it; copied, whether
-    the data is a copy, which needs nothing of what let it follow.
+    The declared settings come from the `bootstrap` section of the member configuration. If copied is true, the settings
+    needed only for the logical upgrade are removed.
     """
     declared = member.get("bootstrap", {}).get("dcs", {}).get("postgresql", {}).get("parameters", {})
     found = {name: value for name, value in (_alone(dynamic) if copied else dynamic).items() if name != "pause"}
@@ -53,7 +53,7 @@ def with_new_settings(dynamic: Mapping[str, Any], member: Mapping[str, Any], *, 
 
 
 def _alone(dynamic: Mapping[str, Any]) -> dict[str, Any]:
-    """Return a dynamic configuration without the entry for the slots of a copy, and without the WAL level that came with it."""
+    """Return the dynamic configuration without the logical upgrade's ignore_slots entry and wal_level."""
     kept = [slot for slot in dynamic.get("ignore_slots") or [] if slot != COPY_SLOTS]
     others = {name: value for name, value in dynamic.items() if name != "ignore_slots"}
     postgresql = dynamic.get("postgresql") or {}
@@ -66,7 +66,7 @@ def _alone(dynamic: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def hand_over(store: Store, system: str, member: Mapping[str, Any], *, copied: bool = False) -> None:
-    """Let data with another system identifier be the cluster's. The dynamic configuration stays. member, copied: of with_new_settings."""
+    """Switch the cluster's system identifier, keeping the dynamic configuration. See with_new_settings for member and copied."""
     store.put("initialize", system)
     found = store.get("config")
     if found:
@@ -74,7 +74,7 @@ def hand_over(store: Store, system: str, member: Mapping[str, Any], *, copied: b
         store.put("config", json.dumps(configuration, separators=(",", ":")))
     for name in LEFT:
         store.delete(name)
-    # Slots of the members by name: a new leader makes these at once, so that nobody waits for its next turn.
+    # Keep the member slot names so that the new leader creates the slots immediately instead of in its next HA cycle.
     known = store.get("status")
     slots = json.loads(known.value) if known else {}
     kept = {"optime": 0, "retain_slots": slots.get("retain_slots") or []} if isinstance(slots, dict) else {"optime": 0}

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""One host of an upgrade: its two data directories, and the note of how far it is."""
+"""A host's old and new data directories and upgrade state."""
 
 from __future__ import annotations
 
@@ -20,28 +20,28 @@ from ...progress.command import run_program
 from . import prerequisites, steps
 from .server import Server, empty_folder
 
-# The slot of a table that is on its way to a subscriber (ReplicationSlotNameForTablesync in replication/logical/tablesync.c).
+# Matches table synchronization slots (ReplicationSlotNameForTablesync in replication/logical/tablesync.c).
 _OF_TABLE = re.compile(r"pg_\d+_sync_\d+_\d+$")
-# In the data of a copy, until Patroni has it.
+# Kept in the copy's data directory until Patroni takes over.
 COPY_LOG = "copy.log"
 CONTROL = os.path.join("global", "pg_control")
 
 
 @dataclass(frozen=True)
 class Places:
-    """folder: root's own, for the state and what goes to other hosts; wal_dir: folder of the WAL where that is elsewhere."""
+    """The root-owned directory for state and transferred files, and the separate WAL directory, if any."""
 
     folder: str
     wal_dir: str
 
     @property
     def state(self) -> str:
-        """The file that says how far the upgrade is."""
+        """The upgrade state file."""
         return os.path.join(self.folder, "state.json")
 
     @property
     def archive(self) -> str:
-        """What replicas get of the new data."""
+        """The catalog archive sent to replicas."""
         return os.path.join(self.folder, "catalogs.tar.gz")
 
     @property
@@ -56,19 +56,19 @@ class Places:
 
     @property
     def takeover(self) -> str:
-        """What a copy lacks when the old server stops."""
+        """The file of changes to apply to the copy after the old server stops."""
         return os.path.join(self.folder, "takeover.json")
 
     def read(self) -> dict[str, Any]:
-        """Return the state, nothing where no upgrade has begun. Raises OSError."""
+        """Return the state, or an empty dict if no upgrade has started. Raises OSError."""
         text = read_text(self.state)
         return json.loads(text) if text else {}
 
 
 class Host:
-    """Steps of steps.py are written down here; the functions of stopping.py and turning.py take them.
+    """A host being upgraded. Records the stages from steps.py as stopping.py and cutover.py complete them.
 
-    unit: Patroni's, empty where none runs.
+    unit is the Patroni systemd unit, or empty if there is none.
     """
 
     def __init__(self, places: Places, old: Server, new: Server, unit: str) -> None:
@@ -77,12 +77,12 @@ class Host:
         self.state = places.read()
 
     def systemctl(self, *words: str) -> None:
-        """Tell systemd something about Patroni. Raises Refusal."""
+        """Run systemctl on the Patroni unit. Raises Refusal."""
         if self._unit:
             run_program(["systemctl", *words, self._unit], what=f"systemctl {words[0]} {self._unit}")
 
     def run_apart(self, server: Server, settings: Mapping[str, str], log: str) -> None:
-        """Start a server that outlives this process and the session of whoever runs it, and leaves others their time. Raises Refusal."""
+        """Start a low-priority server that outlives this process and the login session. Raises Refusal."""
         if not self._unit:
             server.start(settings, log)
             return
@@ -90,7 +90,7 @@ class Host:
             "--collect",
             "--quiet",
             "--service-type=forking",
-            "--description=PostgreSQL's next version, as a copy that follows",
+            "--description=PostgreSQL logical upgrade target",
         ]
         limits = [
             f"--uid={server.user}",
@@ -101,42 +101,46 @@ class Host:
         run_program(["systemd-run", *unit, *limits, "--setenv=LC_ALL=C.UTF-8", "--", *server.starting(settings, log)])
 
     def save(self, **changes: Any) -> None:
-        """Write down how far the upgrade is. Raises OSError."""
+        """Update and persist the upgrade state. Raises OSError."""
         self.state = {**self.state, **changes}
         make_folders(self.places.folder, 0o700)
         replace_file(self.places.state, json.dumps(self.state, indent=1), mode=0o600)
 
     def obstacles(self, copy: int = 0) -> list[str]:
-        """Return what prevents an upgrade here that can be seen without a server. Raises OSError.
+        """Return the upgrade blockers that can be detected without a running server. Raises OSError.
 
-        copy: bytes that a copy of the data takes, 0 where both versions share the files.
+        copy is the space needed for a logical copy in bytes, or 0 for an in-place upgrade.
         """
         old, new = self.old.data_dir, self.new.data_dir
         if steps.is_under_way(self.state) or old == new:
             return []
         noted = steps.is_noted(self.state)
         if noted and steps.is_copy(self.state) and not copy:
-            return [f"{new} is a copy that follows by logical replication: take it away with upgrade_action=back first"]
+            return [f"{new} contains a logical replication copy. Remove it with upgrade_action=back first"]
         if not noted and os.path.exists(self.state.get("kept", "")):
             return [
-                f"{self.state['kept']} is the data from before the last upgrade: delete it with upgrade_action=cleanup first"
+                f"{self.state['kept']} contains data from before the last upgrade. Delete it with upgrade_action=cleanup first"
             ]
         if not self.old.exists:
-            return [f"{old} holds no data: run site.yml first"]
+            return [f"{old} contains no data. Run site.yml first"]
         found = []
         if not noted and os.path.exists(new) and os.listdir(new):
-            found.append(f"{new} holds other data: move it away")
+            found.append(f"{new} contains other data. Move it aside")
         wal = wal_place.target(old)
         if wal and not wal_place.is_own_wal(wal, self.places.wal_dir):
-            found.append(f"pg_wal in {old} leads to {wal}: let patroni_wal_dir lead there")
+            found.append(f"pg_wal in {old} points to {wal}. Set patroni_wal_dir to match")
         above = standing(new)
         if not copy and (os.path.ismount(old) or os.stat(old).st_dev != os.stat(above).st_dev):
-            found.append(f"{old} and {new} are on different file systems, which can't share files: mount one for both")
+            found.append(
+                f"{old} and {new} are on different file systems, which prevents hard links. Use one file system for both"
+            )
         free = shutil.disk_usage(above).free
         needed = copy or prerequisites.room_needed(len(os.listdir(os.path.join(old, "base"))))
-        # A copy that was begun has some of its room already.
+        # An existing copy already occupies part of the required space.
         if free < needed and not (copy and noted):
-            found.append(f"{above} has {free >> 20} MiB free, the upgrade needs {needed >> 20} MiB: free space there")
+            found.append(
+                f"{above} has {free >> 20} MiB free, but the upgrade needs {needed >> 20} MiB. Free up disk space"
+            )
         return found
 
     def remove_new(self) -> None:
@@ -146,21 +150,21 @@ class Host:
                 wal_place.remove(path, self.places.wal_dir)
 
     def restore_control(self) -> None:
-        """Give the old control file its name again: without it no server starts there. Raises OSError."""
+        """Restore the name of the old control file so that the old server can start. Raises OSError."""
         path = os.path.join(self.old.data_dir, CONTROL)
         with rights_of(self.old.data_dir):
             if os.path.exists(f"{path}.old"):
                 os.replace(f"{path}.old", path)
 
     def hide_control(self) -> None:
-        """Keep servers from starting on old data whose files the new version writes to. Raises OSError."""
+        """Rename the old control file so that no server starts on files shared with the new version. Raises OSError."""
         path = os.path.join(self.old.data_dir, CONTROL)
         with rights_of(self.old.data_dir):
             if os.path.exists(path):
                 os.replace(path, f"{path}.old")
 
     def forget_copy(self) -> None:
-        """Delete the slots of a copy from the old data, with which no server of a lower wal_level starts. Raises OSError."""
+        """Delete the copy's slots from the old data, since they prevent startup with a lower wal_level. Raises OSError."""
         slots = os.path.join(self.old.data_dir, "pg_replslot")
         with rights_of(self.old.data_dir):
             for name in os.listdir(slots):
@@ -168,15 +172,15 @@ class Host:
                     shutil.rmtree(os.path.join(slots, name))
 
     def old_wal_aside(self) -> None:
-        """Free the place of the WAL for the new data, where that is elsewhere. Raises Refusal, OSError."""
+        """Move the old WAL out of the separate WAL directory, if one is configured. Raises Refusal, OSError."""
         wal_place.move(self.old.data_dir, f"{self.places.wal_dir}.{self.old.version}", self.places.wal_dir)
 
     def old_wal_back(self) -> None:
-        """Give the old data's WAL its place again. Raises Refusal, OSError."""
+        """Move the old WAL back to its original location. Raises Refusal, OSError."""
         wal_place.move(self.old.data_dir, self.places.wal_dir, self.places.wal_dir)
 
     def take_place(self) -> None:
-        """Stop the server of a copy, and let its WAL take the place of the old server's, which has stopped. Raises Refusal, OSError."""
+        """Stop the copy and move its WAL to the location used by the stopped old server. Raises Refusal, OSError."""
         if self.new.exists:
             self.new.stop()
         with rights_of(self.new.data_dir), contextlib.suppress(FileNotFoundError):
@@ -185,18 +189,18 @@ class Host:
         wal_place.move(self.new.data_dir, self.places.wal_dir, self.places.wal_dir)
 
     def place_new_wal(self) -> None:
-        """Let the new data's WAL lie where that is declared. Raises Refusal, OSError."""
+        """Move the new WAL to the configured directory. Raises Refusal, OSError."""
         if self.places.wal_dir:
             user = pwd.getpwnam(self.new.user)
             wal_place.place(self.new.data_dir, self.places.wal_dir, user.pw_uid, user.pw_gid)
 
     def sync(self) -> None:
-        """Have the new data on disk. Raises Refusal."""
+        """Flush the new data to disk. Raises Refusal."""
         self.new.run("/usr/bin/sync", "--file-system", self.new.data_dir, *filter(None, [self.places.wal_dir]))
 
     @contextlib.contextmanager
     def work(self) -> Iterator[str]:
-        """Give an empty folder for the block, which only the server's user enters. Raises Refusal, OSError."""
+        """Yield an empty temporary directory accessible only to the server user. Raises Refusal, OSError."""
         folder = f"{self.old.data_dir}.work"
         empty_folder(folder)
         try:
@@ -207,6 +211,6 @@ class Host:
 
 
 def standing(path: str) -> str:
-    """Return the nearest folder above a path that exists."""
+    """Return the nearest existing ancestor directory of a path."""
     folder = os.path.dirname(path)
     return folder if os.path.isdir(folder) else standing(folder)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""What the modules with the steps of an upgrade are told about a host: the options of the documentation fragment `postgresql_upgrade`."""
+"""Options shared by the upgrade modules, as described in the `postgresql_upgrade` documentation fragment."""
 
 from __future__ import annotations
 
@@ -14,12 +14,12 @@ from . import steps
 from .host import Host, Places, standing
 from .server import Server
 
-# A step that a killed run has left at work ends with its program.
+# A step from an interrupted run keeps the lock until its command exits.
 LOCK_SECONDS = 60
 
 
 def argument_spec(**options: Any) -> dict[str, Any]:
-    """Return the shared options and those of a module."""
+    """Merge the shared options with module-specific ones."""
     version = {
         "version": {"type": "int", "required": True},
         "data_dir": {"type": "path", "required": True},
@@ -42,20 +42,20 @@ def argument_spec(**options: Any) -> dict[str, Any]:
 
 
 def places_of(params: Mapping[str, Any]) -> Places:
-    """Return where things are on this host."""
+    """Return the upgrade paths on this host."""
     return Places(params["folder"], os.path.normpath(params["wal_dir"]) if params["wal_dir"] else "")
 
 
 def jobs_of(params: Mapping[str, Any]) -> int:
-    """Return how many tables or databases are worked on at once."""
+    """Return the number of parallel jobs."""
     return params["jobs"] or os.cpu_count() or 1
 
 
 @contextlib.contextmanager
 def host_of(params: Mapping[str, Any]) -> Iterator[Host]:
-    """Give the host of a module's options, to this process alone. Raises Refusal, also where another upgrade is under way, OSError."""
+    """Yield the Host under an exclusive lock. Raises OSError or Refusal, for example if another upgrade is in progress."""
     if not (params["old"] and params["new"]):
-        raise Refusal(f"old and new are missing, which step={params['step']} needs")
+        raise Refusal(f"The options old and new are required for step={params['step']}")
     places, where = places_of(params), (params["user"], params["socket_dir"], params["port"])
     old, new = (
         Server(item["version"], item["data_dir"], item["bin_dir"], *where) for item in (params["old"], params["new"])
@@ -67,19 +67,19 @@ def host_of(params: Mapping[str, Any]) -> Iterator[Host]:
 
 
 def reported_of(state: Mapping[str, Any]) -> dict[str, Any]:
-    """Return what every step tells."""
+    """Return the result fields common to all steps."""
     return {"state": state, "under_way": steps.is_under_way(state), "can_lead_back": steps.can_lead_back(state)}
 
 
 @contextlib.contextmanager
 def _alone(folder: str) -> Iterator[None]:
-    """Wait for a step that a killed run has left at work here. The kernel lets the lock go with this process. Raises Refusal, OSError."""
+    """Lock the directory, waiting for any step from an interrupted run. Process exit releases the lock. Raises Refusal, OSError."""
     descriptor = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
     try:
         if not locked(descriptor, LOCK_SECONDS):
             raise Refusal(
-                f"a step of an earlier run is still at work after {LOCK_SECONDS} s",
-                f"`fuser -v {folder}` shows its process",
+                f"A step from an earlier run is still running after {LOCK_SECONDS} s",
+                f"Run `fuser -v {folder}` to identify the process",
             )
         yield
     finally:

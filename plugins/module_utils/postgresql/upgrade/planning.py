@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""The upgrade tried while the cluster runs: an empty cluster of the new version is asked what it makes of the old one's schema."""
+"""Plan an upgrade of a running cluster by restoring its schema into an empty cluster of the new version."""
 
 from __future__ import annotations
 
@@ -17,16 +17,19 @@ from ..settings import library_names
 from . import prerequisites, queries
 from .server import PORT, Server, empty_folder, make_cluster, upgrade_arguments
 
-# Stopping, starting and handing over, and pg_upgrade's own steps, measured on small clusters.
+# Fixed overhead of shutdown, pg_upgrade, startup and handover, measured on small clusters.
 FIXED_SECONDS = 12.0
-# What one core sorts into an index.
+# Index rebuild rate in bytes per second per core.
 REINDEX_BYTES = 30e6
 
 
 @dataclass(frozen=True)
 class Plan:
-    """problems that prevent the upgrade; moved: what is sorted anew before clients write; carried and base: settings for the new
-    cluster; seconds: how long clients will wait, estimated."""
+    """An in-place upgrade plan.
+
+    moved lists the indexes to rebuild before clients can write. carried and base are settings for the new cluster.
+    seconds is the estimated downtime.
+    """
 
     problems: tuple[str, ...]
     moved: tuple[prerequisites.Moved, ...]
@@ -35,12 +38,12 @@ class Plan:
     seconds: float
 
     def to_dict(self) -> dict[str, Any]:
-        """Return it as plain data."""
+        """Return the plan as plain data."""
         return asdict(self)
 
 
 def make(old: Server, new: Server, accepted: Collection[str], jobs: int) -> Plan:
-    """Ask both versions, on the primary while it serves. Nothing of the trial stays. Raises Refusal, OSError."""
+    """Plan the upgrade on the running primary, using a temporary cluster of the new version. Raises Refusal, OSError."""
     with tried(old, new) as trial:
         problems = list(prerequisites.problems(trial.reported, trial.offered, new.version, trial.libraries))
         databases = old.read(queries.DATABASES)
@@ -69,7 +72,7 @@ def make(old: Server, new: Server, accepted: Collection[str], jobs: int) -> Plan
 
 @contextlib.contextmanager
 def tried(old: Server, new: Server) -> Iterator[Trial]:
-    """Give an empty cluster of the new version beside the running one. Raises Refusal, OSError."""
+    """Yield an empty temporary cluster of the new version. Raises Refusal, OSError."""
     work = f"{old.data_dir}.trial"
     empty_folder(work)
     try:
@@ -80,10 +83,10 @@ def tried(old: Server, new: Server) -> Iterator[Trial]:
 
 
 class Trial:
-    """What both versions say.
+    """A trial cluster and the facts gathered from both versions.
 
-    told: answer to questions.SERVER; offered: settings and libraries of the new version; libraries: their folder; carried and base: as Plan
-    has them.
+    reported is the result of queries.SERVER. offered contains the new version's settings and libraries, and libraries is its
+    library directory. See Plan for carried and base.
     """
 
     def __init__(self, old: Server, new: Server, work: str) -> None:
@@ -101,7 +104,7 @@ class Trial:
 
     @contextlib.contextmanager
     def running(self) -> Iterator[None]:
-        """Let the new version's server run in the block. Raises Refusal."""
+        """Run the trial server for the duration of the block. Raises Refusal."""
         self.server.start({**self.carried, "fsync": "off"}, os.path.join(self.work, "log"))
         try:
             yield
@@ -110,16 +113,16 @@ class Trial:
 
 
 def _checked(trial: Trial, jobs: int) -> list[tuple[str, str]]:
-    """Return what pg_upgrade itself refuses."""
+    """Return the problems reported by pg_upgrade --check."""
     try:
         run_upgrade(trial.old, trial.server, trial.carried, trial.work, jobs, "--check")
     except Refusal as error:
-        return [("", f"pg_upgrade refuses: {error}")]
+        return [("", f"pg_upgrade --check failed: {error}")]
     return []
 
 
 def _rehearse(trial: Trial) -> str:
-    """Bring the schema over, without rows and passwords; return what the new version said."""
+    """Restore the schema without data or passwords, and return the psql output."""
     path = os.path.join(trial.work, "schema.sql")
     trial.server.run("pg_dumpall", *trial.old.reach(), "--schema-only", "--no-role-passwords", f"--file={path}")
     options = ["--no-psqlrc", "--quiet", "--output=/dev/null", f"--file={path}"]
@@ -127,17 +130,17 @@ def _rehearse(trial: Trial) -> str:
 
 
 def _sorted(trial: Trial, database: str) -> list[dict[str, Any]]:
-    """Return what the new version sorts in a database, nothing where it could not make it."""
+    """Return a trial database's collation-dependent objects, or an empty list if the database could not be created."""
     known = trial.server.read(queries.DATABASES)
     return trial.server.read(queries.SORTED, database) if database in known else []
 
 
 def run_upgrade(old: Server, new: Server, carried: Mapping[str, str], work: str, jobs: int, *options: str) -> None:
-    """Run pg_upgrade in the folder work. Raises Refusal with what it found."""
+    """Run pg_upgrade in the work directory. Raises Refusal with its diagnostics."""
     program = os.path.join(new.bin_dir, "pg_upgrade")
     arguments = upgrade_arguments(old, new, carried, work, jobs)
     reported = os.path.join(work, "pg_upgrade.out")
-    # It writes into the folder in which it runs. Servers speak on its standard error meanwhile.
+    # pg_upgrade writes to its working directory, and server messages appear on its stderr.
     script = 'cd "$0" && exec "$@" >pg_upgrade.out 2>&1'
     try:
         new.run("/bin/sh", "-c", script, work, program, *arguments, *options)
@@ -148,7 +151,7 @@ def run_upgrade(old: Server, new: Server, carried: Mapping[str, str], work: str,
 
 
 def _details(data_dir: str) -> Iterator[str]:
-    """Give what pg_upgrade has written into files of its own, where it names what it found."""
+    """Yield error details from pg_upgrade's report and log files."""
     logs = os.path.join(data_dir, "pg_upgrade_output.d")
     with rights_of(data_dir):
         for folder, _folders, names in os.walk(logs):

@@ -1,12 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""What a server is asked before and after its upgrade, each answered as one JSON value. No I/O.
+"""Queries run before and after an upgrade. Each returns a single JSON value. No I/O.
 
-Sources: PostgreSQL's manual, chapters "System Views" and "System Catalogs", of 15 to 18.
+Sources: PostgreSQL manual, versions 15 to 18, "System Views" and "System Catalogs".
 """
 
 from __future__ import annotations
 
-# Settings that the new server needs as the old one has them: a replica refuses smaller ones, libraries and slots need the others.
+# Settings carried over to the new server. Replicas reject lower limits, and libraries and slots depend on the rest.
 CARRIED = (
     "cron.database_name",
     "max_connections",
@@ -44,13 +44,13 @@ SETTINGS = "SELECT json_agg(name) FROM pg_settings"
 
 DATABASES = "SELECT json_agg(datname ORDER BY datname) FROM pg_database WHERE datallowconn AND datconnlimit <> -2"
 
-# Which versions of which collations an index or a partition key was sorted by. C and C.UTF-8 have none: their order never changes.
+# Collation versions used by an index or partition key. C and C.UTF-8 are unversioned because their order never changes.
 _VERSIONS = """(
   SELECT string_agg(DISTINCT coalesce(CASE collation_oid
     WHEN 100 THEN pg_database_collation_actual_version((SELECT oid FROM pg_database WHERE datname = current_database()))
     ELSE pg_collation_actual_version(collation_oid) END, ''), ' ')
   FROM unnest({keys}::oid[]) AS collation_oid WHERE collation_oid <> 0)"""
-# After an upgrade of the C library, both servers have its new version, and only the catalog has the one that sorted the index.
+# After a glibc upgrade, both servers report the new version. Only the catalog records the version the index was built with.
 _OUTDATED = """EXISTS (
   SELECT FROM pg_collation l, pg_database d WHERE l.oid = ANY ({keys}::oid[]) AND d.datname = current_database() AND CASE l.oid
     WHEN 100 THEN d.datcollversion <> pg_database_collation_actual_version(d.oid)
@@ -70,12 +70,12 @@ FROM (
   WHERE p.partstrat = 'r'
 ) AS sorted WHERE versions <> ''"""
 
-# What vacuumdb leaves out: it chooses tables and materialized views only.
+# Partitioned tables, which vacuumdb skips because it selects only plain tables and materialized views.
 PARENTS = """
 SELECT coalesce(json_agg(format('%I.%I', n.nspname, c.relname) ORDER BY 1), '[]')
 FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace WHERE c.relkind = 'p'"""
 
-# Databases and collations that still carry the version of the library before.
+# Databases and collations with an outdated recorded collation version.
 STALE = """
 SELECT json_build_object(
   'database', EXISTS (SELECT FROM pg_database WHERE datname = current_database()
@@ -87,7 +87,7 @@ SELECT json_build_object(
 
 EXTENSION_VERSIONS = "SELECT coalesce(json_object_agg(extname, extversion), '{}') FROM pg_extension"
 
-# Extensions whose objects are still those of the older release.
+# Extensions that have not been updated to their default version.
 EXTENSIONS = """
 SELECT coalesce(json_agg(format('%I', e.extname) ORDER BY e.extname), '[]')
 FROM pg_extension e JOIN pg_available_extensions a ON a.name = e.extname

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""An upgrade of a restored backup, beside the cluster: whether it works on all of the data, and how long it takes."""
+"""Rehearse an upgrade on a restored backup to test it against the full data set and measure its duration."""
 
 from __future__ import annotations
 
@@ -14,13 +14,13 @@ from . import after, prerequisites, queries
 from .planning import run_upgrade
 from .server import PORT, Server, make_cluster
 
-# Stops, starts and what goes between hosts, which one host alone does not show.
+# Allowance for shutdown, startup and transfers between hosts, which a single-host rehearsal cannot measure.
 REST_SECONDS = 10.0
 
 
 @dataclass(frozen=True)
 class Rehearsal:
-    """What took how long, in seconds. indexes: how many were sorted anew."""
+    """Rehearsal timings in seconds and the number of rebuilt indexes."""
 
     upgrade: float
     sort: float
@@ -28,19 +28,19 @@ class Rehearsal:
 
     @property
     def stop(self) -> float:
-        """How long clients will wait, estimated."""
+        """The estimated downtime."""
         return self.upgrade + self.sort + REST_SECONDS
 
 
 def rehearse(old: Server, new: Server, probes: Sequence[Mapping[str, str]], jobs: int) -> Rehearsal:
-    """Upgrade a server that runs apart from everybody, and ask the new version for its data. Raises Refusal.
+    """Upgrade an isolated server and run the probes against the result. Raises Refusal.
 
-    new: its data directory does not exist yet. probes: queries that must each return true, with their database.
+    The new data directory must not exist yet. Each probe specifies a database and a query that must return true.
     """
     reported = old.read(queries.SERVER)
     if reported["version"] >= new.version:
         raise Refusal(
-            f"the backup has PostgreSQL {reported['version']}, and the target is {new.version}: name a newer one by upgrade_version"
+            f"the backup is from PostgreSQL {reported['version']}, and the target is {new.version}. Set upgrade_version to a newer version"
         )
     databases = old.read(queries.DATABASES)
     sorted_before = {database: old.read(queries.SORTED, database) for database in databases}
@@ -67,7 +67,7 @@ def rehearse(old: Server, new: Server, probes: Sequence[Mapping[str, str]], jobs
             probe["query"] for probe in probes if server.ask(probe["query"], probe.get("database", "postgres")) != "t"
         ]
         if failed:
-            raise Refusal(f"the upgraded data did not answer these probes with true: {'; '.join(failed)}")
+            raise Refusal(f"these probes did not return true after the upgrade: {'; '.join(failed)}")
     finally:
         server.stop()
     return Rehearsal(upgraded - begun, done - started, len(moved))

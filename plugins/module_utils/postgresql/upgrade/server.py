@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""A data directory with the programs of its version: asked, started apart from everybody, stopped."""
+"""Query, start and stop a PostgreSQL server using version-specific binaries."""
 
 from __future__ import annotations
 
@@ -18,13 +18,13 @@ from ..sql import PSQL_OPTIONS
 
 STOP_SECONDS = 300
 POLL_SECONDS = 0.1
-# Of servers that nobody else may find.
+# Port for isolated temporary servers.
 PORT = 50432
 SHUT_DOWN = ("shut down", "shut down in recovery")
 
 
 def empty_folder(path: str) -> None:
-    """Make a folder anew, with the rights of who decides about the one around it. Raises Refusal, OSError."""
+    """Recreate a directory, acting as the user who controls its parent. Raises Refusal, OSError."""
     with rights_of(os.path.dirname(path)):
         if os.path.exists(path):
             shutil.rmtree(path)
@@ -33,10 +33,10 @@ def empty_folder(path: str) -> None:
 
 @dataclass(frozen=True)
 class Server:
-    """One version on this host.
+    """A local PostgreSQL instance of a specific major version.
 
-    user: of the system, whose name the superuser has; socket_dir and port: of the server that runs; config_file: where that is not in the
-    data directory.
+    user is both the system user and the superuser name. socket_dir and port locate the running server. config_file is needed
+    only if the file is outside the data directory.
     """
 
     version: int
@@ -49,26 +49,26 @@ class Server:
 
     @property
     def exists(self) -> bool:
-        """Whether there is a whole data directory."""
+        """Whether a complete data directory exists."""
         return os.path.exists(os.path.join(self.data_dir, "global", "pg_control"))
 
     def run(self, program: str, *arguments: str, **options: Any) -> str:
-        """Run one of the programs as the server's user, return what it printed. options: of run_program. Raises Refusal."""
+        """Run a command as the server user and return its output. options are passed to run_program. Raises Refusal."""
         command = [program if "/" in program else os.path.join(self.bin_dir, program), *arguments]
         return run_program(command, user=self.user if os.geteuid() == 0 else "", **options)
 
     def hear(self, program: str, *arguments: str, **options: Any) -> str:
-        """Run psql or pg_restore, which continue after errors; return all that they say. Raises Refusal."""
+        """Run psql or pg_restore, tolerating SQL errors, and return the combined stdout and stderr. Raises Refusal."""
         command = ['"$0" "$@" 2>&1 || [ $? -eq 1 ]', os.path.join(self.bin_dir, program)]
         return self.run("/bin/sh", "-c", *command, *arguments, what=program, **options)
 
     def control(self) -> dict[str, str]:
-        """Return what pg_controldata says. Raises Refusal."""
+        """Return the parsed pg_controldata output. Raises Refusal."""
         pairs = (line.partition(":") for line in self.run("pg_controldata", self.data_dir).splitlines())
         return {name.strip(): value.strip() for name, _colon, value in pairs}
 
     def runs(self) -> bool:
-        """Whether a server runs in the data directory."""
+        """Return whether a server is running on the data directory."""
         try:
             self.run("pg_ctl", "status", f"--pgdata={self.data_dir}")
         except Refusal:
@@ -76,25 +76,25 @@ class Server:
         return True
 
     def reach(self, database: str = "") -> list[str]:
-        """Return the options by which PostgreSQL's programs reach the server, or one of its databases."""
+        """Return the connection options for PostgreSQL client tools."""
         named = [f"--dbname={database}"] if database else []
         return [f"--host={self.socket_dir}", f"--port={self.port}", f"--username={self.user}", *named]
 
     def ask(self, statement: str, database: str = "postgres", **how: Any) -> str:
-        """Return what a statement prints. how: options of run_program. Raises Refusal."""
+        """Run a statement and return its output. Keyword arguments are passed to run_program. Raises Refusal."""
         what = f"a query in {database}"
         return self.run("psql", *PSQL_OPTIONS, *self.reach(database), given=statement, what=what, **how).strip()
 
     def read(self, question: str, database: str = "postgres") -> Any:
-        """Return the JSON value that a question of questions.py is answered with. Raises Refusal."""
+        """Run a query from queries.py and parse its JSON result. Raises Refusal."""
         return json.loads(self.ask(question, database))
 
     def start(self, settings: Mapping[str, str], log: str) -> None:
-        """Start it where only socket_dir leads to it, unless the settings say otherwise. Raises Refusal."""
+        """Start the server, listening only on its Unix socket unless settings override that. Raises Refusal."""
         self.run(*self.starting(settings, log))
 
     def starting(self, settings: Mapping[str, str], log: str) -> list[str]:
-        """Return the command that starts it, for its user. Raises Refusal."""
+        """Return the start command, to be run as the server user. Raises Refusal."""
         own = {
             "listen_addresses": "",
             "unix_socket_directories": self.socket_dir,
@@ -111,13 +111,13 @@ class Server:
         return [program, f"--pgdata={self.data_dir}", f"--log={log}", "-o", options, "--wait", "start"]
 
     def stop(self) -> None:
-        """Stop it with a checkpoint, if it runs. Raises Refusal."""
+        """Shut down the server cleanly if it is running. Raises Refusal."""
         if self.runs():
             command = ["--mode=fast", "--wait", f"--timeout={STOP_SECONDS}", "stop"]
             self.run("pg_ctl", f"--pgdata={self.data_dir}", *command, seconds=STOP_SECONDS + 10)
 
     def settle(self, work: str) -> None:
-        """Bring a data directory that a killed program has left behind to a clean end. Raises Refusal."""
+        """Recover and cleanly shut down a data directory left behind by a killed process. Raises Refusal."""
         self.stop()
         if self.control()["Database cluster state"] not in SHUT_DOWN:
             apart = Server(self.version, self.data_dir, self.bin_dir, self.user, work, PORT)
@@ -125,7 +125,7 @@ class Server:
             apart.stop()
 
     def wait_replayed(self, position: str, seconds: float) -> bool:
-        """Wait until a replica has replayed WAL beyond a position; return whether it has in time. Raises Refusal."""
+        """Wait for a replica to replay past an LSN. Return False on timeout. Raises Refusal."""
         deadline = time.monotonic() + seconds
         while self.ask(f"SELECT pg_last_wal_replay_lsn() > '{position}'") != "t":
             if time.monotonic() >= deadline:
@@ -135,21 +135,21 @@ class Server:
 
 
 def as_options(settings: Mapping[str, str]) -> str:
-    """Return settings as words for a server's command line, which pg_ctl hands to a shell between double quotes. Raises Refusal."""
+    """Format settings as server options, which pg_ctl passes to a shell in double quotes. Raises Refusal."""
     strange = [name for name, value in settings.items() if set(value) & set("'\"\\$`")]
     if strange:
         raise Refusal(
-            f"{', '.join(strange)} can't be handed to pg_upgrade",
-            "Write it without quotes, backslashes and dollar signs",
+            f"{', '.join(strange)} cannot be passed to pg_upgrade",
+            "Remove quotes, backslashes and dollar signs from the value",
         )
     return " ".join(f"-c {name}='{value}'" for name, value in settings.items())
 
 
 def make_cluster(old: Mapping[str, str], new: Server, base: Mapping[str, str], *others: str) -> None:
-    """Make an empty cluster that takes the old one's data. Raises Refusal.
+    """Initialize an empty cluster compatible with the old one. Raises Refusal.
 
-    Parameters: old, its control data; base, settings of its own file; others, options of initdb that go before those here.
-    pg_upgrade brings locale and encoding, but neither the checksums nor the size of WAL segments.
+    old is the old cluster's control data, base is appended to postgresql.conf, and others are overriding initdb options.
+    pg_upgrade carries over the locale and encoding, but not the checksum setting or WAL segment size.
     """
     sums = "--data-checksums" if old["Data page checksum version"] != "0" else ""
     options = [
@@ -159,7 +159,7 @@ def make_cluster(old: Mapping[str, str], new: Server, base: Mapping[str, str], *
         "--auth-local=peer",
         "--auth-host=reject",
         f"--wal-segsize={int(old['Bytes per WAL segment']) >> 20}",
-        # 18 writes them unless it is told not to.
+        # PostgreSQL 18 enables checksums by default.
         sums or ("--no-data-checksums" if new.version >= 18 else ""),
     ]
     new.run("initdb", f"--pgdata={new.data_dir}", "--no-sync", *filter(None, options), *others)
@@ -168,7 +168,7 @@ def make_cluster(old: Mapping[str, str], new: Server, base: Mapping[str, str], *
 
 
 def upgrade_arguments(old: Server, new: Server, settings: Mapping[str, str], work: str, jobs: int) -> Sequence[str]:
-    """Return the arguments of pg_upgrade, which runs in the folder work. Raises Refusal."""
+    """Return the arguments for running pg_upgrade in the work directory. Raises Refusal."""
     own = {"config_file": old.config_file} if old.config_file else {}
     quiet = as_options({"archive_mode": "off", "synchronous_standby_names": "", "ssl": "off", **own})
     return (
@@ -182,6 +182,6 @@ def upgrade_arguments(old: Server, new: Server, settings: Mapping[str, str], wor
         f"--old-options={quiet}",
         f"--new-options={as_options(settings)}",
         "--link",
-        # The file system is asked once instead, not for each of the tables.
+        # The file system is synced once afterward instead of once per file.
         "--no-sync",
     )

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Which files two versions of a cluster share after `pg_upgrade --link`, and what a replica makes of its own. No I/O.
+"""Map the hard links created by `pg_upgrade --link` to a replica's files. No I/O.
 
-Tables and indexes are the same files in both data directories. A replica that has replayed all WAL holds the same tables and
-indexes under the old names, so only the other files, catalogs mostly, have to come from the primary.
+Both data directories share the table and index files. A fully caught-up replica already has those files under their
+old names, so only the remaining files, mostly catalogs, must be copied from the primary.
 """
 
 from __future__ import annotations
@@ -13,15 +13,15 @@ from dataclasses import dataclass
 
 from ...refusal import Refusal
 
-# base/5/16384, its further segments base/5/16384.1, and the forks base/5/16384_fsm, _vm, _init.
+# Matches base/5/16384, additional segments such as base/5/16384.1, and the _fsm, _vm and _init forks.
 _RELATION = re.compile(r"^(?P<relation>.*/\d+)(?P<fork>_(?:fsm|vm|init))?(?:\.\d+)?$")
-# What a server makes anew where it is missing.
+# The server recreates these forks if they are missing.
 _MAPS = ("_fsm", "_vm")
 
 
 @dataclass(frozen=True)
 class File:
-    """A file of a data directory. path: below it; number: its inode; size in bytes."""
+    """A data file's relative path, inode number and size in bytes."""
 
     path: str
     number: int
@@ -29,16 +29,16 @@ class File:
 
 
 def links(new: Collection[File], old: Collection[File]) -> dict[str, File]:
-    """Return the files that both directories share: the name in the old one by that in the new one."""
+    """Map the new path of each hard-linked file to the file in the old directory."""
     known = {file.number: file for file in old}
     return {file.path: known[file.number] for file in new if file.number in known}
 
 
 def for_replica(shared: Mapping[str, File], own: Collection[str], here: Mapping[str, int]) -> dict[str, str]:
-    """Return which of its old files a replica links under which new name.
+    """Map new paths to the old files that a replica must link.
 
-    Parameters: shared, of links() on the primary; own, files that only the new directory has; here, the replica's old files and
-    their sizes. Raises Refusal where its files are not those of the primary.
+    shared is the result of links() on the primary. own lists the files unique to the new directory. here maps the replica's old
+    files to their sizes. Raises Refusal if they do not match the primary's.
     """
     found = {}
     for path, file in shared.items():
@@ -46,12 +46,12 @@ def for_replica(shared: Mapping[str, File], own: Collection[str], here: Mapping[
         relation, fork = (match["relation"], match["fork"]) if match else (path, None)
         size = here.get(file.path)
         if size is None:
-            # Unlogged tables have no rows on a replica, which makes them from their empty fork.
+            # Unlogged tables have no data on a replica and are recreated from their init fork.
             if fork in _MAPS or f"{relation}_init" in own:
                 continue
             raise Refusal(f"{file.path} is missing")
-        # The primary enlarges files by empty pages that WAL does not tell; what is longer here was cut there.
+        # Extending a file with empty pages is not WAL-logged, so a shorter file is fine. A longer one means a missed truncation.
         if size > file.size and fork not in _MAPS:
-            raise Refusal(f"{file.path} has {size} bytes, {file.size} on the primary")
+            raise Refusal(f"{file.path} is {size} bytes on this replica but {file.size} on the primary")
         found[path] = file.path
     return found

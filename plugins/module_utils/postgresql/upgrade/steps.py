@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""How far an upgrade is on a host, and what that allows. No I/O.
+"""Upgrade stages and the actions permitted at each stage. No I/O.
 
-In place, the old data is whole until a server of the new version has written to the files that both share. From then on this host has no
-way back of its own; another one, whose new server never ran, still has it until clients write. A copy shares nothing: its way back stays
-open until the old data goes, and loses what clients have written since.
+During an in-place upgrade, a host's old data is intact until the new version writes to the shared files. After that, rollback requires
+another host whose new server never started, and is possible only until clients write. A logical upgrade shares no files, so it can be
+rolled back until the old data is deleted, at the cost of any writes since the cutover.
 """
 
 from __future__ import annotations
@@ -13,14 +13,14 @@ from typing import Any
 
 from ...refusal import Refusal
 
-# The ways. A state that names none is of the first.
+# Upgrade methods. A state without a method defaults to IN_PLACE.
 IN_PLACE, LOGICAL = "in_place", "logical"
-# Of the publication in each old database and the subscription in each new one while a copy follows, and the begin of the slots' names.
+# Name of the publications and subscriptions in a logical upgrade, and the prefix of its slot names.
 COPY = "holdfast_upgrade"
-# What an operator accepts to go back after clients have written.
+# Accept keyword that permits a rollback after clients have written.
 WRITES = "writes"
-# In their order. PREPARED: a copy follows. READY: the new data stands, or will be copied from the primary as the host was late.
-# STARTED: the new version may have written to it.
+# Stages in order. PREPARED: a logical copy is replicating. READY: the new data exists, or a lagging host will clone it from the primary.
+# STARTED: the new version may have written to the data.
 PLANNED, PREPARED, STOPPING, STOPPED, READY, STARTED, RUNNING, OPEN, DONE = (
     "planned",
     "prepared",
@@ -33,7 +33,7 @@ PLANNED, PREPARED, STOPPING, STOPPED, READY, STARTED, RUNNING, OPEN, DONE = (
     "done",
 )
 ORDER = (PLANNED, PREPARED, STOPPING, STOPPED, READY, STARTED, RUNNING, OPEN, DONE)
-# How far each step brings a host. The others can be repeated until the end.
+# The stage reached by each step. Other steps can be repeated until the upgrade is complete.
 _REACHES = {
     "stop": STOPPED,
     "upgrade": READY,
@@ -46,12 +46,12 @@ _REACHES = {
 
 
 def reached(state: Mapping[str, Any], mark: str) -> bool:
-    """Return whether a host is as far as a mark, or farther."""
+    """Return whether a host has reached or passed a stage."""
     return bool(state) and ORDER.index(state["reached"]) >= ORDER.index(mark)
 
 
 def is_noted(state: Mapping[str, Any]) -> bool:
-    """Return whether a host has a note of an upgrade that is not finished. Until something was stopped it binds nobody."""
+    """Return whether a host has a record of an unfinished upgrade. The record blocks nothing until a server is stopped."""
     return bool(state) and state["reached"] != DONE
 
 
@@ -61,50 +61,50 @@ def is_under_way(state: Mapping[str, Any]) -> bool:
 
 
 def is_left(step: str, state: Mapping[str, Any]) -> bool:
-    """Return whether a step that changes something still has something to do on a host."""
+    """Return whether a mutating step still needs to run on a host."""
     if step in ("prepare", "make"):
         return not is_under_way(state)
     if step in ("copy", "prove"):
         return is_noted(state) and not is_under_way(state)
-    # A copy leaves the old data as it is, so that there is a way back after the end, too.
+    # A logical upgrade leaves the old data intact, so it can be rolled back even after completion.
     if step in ("cleanup", "tidy") or (is_copy(state) and step in ("back", "forget")):
         return bool(state)
     return is_noted(state) and not reached(state, _REACHES.get(step, DONE))
 
 
 def is_copy(state: Mapping[str, Any]) -> bool:
-    """Return whether the new data is a copy that follows by logical replication."""
+    """Return whether the upgrade uses logical replication."""
     return state.get("way", IN_PLACE) == LOGICAL
 
 
 def is_whole(state: Mapping[str, Any]) -> bool:
-    """Return whether no server of the new version has written to the old data of a host."""
+    """Return whether a host's old data is untouched by the new version."""
     return not (reached(state, STARTED) and state.get("shares", False))
 
 
 def can_lead_back(state: Mapping[str, Any]) -> bool:
-    """Return whether the old data of a host is all that clients have written."""
+    """Return whether a host's old data is intact and contains all client writes."""
     return is_whole(state) and not state.get("late", False)
 
 
 def refuse_another(state: Mapping[str, Any], old: str, new: str) -> None:
-    """Raise Refusal where an upgrade between other versions is under way."""
+    """Raise Refusal if an upgrade between different versions is in progress."""
     if is_under_way(state) and (state["old"], state["new"]) != (old, new):
         raise Refusal(
-            f"an upgrade from PostgreSQL {state['old']} to {state['new']} is not finished (reached: {state['reached']})",
-            "Run it to its end, or go back with upgrade_action=back",
+            f"An upgrade from PostgreSQL {state['old']} to {state['new']} is not finished (reached: {state['reached']})",
+            "Complete it, or roll back with upgrade_action=back",
         )
 
 
 def refuse_back(state: Mapping[str, Any], accepted: Collection[str] = ()) -> None:
-    """Raise Refusal where going back would lose what clients have written, unless that is accepted and the old data is whole."""
+    """Raise Refusal if a rollback would lose client writes, unless the loss is accepted and the old data is intact."""
     if not reached(state, OPEN) or (is_copy(state) and WRITES in accepted):
         return
     raise Refusal(
-        f"clients write to PostgreSQL {state['new']} already, which the old data knows nothing of",
-        "To lose what they have written since, accept it (accept: writes)"
+        f"PostgreSQL {state['new']} is already accepting writes, which a rollback would lose",
+        "To roll back anyway, accept the data loss (accept: writes)"
         if is_copy(state)
-        else "To have the state before the upgrade, restore the last backup made before it on hosts that have the old version",
+        else "To return to the old version, restore the last backup taken before the upgrade on hosts running that version",
     )
 
 
@@ -112,6 +112,6 @@ def refuse_cleanup(state: Mapping[str, Any]) -> None:
     """Raise Refusal while the old data may still be needed."""
     if is_noted(state):
         raise Refusal(
-            f"the upgrade to PostgreSQL {state['new']} is not finished (reached: {state['reached']})",
-            "Finish it by running the playbook again, or go back with upgrade_action=back",
+            f"The upgrade to PostgreSQL {state['new']} is not finished (reached: {state['reached']})",
+            "Rerun the playbook to complete it, or roll back with upgrade_action=back",
         )

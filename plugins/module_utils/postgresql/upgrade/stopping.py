@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""The steps of an upgrade until new data stands on each host. Each can be killed at any line and be asked for again."""
+"""Upgrade steps that build the new data directory on each host. Each step can be safely interrupted and rerun."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from .server import SHUT_DOWN, make_cluster
 
 
 def prepare(host: Host, plan: Mapping[str, Any], *, lead: bool) -> None:
-    """Shorten the stop: an empty new cluster on the primary, which has a plan, and a checkpoint everywhere. Raises Refusal, OSError."""
+    """Run a checkpoint and, on the primary, initialize the new cluster in advance to reduce downtime. Raises Refusal, OSError."""
     begun = {
         "old": str(host.old.version),
         "new": str(host.new.version),
@@ -34,7 +34,7 @@ def prepare(host: Host, plan: Mapping[str, Any], *, lead: bool) -> None:
 
 
 def make_folder(host: Host) -> None:
-    """Make the folder around the new data, where Patroni will make its own as well. Raises Refusal, OSError."""
+    """Create the parent of the new data directory, which Patroni also uses. Raises Refusal, OSError."""
     folder = os.path.dirname(host.new.data_dir)
     if not os.path.isdir(folder):
         with rights_of(standing(folder)):
@@ -47,10 +47,10 @@ def _make_new(host: Host) -> None:
 
 
 def stop(host: Host, position: str, patience: float, *, disable: bool = False) -> None:
-    """Stop the old server, beside which no Patroni runs. Raises Refusal, OSError.
+    """Stop the old server once Patroni no longer manages it. Raises Refusal, OSError.
 
-    position: of the primary's last checkpoint, up to which a replica receives WAL first, for patience seconds.
-    disable: whether Patroni is meanwhile kept from starting at boot, when it would bring the old cluster up.
+    position: the primary's last checkpoint LSN. A replica waits up to `patience` seconds to reach it.
+    disable: whether to also disable the Patroni unit, so that a reboot does not start the old cluster.
     """
     with ThreadPoolExecutor() as workers:
         disabled = workers.submit(host.systemctl, "disable") if disable else None
@@ -62,19 +62,20 @@ def stop(host: Host, position: str, patience: float, *, disable: bool = False) -
     control = host.old.control()
     if control["Database cluster state"] not in SHUT_DOWN:
         raise Refusal(
-            f"{host.old.data_dir} was not shut down cleanly", "Go back with upgrade_action=back, then begin anew"
+            f"{host.old.data_dir} was not shut down cleanly",
+            "Roll back with upgrade_action=back, then restart the upgrade",
         )
     last = control["Latest checkpoint location"]
-    # The only sign of a replica that has not received everything: what is built of its files would differ without an error.
+    # This is the only way to detect a replica that missed WAL. Data built from its files would silently diverge.
     late = bool(position) and last != position
     host.save(reached=steps.STOPPED, late=late, position=last, old_system=control["Database system identifier"])
 
 
 def upgrade(host: Host, jobs: int) -> None:
-    """Upgrade the primary's data, and pack what replicas need of it. Raises Refusal with what pg_upgrade says, OSError."""
+    """Upgrade the primary's data and archive the files replicas need. Raises OSError, or Refusal with pg_upgrade's diagnostics."""
     with host.work() as work:
         if host.state.get("begun"):
-            # A killed pg_upgrade leaves servers, another name for the old control file, and half a new cluster.
+            # An interrupted pg_upgrade can leave running servers, a renamed control file and an incomplete new cluster.
             if host.new.exists:
                 host.new.stop()
             host.restore_control()
@@ -93,9 +94,9 @@ def upgrade(host: Host, jobs: int) -> None:
 
 
 def link(host: Host) -> None:
-    """Make a replica's new data of its own old files and what the primary has packed. Raises OSError.
+    """Build a replica's new data directory from its old files and the primary's archive. Raises OSError.
 
-    Where that can't be, Patroni copies the primary later.
+    If that is not possible, Patroni clones the primary later.
     """
     host.old_wal_aside()
     host.remove_new()

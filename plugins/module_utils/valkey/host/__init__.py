@@ -1,2 +1,2 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""The Valkey servers of one host: their files, settings and processes."""
+"""Manage the files, settings and processes of the local Valkey servers."""

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Configuration of Valkey servers: text, live settings and what lies between them. No I/O.
+"""Parse and render Valkey configuration files, and compare them with runtime settings. No I/O.
 
-A setting is one directive of a configuration file, by name. Its value has the form that C(CONFIG SET) takes: the
-arguments of the directive joined by one space, several lines of one directive joined too.
+Settings are keyed by directive name. Values use the CONFIG SET format: arguments are separated by single spaces, and
+repeated directives are concatenated.
 """
 
 from __future__ import annotations
@@ -15,11 +15,11 @@ from dataclasses import dataclass
 
 from ...refusal import Refusal
 
-# Directives that may stand on several lines, each adding to the ones before (valkey.conf of 8.0 to 9.1).
+# Directives whose values accumulate when repeated (valkey.conf, 8.0 to 9.1).
 REPEATABLE = frozenset({"client-output-buffer-limit", "save"})
 
-# CONFIG SET of these answers "can't set immutable config" or "can't set protected config": asked of 8.0.1, 8.1.1 and
-# 9.1.2, each setting with the value it had. A server that refuses one more is believed, see refused_for_ever().
+# CONFIG SET rejects these as immutable or protected. Determined on 8.0.1, 8.1.1 and 9.1.2 by setting every parameter to its
+# current value. refused_for_ever() detects any others at runtime.
 NEVER_LIVE = frozenset(
     {
         "aclfile",
@@ -70,14 +70,14 @@ NEVER_LIVE = frozenset(
     }
 )
 
-# The same, in servers older than the version: 8.0.1 and 8.1.1 refuse, 9.1.2 changes it live.
+# Settings that require a restart before the given version. Tested on 8.0.1 and 8.1.1 (immutable) and 9.1.2 (mutable).
 NEVER_LIVE_BEFORE = {"io-threads": (9, 1)}
 
 # The cluster bus listens on the client port plus this number (cluster-port left at 0).
 BUS_PORT_OFFSET = 10000
 HIGHEST_PORT = 65535 - BUS_PORT_OFFSET
 
-MIGRATE = "migrate with a backup and a restore, as docs/valkey_replication.md describes"
+MIGRATE = "migrate using backup and restore, as described in docs/valkey_replication.md"
 
 _UNITS = {"": 1, "b": 1, "k": 1000, "kb": 1 << 10, "m": 10**6, "mb": 1 << 20, "g": 10**9, "gb": 1 << 30}
 _SIZE = re.compile(r"(\d+)([kmg]?b?)", re.IGNORECASE)
@@ -89,10 +89,10 @@ _GRAIN = 16 << 20
 
 @dataclass(frozen=True)
 class Plan:
-    """What brings a running server to its configuration.
+    """The changes needed to reconcile a running server with its configuration.
 
-    live: settings for CONFIG SET. restart: names that only a restart brings about, sorted.
-    removed: names that the configuration no longer has while the server may still run with them, sorted.
+    live: settings to apply with CONFIG SET. restart: sorted names of the settings that require a restart.
+    removed: sorted names of the settings that were removed from the configuration but may still be in effect.
     """
 
     live: Mapping[str, str]
@@ -101,15 +101,15 @@ class Plan:
 
 
 def parse_size(text: str) -> int | None:
-    """Return the bytes that a size of valkey.conf means (1k = 1000, 1kb = 1024), None if it is not a size."""
+    """Convert a valkey.conf size to bytes (1k = 1000, 1kb = 1024). Return None if the text is not a size."""
     match = _SIZE.fullmatch(text.strip())
     return int(match[1]) * _UNITS[match[2].lower()] if match else None
 
 
 def parse_config(text: str, where: str = "configuration") -> dict[str, str]:
-    """Return the settings of a configuration file by name.
+    """Parse a configuration file into a dict of settings.
 
-    Later lines win, as in the server. Raises Refusal for a line that cannot be split into words.
+    As in Valkey, later lines take precedence. Raises Refusal if a line cannot be tokenized.
     """
     settings: dict[str, str] = {}
     for number, line in enumerate(text.splitlines(), start=1):
@@ -124,7 +124,7 @@ def parse_config(text: str, where: str = "configuration") -> dict[str, str]:
 
 
 def mode_of(settings: Mapping[str, str]) -> str:
-    """Return the valkey_mode that a server's settings belong to."""
+    """Return the valkey_mode that corresponds to a server's settings."""
     return "cluster" if settings.get("cluster-enabled") == "yes" else "replication"
 
 
@@ -134,17 +134,17 @@ def _split(line: str, where: str) -> list[str]:
     try:
         return shlex.split(line)
     except ValueError as error:
-        raise Refusal(f"{where}: cannot read {line.strip()!r} ({error})", "Close the quotes") from error
+        raise Refusal(f"{where}: cannot parse {line.strip()!r} ({error})", "Add the missing closing quote.") from error
 
 
 def render_setting(name: str, value: object) -> str:
-    """Return the lines of a configuration file that set one setting, whatever stands above them.
+    """Render a setting so that it overrides any earlier lines in the file.
 
-    Booleans become yes and no, lists are joined by spaces, None is the empty value.
+    Booleans become yes or no, lists are joined with spaces, and None becomes an empty string.
     """
     text = _value_text(value)
     if name == "save":
-        # The server adds lines of save to those above; the empty one takes them back.
+        # save directives accumulate, so clear the earlier ones first.
         return f'save ""\nsave {text}' if text else 'save ""'
     words = _words(text)
     if words and " ".join(words) == text:
@@ -162,15 +162,15 @@ def _value_text(value: object) -> str:
 
 
 def _words(text: str) -> list[str]:
-    """Return the plain words of a value, none if it has a character that needs quotes."""
+    """Split a value into words, or return an empty list if it needs quoting."""
     return [] if re.search(r"[\"'\\#]|\s\s", text) else text.split()
 
 
 def instance_text(template: str, port: int, settings: Mapping[str, object]) -> str:
     """Return the configuration of one instance.
 
-    template: text that all instances share. settings: added at the end, where they win.
-    In both {port} and {bus_port} stand for the instance's numbers.
+    template: the configuration shared by all instances. settings: overrides, appended at the end.
+    In both, {port} and {bus_port} are replaced with the instance's ports.
     """
     own = "".join(f"{render_setting(name, value)}\n" for name, value in settings.items())
     text = template.rstrip("\n") + "\n" + (f"\n# Settings of this host and instance\n{own}" if own else "")
@@ -178,72 +178,76 @@ def instance_text(template: str, port: int, settings: Mapping[str, object]) -> s
 
 
 def version_numbers(version: str) -> tuple[int, ...]:
-    """Return major and minor number of a version, nothing of a text that has none."""
+    """Return the major and minor version numbers, or an empty tuple if the text contains none."""
     return tuple(int(number) for number in re.findall(r"\d+", version)[:2])
 
 
 def for_version(text: str, version: str) -> str:
-    """Return a text as a server of that version takes it: {since 9.0:words} stands for the words from 9.0 on, else for nothing."""
+    """Expand version conditionals. {since 9.0:words} becomes `words` on 9.0 and later, and is removed otherwise."""
     numbers = version_numbers(version)
     return _SINCE.sub(lambda match: match[3] if numbers >= (int(match[1]), int(match[2])) else "", text)
 
 
 def users_of(acl: str) -> dict[str, list[str]]:
-    """Return the rules of each user, by name, of an ACL file or of the lines of ACL LIST. Raises Refusal for another kind of line."""
+    """Parse an ACL file or ACL LIST output into rules by username. Raises Refusal if a line is invalid."""
     users: dict[str, list[str]] = {}
     for number, line in enumerate(acl.splitlines(), 1):
         words = line.split()
         if not words:
             continue
         if len(words) < 2 or words[0] != "user" or words[1] in users:
-            raise Refusal(f"line {number} of the users is not `user NAME RULES` with a name of its own")
+            raise Refusal(f"ACL line {number} is invalid. Expected `user NAME RULES` with a unique name.")
         users[words[1]] = words[2:]
     return users
 
 
 def check_apart(requested: Mapping[int, Mapping[str, str]]) -> None:
-    """Raise Refusal where two instances, given by port, would write into one another's files."""
+    """Raise Refusal if two instances share a data directory or socket. requested is keyed by port."""
     for name in ("dir", "unixsocket"):
         values = [settings[name] for settings in requested.values()]
         shared = sorted({value for value in values if values.count(value) > 1})
         if shared:
-            raise Refusal(f"config: several instances have {name} {shared[0]}", "Put {port} into its path")
+            raise Refusal(f"config: multiple instances use {name} {shared[0]}", "Include {port} in the path.")
 
 
 def check_ports(ports: Sequence[int]) -> None:
-    """Raise Refusal unless every port may be used, its cluster bus port too, and none clash."""
+    """Raise Refusal if a client or cluster bus port is out of range or used twice."""
     for port in ports:
         if not 1024 <= port <= HIGHEST_PORT:
-            raise Refusal(f"valkey_instances: port {port}", f"Choose one from 1024 to {HIGHEST_PORT}")
+            raise Refusal(
+                f"valkey_instances: port {port} is out of range", f"Choose a port from 1024 to {HIGHEST_PORT}."
+            )
     taken = [*ports, *(port + BUS_PORT_OFFSET for port in ports)]
     twice = sorted({port for port in taken if taken.count(port) > 1})
     if twice:
-        remedy = f"Give each instance its own port; the cluster bus takes port + {BUS_PORT_OFFSET}"
+        remedy = f"Assign a unique port to each instance. The cluster bus uses the client port + {BUS_PORT_OFFSET}."
         raise Refusal(f"valkey_instances: port {twice[0]} is used twice", remedy)
 
 
 def share_memory(total: int, fraction: float, fixed: Mapping[int, int | None]) -> dict[int, int]:
     """Return maxmemory in bytes by port.
 
-    total: the host's memory in bytes. fraction: the part of it that all instances together may fill.
-    fixed: by port the instance's own maxmemory in bytes, None where it takes an equal part of what the others leave.
-    Raises Refusal where the instances do not fit into the host, or an equal part would be under 16 MiB.
+    total: host memory in bytes. fraction: the share available to all instances combined.
+    fixed: explicit maxmemory in bytes by port, or None for an equal share of the remainder.
+    Raises Refusal if the instances exceed the host's memory, or an equal share would be less than 16 MiB.
     """
     demanded = sum(size for size in fixed.values() if size)
     budget = int(total * fraction)
     if demanded > total:
-        found = f"maxmemory of all instances is {demanded} bytes, the host has {total}"
-        raise Refusal(f"valkey_instances: {found}", "Lower maxmemory, or move an instance to another host")
+        found = f"the combined maxmemory is {demanded} bytes, but the host has only {total}"
+        raise Refusal(f"valkey_instances: {found}", "Lower maxmemory, or move an instance to another host.")
     open_ports = [port for port, size in fixed.items() if size is None]
     part = (budget - demanded) // len(open_ports) // _GRAIN * _GRAIN if open_ports else 0
     if open_ports and part < _GRAIN:
         found = f"{max(budget - demanded, 0)} bytes are left for the {len(open_ports)} instances without maxmemory"
-        raise Refusal(f"valkey_memory_fraction: {found}", "Raise it, or lower maxmemory of the other instances")
+        raise Refusal(
+            f"valkey_memory_fraction: {found}", "Increase the fraction, or lower maxmemory on the other instances."
+        )
     return {port: part if size is None else size for port, size in fixed.items()}
 
 
 def same(name: str, requested: str, live: str) -> bool:
-    """Return whether two values of a setting mean the same to the server."""
+    """Return whether two values of a setting are equivalent."""
     if name == "client-output-buffer-limit":
         return _limits(requested).items() <= _limits(live).items()
     if name == "cluster-config-file":
@@ -265,7 +269,7 @@ def _same_word(requested: str, live: str) -> bool:
 
 
 def _limits(text: str) -> dict[str, tuple[int | str, ...]]:
-    """Return the limits of client-output-buffer-limit by class of clients; the server still says slave."""
+    """Parse client-output-buffer-limit by client class. The server still reports the replica class as `slave`."""
     words = [word.lower() for word in text.split()]
     rows = [words[start : start + 4] for start in range(0, len(words), 4)]
     return {row[0].replace("replica", "slave"): tuple(map(_number, row[1:])) for row in rows}
@@ -281,7 +285,7 @@ def _events(text: str) -> frozenset[str]:
 
 
 def unknown_settings(requested: Mapping[str, str], live: Mapping[str, str]) -> dict[str, str]:
-    """Return the settings that the server does not have, each with the nearest name it has (or "")."""
+    """Map each unsupported setting to the closest supported name, or to "" if there is none."""
     missing = [name for name in requested if name not in live]
     return {name: next(iter(difflib.get_close_matches(name, live, n=1)), "") for name in missing}
 
@@ -293,11 +297,11 @@ def make_plan(
     removed_before: Sequence[str] = (),
     version: str = "",
 ) -> Plan:
-    """Return what brings a running server to its configuration.
+    """Plan the changes that reconcile a running server with its configuration.
 
-    wished: the new configuration. live: the answer to CONFIG GET. on_disk: the configuration file as it stands.
-    removed_before: what earlier runs removed from the file since the server started. version: of the server.
-    A setting that left the file keeps the value it had taken until a restart: no command gives a default back.
+    requested: the new configuration. live: the CONFIG GET reply. on_disk: the current configuration file.
+    removed_before: settings removed by earlier runs since the server started. version: the server version.
+    A removed setting stays in effect until the next restart, because there is no command to restore a default.
     """
     differing = {name: value for name, value in requested.items() if name in live and not same(name, value, live[name])}
     in_effect = {name for name, value in on_disk.items() if name in live and same(name, value, live[name])}
@@ -315,23 +319,23 @@ def _too_old(name: str, version: str) -> bool:
 
 
 def refused_for_ever(message: str) -> str | None:
-    """Return the setting that a server refused to change without a restart, None for any other error of CONFIG SET."""
+    """Return the setting name if a CONFIG SET error means that a restart is required, otherwise None."""
     match = re.search(r"argument '([^']+)'\) - can't set (?:immutable|protected) config", message)
     return match[1] if match else None
 
 
 def masked_acl(text: str) -> str:
-    """Return an ACL file without its password hashes, for people."""
+    """Mask the password hashes in an ACL file for display."""
     return _HASH.sub("#(hash)", text)
 
 
 def acl_users(text: str) -> dict[str, str]:
-    """Return the definitions of an ACL file by user name."""
+    """Return the user definitions in an ACL file, keyed by username."""
     lines = [line.split(maxsplit=2) for line in text.splitlines() if line.startswith("user ")]
     return {words[1]: words[2] if len(words) == 3 else "" for words in lines}
 
 
 def changed_users(before: str, after: str) -> list[str]:
-    """Return the names of the users that two ACL files define differently, sorted."""
+    """Return the sorted names of the users that differ between two ACL files."""
     old, new = acl_users(before), acl_users(after)
     return sorted(name for name in {*old, *new} if old.get(name) != new.get(name))

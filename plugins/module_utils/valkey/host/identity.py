@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""The file `nodes.conf`, which is a server's identity in its cluster: whether it can be used, and how it is made again. No I/O.
+"""Validate and rebuild `nodes.conf`, which stores a server's cluster identity. No I/O.
 
-What a server forgets without it (its id, its slots, whom it follows) every other member knows. The file has the format of CLUSTER NODES
-and a line `vars` with epochs (clusterLoadConfig in cluster_legacy.c of Valkey 8.1).
+The node ID, slots and primary can all be recovered from any other member. The file uses the CLUSTER NODES format, plus a `vars`
+line with the epochs (clusterLoadConfig in cluster_legacy.c, Valkey 8.1).
 """
 
 from __future__ import annotations
@@ -16,13 +16,13 @@ from ..connection import Endpoint
 from ..topology import Node, View, endpoint_text, parse_nodes
 
 VARS = "vars currentEpoch "
-# Flags that are of the member who tells, or of a moment.
+# Flags that are transient or specific to the reporting member.
 PASSING = frozenset({"myself", "fail", "fail?", "handshake", "noaddr"})
 
 
 @dataclass(frozen=True)
 class Reported:
-    """What one member says: where it was asked, the cluster as it sees it, its current epoch."""
+    """A member's endpoint, cluster view and current epoch."""
 
     asked: Endpoint
     view: View
@@ -30,12 +30,12 @@ class Reported:
 
 
 def view_of(text: str) -> View:
-    """Return the cluster as a nodes.conf has it. Raises Refusal."""
+    """Parse nodes.conf into a cluster view. Raises Refusal."""
     return parse_nodes("\n".join(line for line in text.splitlines() if line.strip() and not line.startswith("vars ")))
 
 
 def problem(text: str | None) -> str:
-    """Return what is wrong with the content of a nodes.conf, None for no file; empty when nothing is."""
+    """Return why a nodes.conf is unusable, or an empty string if it is valid. text is None if the file is missing."""
     if text is None:
         return "is missing"
     lines = [line for line in text.splitlines() if line.strip()]
@@ -44,16 +44,16 @@ def problem(text: str | None) -> str:
     try:
         view = view_of(text)
     except Refusal as error:
-        return f"can't be read ({error})"
+        return f"cannot be parsed ({error})"
     if sum(node.myself for node in view.nodes) != 1:
-        return "does not say which node this is"
+        return "does not identify the local node"
     return "" if any(line.startswith(VARS) for line in lines) else "has no epochs"
 
 
 def known(reported: Mapping[Endpoint, Reported], where: Endpoint) -> tuple[Reported, Node] | None:
-    """Return who knows the node of an address best, and the node as it is known there; None where nobody does.
+    """Return the most recent report that lists a node, together with the node's entry, or None if no member lists it.
 
-    told: by member. where: address and port at which the others reach the node.
+    reported: keyed by member. where: the node's advertised address and port.
     """
     found = [
         (item, node)
@@ -65,9 +65,9 @@ def known(reported: Mapping[Endpoint, Reported], where: Endpoint) -> tuple[Repor
 
 
 def rebuilt(reported: Reported, me: Node) -> str:
-    """Return the content of nodes.conf for a node, as another member knows the cluster.
+    """Generate a node's nodes.conf from another member's view.
 
-    The vote of the current epoch counts as given, so that no epoch is voted in twice.
+    lastVoteEpoch is set to the current epoch, so that the node cannot vote twice in the same epoch.
     """
     lines = [
         _line(node, reported, mine=node.id == me.id) for node in reported.view.members if "noaddr" not in node.flags
@@ -76,7 +76,7 @@ def rebuilt(reported: Reported, me: Node) -> str:
 
 
 def _line(node: Node, reported: Reported, *, mine: bool) -> str:
-    # Who is asked may not know its own address.
+    # The queried member may report an empty address for itself.
     address = node.address or reported.asked.address
     where = f"{endpoint_text(address, node.port)}@{node.bus_port}" + (f",{node.hostname}" if node.hostname else "")
     flags = [*(["myself"] if mine else []), *sorted(node.flags - PASSING)]
@@ -85,9 +85,9 @@ def _line(node: Node, reported: Reported, *, mine: bool) -> str:
 
 
 def refuse_empty(me: Node, name: str) -> None:
-    """Refuse to let a node without data be the owner of slots again. Raises Refusal."""
+    """Raise Refusal if a node that has lost its data still owns slots."""
     if me.slots:
         raise Refusal(
-            f"{name} owns slots {ranges.text(me.slots)} and has no data: a start now would serve these slots empty, and empty its replicas",
-            "Let a replica take over (holdfast.persistence.valkey_failover, mode takeover), or bring its data back, then run again",
+            f"{name} owns slots {ranges.text(me.slots)} but has no data. If started, it would serve empty slots and wipe its replicas",
+            "Promote a replica (holdfast.persistence.valkey_failover in takeover mode) or restore the data, then rerun the playbook.",
         )

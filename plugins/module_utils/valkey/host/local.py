@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""A connection to a Valkey server of this host through its Unix socket.
+"""A minimal client that connects to a local Valkey server over its Unix socket.
 
-It needs no certificate and no library, so it works where a certificate has expired and before any package but the
-server itself is there. The socket is open to root and the server's user only; the server asks for the password anyway.
+It needs neither a certificate nor a client library, so it works with expired certificates and before other packages are
+installed. Only root and the Valkey user can access the socket, but the server still requires a password.
 Protocol: https://valkey.io/topics/protocol/ (RESP2).
 """
 
@@ -17,10 +17,10 @@ from ...refusal import Refusal
 
 
 class LocalServer:
-    """One connection.
+    """A connection to a local server.
 
-    Parameters: path, the Unix socket; timeout, seconds for each answer. Raises ConnectionRefusedError if nobody listens,
-    OSError for everything else that keeps from connecting.
+    path: the Unix socket. timeout: read timeout in seconds. Raises ConnectionRefusedError if the server is not listening, and
+    OSError for any other connection failure.
     """
 
     def __init__(self, path: str, timeout: float = 10.0) -> None:
@@ -39,12 +39,12 @@ class LocalServer:
         self._socket.close()
 
     def pid(self) -> int:
-        """Return the process id of the server (SO_PEERCRED, unix(7))."""
+        """Return the server's process ID (SO_PEERCRED, unix(7))."""
         credentials = self._socket.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, struct.calcsize("3i"))
         return struct.unpack("3i", credentials)[0]
 
     def login(self, username: str, passwords: Sequence[str]) -> None:
-        """Log in with the first password that the server takes. Raises the last Refusal if it takes none."""
+        """Try each password until one is accepted. Raises the last Refusal if all are rejected."""
         for position, password in enumerate(passwords, start=1):
             try:
                 self.call("AUTH", username, password)
@@ -54,7 +54,7 @@ class LocalServer:
                     raise
 
     def call(self, *words: str) -> Any:
-        """Send one command, return its answer: str, int, None or a list of those. Raises Refusal, OSError."""
+        """Run one command and return its reply as a str, int, None or list. Raises Refusal, OSError."""
         encoded = [word.encode() for word in words]
         frames = [b"$%d\r\n%s\r\n" % (len(word), word) for word in encoded]
         self._socket.sendall(b"*%d\r\n%s" % (len(frames), b"".join(frames)))
@@ -85,4 +85,4 @@ class LocalServer:
             return None if int(rest) < 0 else self._stream.read(int(rest) + 2)[:-2].decode()
         if kind == b"*":
             return [self._answer() for _item in range(int(rest))]
-        raise ConnectionError(f"the server answered {line[:40]!r}, which is no RESP2")
+        raise ConnectionError(f"invalid RESP2 reply from the server: {line[:40]!r}")

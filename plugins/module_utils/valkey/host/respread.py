@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Whether a host should let one of its replicas take over, so that no host holds a majority of the primaries. No I/O.
+"""Decide whether to promote a local replica so that no host runs a majority of the primaries. No I/O.
 
-Every host decides by itself from the same facts, so at most one of them finds that it is its turn: the promotions are
-those that `placement` wishes, one at a time, and the host of the replica makes it.
+Each host decides independently from the same inputs, so at most one acts. The promotions planned by `placement` are
+performed one at a time, each by the host that runs the replica.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ BUS_OFFSET = 10_000
 
 @dataclass(frozen=True)
 class Place:
-    """Where an instance runs. hint: its declared role or empty. present: False for an instance that is to leave."""
+    """The location of an instance. hint: its declared role, if any. present: False if it is being removed."""
 
     host: str
     zone: str = ""
@@ -29,7 +29,7 @@ class Place:
 
 @dataclass(frozen=True)
 class Memory:
-    """What one look leaves for the next: the topology as a digest, and since when (seconds) it is healthy like that."""
+    """State kept between runs: the topology digest, and the time in seconds when that topology was first found healthy."""
 
     signature: str = ""
     since: float = 0.0
@@ -37,9 +37,10 @@ class Memory:
 
 @dataclass(frozen=True)
 class Decision:
-    """promote: id of the replica that should take over, or empty. primary: id of the primary that it takes over from.
+    """The result of one evaluation.
 
-    reason: why nothing has to happen or nothing can be done yet. memory: for the next look.
+    promote: ID of the replica to promote, if any. primary: ID of its current primary.
+    reason: an explanation of the decision. memory: the state to save for the next run.
     """
 
     reason: str
@@ -48,15 +49,15 @@ class Decision:
     primary: str = ""
 
 
-# By address and bus port: the client port that CLUSTER NODES shows over a Unix socket is 0 for a server with TLS only.
+# Keyed by address and bus port, because over a Unix socket CLUSTER NODES reports client port 0 for TLS-only servers.
 Places = Mapping[tuple[str, int], Place]
 
 
 def decide(view: View, places: Places, memory: Memory, *, replicas: int, now: float, quiet: float) -> Decision:
-    """Return what to do.
+    """Select the replica to promote, if any.
 
-    view: the cluster as the host's instances see it. replicas: least number for each primary.
-    quiet: seconds for which the cluster has to have been healthy and unchanged.
+    view: the local instances' view of the cluster. replicas: minimum number of replicas per primary.
+    quiet: number of seconds that the cluster must have been healthy and stable.
     """
     problem = unhealthy(view, places)
     if problem:
@@ -68,32 +69,32 @@ def decide(view: View, places: Places, memory: Memory, *, replicas: int, now: fl
     except Refusal as error:
         return Decision(error.problem, memory)
     if not promotions:
-        return Decision("primaries are spread", memory)
+        return Decision("primaries are balanced", memory)
     if now - memory.since < quiet:
         return Decision(f"waiting until the cluster has been healthy for {quiet:.0f} s", memory)
     primary, replica = min(promotions.items())
-    return Decision("primaries are not spread", memory, replica, primary)
+    return Decision("primaries are unbalanced", memory, replica, primary)
 
 
 def unhealthy(view: View, places: Places) -> str:
-    """Return why this is no time for a planned failover, empty when it is one."""
+    """Return why a planned failover is currently unsafe, or an empty string if it is safe."""
     present = {where for where, place in places.items() if place.present}
     known = {(node.address, node.bus_port): node for node in view.members}
     if len(view.members) < len(view.nodes):
-        return "nodes are being met"
+        return "nodes are joining"
     if any(node.failed or node.suspected for node in view.nodes):
         return "a node is down"
     if present.difference(known):
         return "a declared instance is not a member"
     if set(known).difference(present):
-        return "a member is not declared, or is to leave"
+        return "a member is undeclared or being removed"
     if view.unassigned:
         return "slots have no owner"
     return "slots are being moved" if view.myself.marks else ""
 
 
 def _seats(view: View, places: Places) -> list[Seat]:
-    """Seats in the declared order, which is the same on every host and for the modules."""
+    """Return the seats in inventory order, so that all hosts and modules compute the same placement."""
     node_at = {(node.address, node.bus_port): node for node in view.members}
     seats = []
     for where, found in places.items():

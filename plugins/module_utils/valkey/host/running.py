@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""A running server of this host: its settings, and which of its files it has loaded, which no command of it tells."""
+"""Manage a running local server's settings, and track the files it has loaded, which Valkey does not report."""
 
 from __future__ import annotations
 
@@ -16,17 +16,17 @@ from ..topology import parse_spaces
 from .config import refused_for_ever, users_of, version_numbers
 from .local import LocalServer
 
-# File systems stamp times from a clock that ticks up to 10 ms late (CONFIG_HZ=100).
+# File timestamps come from a coarse clock that can lag by up to 10 ms (CONFIG_HZ=100).
 CLOCK_GRAIN = 0.05
-# Valkey 8.0.1 of Debian 12 crashed in a run that changed users. Older servers than this get their users one by one.
+# Valkey 8.0.1 on Debian 12 crashed during an ACL change, so versions before this one are updated one user at a time.
 LOADS_USERS_SINCE = (8, 1)
 
 
 @dataclass
 class Memory:
-    """What a running server has loaded, as far as it is known; valid for one process of the server.
+    """The recorded state of a server, valid for the lifetime of its process.
 
-    removed: settings that left the file since the process started. files: digests of the files it loaded, by path.
+    removed: settings removed from the file since startup. files: digests of the loaded files, by path.
     acl: digest of its ACL after the last load.
     """
 
@@ -37,7 +37,7 @@ class Memory:
 
 
 def read_memory(path: str, run_id: str) -> Memory:
-    """Return what is remembered of this process of a server; nothing if it is another process now."""
+    """Return the recorded state, or an empty state if the server has restarted since."""
     try:
         with open(path, encoding="utf-8") as stream:
             memory = Memory(**json.load(stream))
@@ -47,7 +47,7 @@ def read_memory(path: str, run_id: str) -> Memory:
 
 
 def write_memory(path: str, memory: Memory) -> None:
-    """Remember; a killed run leaves the old memory or the new one."""
+    """Save the state atomically."""
     text = json.dumps(vars(memory), sort_keys=True)
     if read_text(path) != text:
         os.makedirs(os.path.dirname(path), mode=0o700, exist_ok=True)
@@ -55,36 +55,36 @@ def write_memory(path: str, memory: Memory) -> None:
 
 
 def digest(text: str | bytes) -> str:
-    """Return the SHA-256 of a text, hexadecimal."""
+    """Return the SHA-256 hex digest of the text."""
     return hashlib.sha256(text if isinstance(text, bytes) else text.encode()).hexdigest()
 
 
 def process_start(pid: int) -> float:
-    """Return when a process started, seconds since the epoch (proc(5): stat field 22, in clock ticks since boot)."""
+    """Return a process's start time as a Unix timestamp (proc(5): stat field 22, in clock ticks since boot)."""
     ticks = int(read_text(f"/proc/{pid}/stat").rpartition(")")[2].split()[19])
     return time.time() - time.clock_gettime(time.CLOCK_BOOTTIME) + ticks / os.sysconf("SC_CLK_TCK")
 
 
 def program_replaced(pid: int) -> bool:
-    """Return whether the program that a process runs is no longer on disk (proc(5): exe), as after an upgrade."""
+    """Return whether a process's executable was deleted or replaced, for example by an upgrade (proc(5): exe)."""
     return os.readlink(f"/proc/{pid}/exe").endswith(" (deleted)")
 
 
 class Server:
-    """A running server of this host and what it has loaded."""
+    """A running local server and its recorded state."""
 
     def __init__(self, port: int, socket: str, run_dir: str, username: str, passwords: Sequence[str]) -> None:
         """Connect and log in.
 
-        Parameters: socket, path of its Unix socket; run_dir, folder of what is remembered; passwords, of which the server
-        takes one. Raises ConnectionRefusedError where nobody listens, Refusal.
+        socket: path to the Unix socket. run_dir: the state directory. passwords: tried in order.
+        Raises ConnectionRefusedError if the server is not listening, and Refusal if authentication fails.
         """
         self.where = f"valkey {port}"
         self._link = LocalServer(socket)
         try:
             self._link.login(username, passwords)
         except Refusal as error:
-            remedy = "Name the password that the server still has in valkey_previous_passwords"
+            remedy = "Add the server's current password to valkey_previous_passwords."
             raise Refusal(f"{self.where}: user {username} cannot log in ({error})", remedy) from error
         self._memory_path = os.path.join(run_dir, f"{port}.json")
         self.info = info = self._link.info("default")
@@ -95,7 +95,7 @@ class Server:
         self.outdated = program_replaced(pid)
 
     def settings(self, names: dict[str, str]) -> dict[str, str]:
-        """Return all settings; hidden ones, which have to be asked for by name, if they are among names."""
+        """Return all settings, including any hidden ones listed in names, which must be queried explicitly."""
         live = self._link.mapping("CONFIG", "GET", "*")
         for name in names:
             if name not in live:
@@ -103,13 +103,13 @@ class Server:
         return live
 
     def filled(self) -> tuple[int, ...]:
-        """Return the databases that hold keys."""
+        """Return the non-empty databases."""
         return tuple(sorted(parse_spaces(self.info)))
 
     def has_loaded(self, path: str, content: str | bytes) -> bool:
         """Return whether the process has loaded a file with this content.
 
-        A file that nothing is remembered of counts as loaded if it has this content since before the process started.
+        An untracked file counts as loaded if its content matches and it was last modified before the process started.
         """
         known = self.memory.files.get(path)
         if known is not None:
@@ -123,13 +123,13 @@ class Server:
         return digest(on_disk) == digest(content) and changed_at < self._started - CLOCK_GRAIN
 
     def acl_digest(self) -> str:
-        """Return the digest of the users that the server knows."""
+        """Return the digest of the server's active ACL."""
         return digest("\n".join(self._link.call("ACL", "LIST")))
 
     def load_acl(self, text: str) -> bool:
-        """Give the server the users of its ACL file, which has this text; return whether that changed them.
+        """Apply the ACL file, whose content is text, and return whether any user changed.
 
-        Raises Refusal, after which the server has the users of before.
+        Raises Refusal on failure, leaving the previous ACL in effect.
         """
         before = self._link.call("ACL", "LIST")
         if version_numbers(self.version) >= LOADS_USERS_SINCE:
@@ -139,7 +139,7 @@ class Server:
         return self._link.call("ACL", "LIST") != before
 
     def _set_users(self, requested: Mapping[str, Sequence[str]], known: Mapping[str, Sequence[str]]) -> None:
-        """Set each user in one step, so that no client is refused meanwhile, and then delete the others."""
+        """Update each user atomically so that no client is rejected, then delete obsolete users."""
         done = []
         try:
             for name, rules in requested.items():
@@ -155,7 +155,7 @@ class Server:
             self._link.call("ACL", "DELUSER", name)
 
     def set_live(self, settings: dict[str, str]) -> list[str]:
-        """Set settings in one step; return names that the server can only change at its start. Raises Refusal."""
+        """Apply settings atomically, and return the names of those that require a restart. Raises Refusal."""
         refused: list[str] = []
         while wanted := {name: value for name, value in settings.items() if name not in refused}:
             try:
@@ -165,13 +165,13 @@ class Server:
                 name = refused_for_ever(str(error))
                 if name not in wanted:
                     raise Refusal(
-                        f"{self.where}: {error}", "Correct the value; the server keeps its settings"
+                        f"{self.where}: {error}", "The server's settings were not changed. Correct the value."
                     ) from error
                 refused.append(name)
         return refused
 
     def remember(self) -> None:
-        """Keep what is known of this process."""
+        """Save the recorded state."""
         write_memory(self._memory_path, self.memory)
 
     def close(self) -> None:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""The files from which a server and its Sentinel start. No I/O.
+"""Generate the startup files for a server and its Sentinel. No I/O.
 
 Both rewrite the file that they were started with, and copy included settings into it. They therefore start from generated copies,
 and the files in /etc/valkey stay as the role wrote them.
@@ -14,7 +14,7 @@ from collections.abc import Sequence
 from ...refusal import Refusal
 from ..connection import Endpoint
 
-# Files in a server's data directory: Sentinel's state; the server has run there before; it may start once even if that loses data.
+# Files in the data directory: the Sentinel state, a marker that the server has run before, and a one-time override that accepts data loss.
 STATE, MEMBER, FORCE = "sentinel.conf", "member", "force-start"
 _MONITOR = re.compile(r"^sentinel monitor \S+ (\S+) (\d+) \d+$", re.MULTILINE)
 _EPOCHS = re.compile(r"^sentinel (?:config|leader|current)-epoch .*$", re.MULTILINE)
@@ -29,18 +29,18 @@ def initial_state(name: str, primary: Endpoint, epoch: int) -> str:
 
 
 def monitored(state: str) -> Endpoint | None:
-    """Return the primary that a Sentinel's file names."""
+    """Return the monitored primary from a Sentinel configuration file."""
     match = _MONITOR.search(state)
     return Endpoint(match[1], int(match[2])) if match else None
 
 
 def sentinel_file(settings: str, state: str, name: str, nodes: Sequence[Endpoint], myself: Endpoint) -> str:
-    """Return the role's settings, with the primary and epochs of the previous file. Raises Refusal if that names no primary.
+    """Merge the role's settings with the primary and epochs from the previous file. Raises Refusal if it has no primary.
 
-    myself is the Sentinel's endpoint. The members come from the inventory, because Sentinel never forgets one by itself.
+    myself is the Sentinel's endpoint. The members come from the inventory, because Sentinel never removes one automatically.
     """
     if (primary := monitored(state)) is None:
-        raise Refusal("Sentinel's state file names no primary", "Run site.yml, which recreates it")
+        raise Refusal("Sentinel's state file does not specify a primary", "Run site.yml to recreate it.")
     peers = [node.address for node in nodes if node.address != myself.address]
     lines = [
         f"sentinel monitor {name} {primary.address} {primary.port} {len(nodes) // 2 + 1}",
@@ -54,5 +54,5 @@ def sentinel_file(settings: str, state: str, name: str, nodes: Sequence[Endpoint
 
 
 def _identifier(address: str) -> str:
-    """A host that is rebuilt keeps its ID, so the others do not count it twice."""
+    """Derive the Sentinel ID from the address, so that a rebuilt host is not counted twice."""
     return hashlib.sha256(address.encode()).hexdigest()[:40]

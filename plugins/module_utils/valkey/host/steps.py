@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""What brings the Valkey servers of one host to their configuration: steps as data, from what stands there. No I/O.
+"""Plan the steps that reconcile the local Valkey servers with their desired configuration. No I/O.
 
-Files are written last, and what a running server has loaded is remembered before and after it is told: a run that is killed
-between any two steps leaves a host on which the next run finds what is left.
+Files are written last, and each server's state is recorded before and after it is changed. If a run is interrupted between
+any two steps, the next run can therefore detect the remaining work.
 """
 
 from __future__ import annotations
@@ -34,16 +34,16 @@ from .config import (
     version_numbers,
 )
 
-# Settings whose values stay out of results.
+# Settings whose values are masked in results.
 SECRET_SETTINGS = frozenset(
     {"primaryauth", "masterauth", "requirepass", "tls-key-file-pass", "tls-client-key-file-pass"}
 )
 TLS_FILES = ("tls-cert-file", "tls-key-file", "tls-ca-cert-file")
-# What waits for a restart beside settings: a program that is newer on disk.
+# The restart reason reported when the server binary has been replaced.
 PROGRAM = "program"
 
-# What steps do: make a data folder; write a file; make a server load its users, know which it has; remember what left its file;
-# set settings; remember what it has loaded.
+# Step types, in order: create a data directory, write a file, reload the ACL, record the ACL, record removed settings,
+# apply settings, record loaded files.
 FOLDER, WRITE, LOAD_ACL, KNOW_ACL, LEFT, SET, LOADED = (
     "folder",
     "write",
@@ -57,7 +57,7 @@ FOLDER, WRITE, LOAD_ACL, KNOW_ACL, LEFT, SET, LOADED = (
 
 @dataclass(frozen=True)
 class DesiredState:
-    """What one instance shall be. maxmemory in bytes; path and text: of its configuration file; settings: those in the text."""
+    """The desired state of an instance. maxmemory is in bytes. path, text and settings describe its configuration file."""
 
     port: int
     maxmemory: int
@@ -67,13 +67,13 @@ class DesiredState:
 
     @property
     def tls_files(self) -> list[str]:
-        """Paths of the certificate, its key and the authorities."""
+        """Paths to the certificate, private key and CA bundle."""
         return sorted({self.settings[name] for name in TLS_FILES if self.settings.get(name)})
 
 
 @dataclass(frozen=True)
 class Template:
-    """One instance's configuration before it is known which version of the server takes it."""
+    """An instance's configuration with its version conditionals still unexpanded."""
 
     port: int
     maxmemory: int
@@ -81,7 +81,7 @@ class Template:
     text: str
 
     def desired(self, version: str) -> DesiredState:
-        """Return it for a version. Raises Refusal."""
+        """Return the desired state for a server version. Raises Refusal."""
         text = for_version(self.text, version)
         return DesiredState(self.port, self.maxmemory, self.path, text, parse_config(text, self.path))
 
@@ -90,9 +90,9 @@ class Template:
 class Running:
     """A running server.
 
-    live: its settings. removed: settings that left its file since it started. outdated: whether its program was replaced on disk.
-    stale: files of TLS that it has not loaded as they are. acl_loaded: whether it has loaded the wished users and nobody changed
-    them since. filled: the databases that hold keys. info: its INFO.
+    live: runtime settings. removed: settings removed from the file since startup. outdated: whether the binary has been replaced.
+    stale: TLS files that need reloading. acl_loaded: whether the desired ACL is loaded and has not been modified since.
+    filled: the non-empty databases. info: the INFO fields.
     """
 
     version: str
@@ -107,7 +107,7 @@ class Running:
 
 @dataclass(frozen=True)
 class Found:
-    """What stands on the host of one instance. on_disk: its configuration file. folder: whether its data folder is there."""
+    """The actual state of an instance. on_disk is its configuration text, and `folder` is true if its data directory exists."""
 
     on_disk: str
     folder: bool
@@ -116,7 +116,7 @@ class Found:
 
 @dataclass(frozen=True)
 class Step:
-    """One thing to do for an instance. path: of a file or folder; before and text: its content; settings: to set; names: that left."""
+    """An action on an instance. before and text: old and new content of path. settings: values to apply. names: removed settings."""
 
     verb: str
     port: int
@@ -129,9 +129,9 @@ class Step:
 
 @dataclass(frozen=True)
 class Change:
-    """What becomes of a running server.
+    """The planned changes to a running server.
 
-    live: settings to set, before: as they are. restart: what waits for one. removed, stale: as in Running.
+    live: settings to apply. before: their current values. restart: changes that require a restart. removed, stale: see Running.
     """
 
     live: Mapping[str, str] = field(default_factory=dict)
@@ -152,11 +152,11 @@ def templates(
     folder: str,
     version: str,
 ) -> list[Template]:
-    """Return the instances as they shall be.
+    """Return the configuration template for each instance.
 
-    Parameters: wishes, the elements of the option instances; config and settings of all; replication, user and password of
-    replicas; memory of the host in bytes and the fraction of it for data; folder of the configuration files; version that is
-    installed. Raises Refusal for what cannot be.
+    desired_items: the `instances` option. config, settings: shared by all instances. replication: username and password.
+    memory: host memory in bytes. fraction: the share available for data. `folder`: the configuration directory.
+    version: the installed version. Raises Refusal if the configuration is invalid.
     """
     check_ports([desired["port"] for desired in desired_items])
     share = share_memory(memory, fraction, {desired["port"]: _size(desired) for desired in desired_items})
@@ -172,39 +172,42 @@ def templates(
     for parsed in requested.values():
         missing = [name for name in ("aclfile", "dir", "unixsocket") if not parsed.get(name)]
         if missing:
-            raise Refusal(f"config: directive {missing[0]} is missing", "Add it")
+            raise Refusal(f"config: directive {missing[0]} is missing", "Add it to the configuration.")
     check_apart(requested)
     return found
 
 
 def _size(desired: Mapping[str, Any]) -> int | None:
-    """Return the maxmemory of an instance in bytes, None if it has none of its own. Raises Refusal."""
+    """Return an instance's maxmemory in bytes, or None if it is not set. Raises Refusal."""
     if desired["maxmemory"] is None:
         return None
     size = parse_size(desired["maxmemory"])
     if not size:
         where = f"valkey_instances, port {desired['port']}, maxmemory"
-        raise Refusal(f"{where}: {desired['maxmemory']!r} is not a size", "Write bytes, or a number with kb, mb or gb")
+        raise Refusal(
+            f"{where}: {desired['maxmemory']!r} is not a valid size",
+            "Specify a number of bytes, or use a kb, mb or gb suffix.",
+        )
     return size
 
 
 def acl_for(acl: str, running: Sequence[str], installed: str) -> str:
-    """Return the file of users as the oldest of the running versions takes it, else the installed one."""
+    """Render the ACL file for the oldest running version, or for the installed version if no server is running."""
     return for_version(acl, min(running, key=version_numbers, default=installed))
 
 
 def change(desired: DesiredState, found: Found) -> Change:
-    """Return what becomes of an instance, nothing where its server does not run. Raises Refusal for what its server can't be given."""
+    """Plan the runtime changes for an instance, if it is running. Raises Refusal if a change cannot be applied."""
     if found.on_disk and (mode := mode_of(parse_config(found.on_disk))) != mode_of(desired.settings):
-        raise Refusal(f"valkey {desired.port} is installed in {mode} mode", f"Set valkey_mode to {mode}, or {MIGRATE}")
+        raise Refusal(f"valkey {desired.port} is installed in {mode} mode", f"Set valkey_mode to {mode}, or {MIGRATE}.")
     server = found.server
     if server is None:
         return Change()
     unknown = unknown_settings(desired.settings, server.live)
     if unknown:
         name, near = next(iter(unknown.items()))
-        remedy = f"Did you mean {near}?" if near else "Remove it from valkey_settings"
-        raise Refusal(f"valkey {desired.port}: this version of the server has no setting {name}", remedy)
+        remedy = f"Did you mean {near}?" if near else "Remove it from valkey_settings."
+        raise Refusal(f"valkey {desired.port}: this server version does not support the setting {name}", remedy)
     _check_databases(desired, server)
     plan = make_plan(desired.settings, server.live, parse_config(found.on_disk), server.removed, server.version)
     _check_limits(desired.port, plan.live, server)
@@ -229,11 +232,11 @@ def _check_limits(port: int, changes: Mapping[str, str], server: Running) -> Non
 
     def reject(name: str, consequence: str, remedy: str) -> None:
         raise Refusal(
-            f"valkey {port}: with {name} {changes[name]}, {consequence}", f"The server was not changed. {remedy}"
+            f"valkey {port}: with {name} {changes[name]}, {consequence}", f"The server was not changed. {remedy}."
         )
 
     used, (old, new) = actual("used_memory") - actual("mem_not_counted_for_evict"), limits("maxmemory")
-    # INFO does not say how much memory the keys without a TTL take.
+    # INFO does not report the memory used by keys without a TTL.
     all_expire = all(space.keys == space.ends for space in parse_spaces(server.info).values())
     evicted, evicts = (
         settings.get("maxmemory-policy", "").startswith(("allkeys", "volatile") if all_expire else "allkeys")
@@ -243,7 +246,7 @@ def _check_limits(port: int, changes: Mapping[str, str], server: Running) -> Non
     if new and used >= FULL * new and not evicts and (lowered or evicted):
         reject(
             "maxmemory" if lowered else "maxmemory-policy",
-            f"writes would fail, because the server holds {used} bytes",
+            f"writes would fail, because the server already uses {used} bytes",
             "Choose a higher maxmemory, or first delete keys or add a shard",
         )
     clients, (old, new) = actual("connected_clients") + actual("cluster_connections"), limits("maxclients")
@@ -261,13 +264,13 @@ def _check_limits(port: int, changes: Mapping[str, str], server: Running) -> Non
 
 
 def _check_databases(desired: DesiredState, server: Running) -> None:
-    """Refuse fewer databases than hold keys: a server that starts with fewer can't load its data."""
+    """Reject a database count that excludes a non-empty database, because the server could not load its data after a restart."""
     setting, default = (databases.SETTING, 1) if server.live.get("cluster-enabled") == "yes" else ("databases", 16)
     number, last = int(desired.settings.get(setting, default)), max(server.filled, default=0)
     if number <= last:
         raise Refusal(
-            f"valkey {desired.port}: {setting} {number} is too few, database {last} holds keys",
-            f"Nothing was changed. Set it to {last + 1} or more in valkey_settings, or empty the databases from {number} on",
+            f"valkey {desired.port}: {setting} {number} is too low, because database {last} contains keys",
+            f"Nothing was changed. Set it to {last + 1} or more in valkey_settings, or empty databases {number} and above.",
         )
 
 
@@ -277,9 +280,9 @@ def steps(
     changes: Mapping[int, Change],
     acl: tuple[str, str],
 ) -> list[Step]:
-    """Return all that is left to do on the host, in order.
+    """Return the pending steps for the host, in order.
 
-    Parameters: wishes; what was found and what becomes of it, by port; acl, the file of users before and after.
+    found and changes are keyed by port. acl is the old and new content of the ACL file.
     """
     first = desired_items[0]
     path, (before, after) = first.settings["aclfile"], acl
@@ -300,10 +303,10 @@ def steps(
 
 
 def _steps_of(desired: DesiredState, found: Found, change: Change) -> list[Step]:
-    """Memory, live settings, TLS files, at last the configuration file."""
+    """Return the steps that record state, apply runtime settings, reload TLS files and finally write the configuration file."""
     left = []
     if found.server:
-        # Setting one of them loads all three.
+        # Setting any one of the TLS files reloads all three.
         reloaded = {name: desired.settings[name] for name in TLS_FILES if desired.settings.get(name) in change.stale}
         left.append(Step(LEFT, desired.port, names=change.removed))
         settings = {**change.live, **reloaded}
@@ -315,18 +318,18 @@ def _steps_of(desired: DesiredState, found: Found, change: Change) -> list[Step]
 
 
 def check_set(desired: DesiredState, names: Sequence[str], live: Mapping[str, str]) -> None:
-    """Raise Refusal unless a server has the settings that it was given, by what it says of them afterwards."""
+    """Raise Refusal if the values read back from the server differ from those that were set."""
     wrong = [name for name in names if not same(name, desired.settings[name], live[name])]
     if wrong:
         found = f"{wrong[0]} is {live[wrong[0]]!r} after CONFIG SET to {desired.settings[wrong[0]]!r}"
-        raise Refusal(f"valkey {desired.port}: {found}", "Write the value in the form that the server reports")
+        raise Refusal(f"valkey {desired.port}: {found}", "Specify the value in the format that the server reports.")
 
 
 def file_diff(step: Step) -> dict[str, str]:
-    """Return what a diff shows of a folder or file, without secrets."""
+    """Return the diff for a file or directory, with secrets masked."""
     header = {"before_header": step.path, "after_header": step.path}
     if step.verb == FOLDER:
-        return {"before": "", "after": "folder\n", **header}
+        return {"before": "", "after": "directory\n", **header}
     before, after = (masked_config(masked_acl(text)) for text in (step.before, step.text))
     users = changed_users(step.before, step.text)
     if before == after and users:
@@ -335,19 +338,19 @@ def file_diff(step: Step) -> dict[str, str]:
 
 
 def masked_config(text: str) -> str:
-    """Return a configuration without its secrets, for people."""
+    """Mask the secrets in a configuration file for display."""
     return re.sub(rf"(?m)^({'|'.join(sorted(SECRET_SETTINGS))}) .*$", r"\1 (secret)", text)
 
 
 def live_diff(
     desired: DesiredState, live: Mapping[str, str], before: Mapping[str, str], loaded: Sequence[str]
 ) -> dict[str, str]:
-    """Return what a diff shows of a running server. live: what was set; loaded: files it loaded again."""
+    """Return the diff for a running server. live: the applied settings. loaded: the reloaded files."""
 
     def show(values: Mapping[str, str], secret: str) -> str:
         shown = {name: secret if name in SECRET_SETTINGS else values[name] for name in sorted(live)}
         return "".join(f"{name} {value}\n" for name, value in shown.items())
 
     title = f"running server {desired.port}"
-    after = show(desired.settings, "(new secret)") + "".join(f"# loaded again: {path}\n" for path in loaded)
+    after = show(desired.settings, "(new secret)") + "".join(f"# reloaded: {path}\n" for path in loaded)
     return {"before": show(before, "(secret)"), "after": after, "before_header": title, "after_header": title}

@@ -1,2 +1,2 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Slots and their keys while they move between servers."""
+"""Migrate slots and their keys between servers."""

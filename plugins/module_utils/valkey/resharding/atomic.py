@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Moving slots by the servers themselves, as whole ranges (CLUSTER MIGRATESLOTS, Valkey 9.0 and later).
+"""Atomic, server-side migration of slot ranges (CLUSTER MIGRATESLOTS, Valkey 9.0 and later).
 
-The servers copy, hand over and clean up; a job that fails or whose server dies leaves the slots where they were. Nothing
-is left open at any point. https://valkey.io/commands/cluster-migrateslots/
+The servers copy the data, transfer ownership and clean up. If a job or a server fails, the slots remain on the source, so they
+are never left open. https://valkey.io/commands/cluster-migrateslots/
 """
 
 from __future__ import annotations
@@ -20,22 +20,22 @@ from ..migration import Context, Outcome, Progress, apart
 from ..slots import Move
 
 FIRST_VERSION = (9, 0)
-# Most slots and about the most keys of one job. A server begins a job, and sees that the copy of the one before has ended, at its clock's
-# tenths of a second: few jobs are fast. At the end of each it serves nobody while it deletes what went: none may be too large.
+# Maximum slots and approximate maximum keys per job. Jobs only start and advance on the 100 ms cron tick, so fewer jobs are faster.
+# However, the source blocks while it deletes the migrated keys after each job, so jobs must not be too large.
 # Source: serverCron, clusterCron and clusterUpdateSlotsConfigWith of Valkey 9.1.
 SLOTS = 2048
 KEYS = 50_000
 SMALLER = 4
-# Jobs that a server is given at a time. It copies one while the one before is handed over.
+# Concurrent jobs per server. One job copies data while the previous one transfers ownership.
 AHEAD = 2
-# Seconds between two looks; each look takes time from the servers' processors.
+# Polling interval in seconds. Each poll costs CPU time on the servers.
 POLL = 0.02
 ENDED = frozenset({"success", "failed", "cancelled", "canceled"})
 
 
 @dataclass(frozen=True)
 class Job:
-    """One entry of CLUSTER GETSLOTMIGRATIONS. state: `success`, `failed`, `cancelled`, else it is running."""
+    """An entry of CLUSTER GETSLOTMIGRATIONS. Any state other than `success`, `failed` or `cancelled` means that it is running."""
 
     name: str
     operation: str
@@ -44,12 +44,12 @@ class Job:
 
     @property
     def running(self) -> bool:
-        """Whether the servers still work on it."""
+        """Whether the job is still in progress."""
         return self.state not in ENDED
 
 
 def parse_jobs(reply: Sequence[Any]) -> list[Job]:
-    """Read the reply of CLUSTER GETSLOTMIGRATIONS: flat lists of names and values."""
+    """Parse a CLUSTER GETSLOTMIGRATIONS reply, whose entries are flat name/value lists."""
     found = []
     for item in reply:
         words = item if isinstance(item, Mapping) else dict(zip(item[::2], item[1::2], strict=True))
@@ -58,7 +58,7 @@ def parse_jobs(reply: Sequence[Any]) -> list[Job]:
 
 
 def await_jobs(fleet: Fleet, endpoints: Iterable[Endpoint], seconds: float) -> None:
-    """Wait until jobs that an interrupted run left have ended. Raises ReplyError for one that does not."""
+    """Wait for jobs left over from an interrupted run to finish. Raises ReplyError on timeout."""
     deadline = time.monotonic() + seconds
     waiting = list(endpoints)
     while waiting:
@@ -69,14 +69,14 @@ def await_jobs(fleet: Fleet, endpoints: Iterable[Endpoint], seconds: float) -> N
         waiting = list(running)
         if time.monotonic() > deadline:
             job = running[waiting[0]]
-            problem = f"a slot migration is {job.state} for more than {seconds:.0f} s: {job.message}"
+            problem = f"a slot migration is still in state {job.state} after {seconds:.0f} s: {job.message}"
             raise ReplyError(waiting[0], ("CLUSTER", "GETSLOTMIGRATIONS"), problem)
         time.sleep(POLL)
 
 
 @dataclass(frozen=True)
 class Batch:
-    """What one job moves: ranges with the same source and target."""
+    """The slot ranges of one job, all with the same source and target."""
 
     moves: tuple[Move, ...]
 
@@ -91,7 +91,7 @@ class Batch:
 
     @property
     def command(self) -> Command:
-        """What the source is told."""
+        """The command to run on the source."""
         bounds = [bound for move in self.moves for bound in (move.first, move.last)]
         return ("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", *bounds, "NODE", self.moves[0].target)
 
@@ -100,7 +100,7 @@ class Batch:
 
 
 def batches(moves: Iterable[Move], size: int) -> list[Batch]:
-    """Return moves in batches of at most size slots, one for each target in turn; many short ranges share one."""
+    """Group moves into batches of at most size slots, rotating through the targets. Short ranges share a batch."""
     ways: dict[tuple[str, str], list[Move]] = {}
     for move in moves:
         ways.setdefault((move.source, move.target), []).append(move)
@@ -115,7 +115,7 @@ def batches(moves: Iterable[Move], size: int) -> list[Batch]:
 
 
 def cut(moves: Iterable[Move], count: int) -> tuple[list[Move], list[Move]]:
-    """Return the first so many slots of moves, and the rest."""
+    """Split moves into the first count slots and the remainder."""
     first: list[Move] = []
     rest: list[Move] = []
     for move in moves:
@@ -129,9 +129,9 @@ def cut(moves: Iterable[Move], count: int) -> tuple[list[Move], list[Move]]:
 
 
 def share(keys: Sequence[int], most: int) -> int:
-    """Return how many of these slots the next job takes, so that few jobs of about the same size move them all.
+    """Return the number of slots for the next job, aiming for a small number of similarly sized jobs.
 
-    keys: numbers of keys by slot. most: bound of a job, which it exceeds by less than a slot.
+    keys: key count per slot. most: the key limit per job, which may be exceeded by less than one slot's worth.
     """
     jobs = -(-sum(keys) // most)
     if jobs < 2:
@@ -140,7 +140,7 @@ def share(keys: Sequence[int], most: int) -> int:
 
 
 class _Source:
-    """A server that gives slots away: what waits, by job what it was given and with how many keys, and whether one succeeded."""
+    """A source server. waiting: queued batches. given: batch and key count by running job. gave: whether any job has succeeded."""
 
     def __init__(self, client: Client) -> None:
         self._client = client
@@ -156,7 +156,7 @@ class _Source:
         ]
 
     def begin(self) -> None:
-        """Give the server the next batch, or as much of it as one job may move; it works on one after the other."""
+        """Submit the next batch, or as much of it as fits in one job. The server processes jobs sequentially."""
         waiting = self.waiting.popleft().moves
         slots = [slot for move in waiting for slot in range(move.first, move.last + 1)]
         counts = self._client.pipeline([("CLUSTER", "COUNTKEYSINSLOT", slot) for slot in slots])
@@ -169,24 +169,28 @@ class _Source:
         self._client.call(*batch.command)
         fresh = [job.name for job in self._jobs() if job.name not in self._seen]
         if not fresh:
-            raise ReplyError(self._client.endpoint, batch.command, "the server was told, but lists no such job")
+            raise ReplyError(
+                self._client.endpoint, batch.command, "the server accepted the command but lists no such job"
+            )
         self._seen.update(fresh)
         self.given[fresh[0]] = (batch, sum(keys[:number]))
 
     def ended(self) -> list[tuple[Batch, int, Job]]:
-        """Return what has ended since the last time. Raises ReplyError for a job that the server has forgotten."""
+        """Return the jobs that have finished since the last call. Raises ReplyError if a job is no longer listed."""
         jobs = {job.name: job for job in self._jobs()}
         gone = [str(batch) for name, (batch, _keys) in self.given.items() if name not in jobs]
         if gone:
             raise ReplyError(
-                self._client.endpoint, ("CLUSTER", "GETSLOTMIGRATIONS"), f"the job of slots {gone[0]} is gone"
+                self._client.endpoint,
+                ("CLUSTER", "GETSLOTMIGRATIONS"),
+                f"the job for slots {gone[0]} is no longer listed",
             )
         over = [job for name, job in jobs.items() if name in self.given and not job.running]
         return [(*self.given.pop(job.name), job) for job in over]
 
 
 class AtomicEngine:
-    """Lets servers move ranges. See migration.Engine. refused: moves whose jobs failed again and again."""
+    """The atomic implementation of migration.Engine. refused lists the moves that failed repeatedly."""
 
     def __init__(self, context: Context) -> None:
         self._context = context
@@ -194,9 +198,9 @@ class AtomicEngine:
         self._notes: list[str] = []
 
     def run(self, moves: Sequence[Move], budget: float | None = None) -> Outcome:
-        """Carry out moves as Engine says. At least one job is begun.
+        """Run the moves as described in Engine, starting at least one job.
 
-        When a server fails, what the others still move is cancelled: nothing continues behind a failed run.
+        If a server fails, the other jobs are canceled so that no migration outlives the failed run.
         """
         sources = self._sources(moves)
         try:
@@ -214,7 +218,7 @@ class AtomicEngine:
         try:
             fleet.client(source.endpoint).call("CLUSTER", "CANCELSLOTMIGRATIONS")
         except UnreachableError:
-            # The failure that is told: a source that is gone moves nothing.
+            # An unreachable source has nothing to cancel, and the caller reports the original error.
             return
 
     def _work(self, moves: Sequence[Move], sources: Sequence[_Source], budget: float | None) -> Outcome:
@@ -261,9 +265,9 @@ class AtomicEngine:
         return list(found.values())
 
     def _retry(self, source: _Source, batch: Batch, job: Job) -> None:
-        """Try a failed batch again in smaller ones (valkey#4545: heavy writes); one slot that fails is refused.
+        """Retry a failed batch in smaller pieces (valkey#4545: heavy writes). Give up when a single slot fails.
 
-        Where no job ever succeeded, as with a password that servers don't have, all that waits is refused with it.
+        If no job from this source has succeeded, for example because a password is missing, give up on its queued batches too.
         """
         reason = job.message or job.state
         self._notes.append(f"slots {batch} were not moved atomically: {reason}")

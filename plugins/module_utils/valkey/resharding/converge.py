@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Carries out plans until nothing is left to do: what valkey_cluster and valkey_slots share."""
+"""The reconciliation loop shared by valkey_cluster and valkey_slots."""
 
 from __future__ import annotations
 
@@ -21,12 +21,12 @@ from ..slots import Move
 from . import atomic, engines, large_keys, memory_check
 
 ROUNDS = 8
-# In which servers that disagree about an owner hear of each other.
+# Time allowed for gossip to resolve conflicting slot ownership.
 SETTLE_SECONDS = 10.0
-# A connection that waits for a MIGRATE of a big key.
+# Read timeout for migration connections, long enough to MIGRATE a large key.
 MIGRATE_SECONDS = 70.0
 
-# The options of the doc fragment holdfast.persistence.valkey.moves.
+# Documented in the holdfast.persistence.valkey.moves fragment.
 MOVE_OPTIONS: dict[str, Any] = {
     "time_budget": {"type": "float", "default": 0.0},
     "migration": {"type": "str", "choices": list(engines.WAYS), "default": engines.AUTO},
@@ -41,7 +41,7 @@ FAILURES = (Refusal, ValkeyError)
 
 
 class Planning(Protocol):
-    """Who plans: shape.Planner, assignment.Assigner. names: what people call nodes, by id."""
+    """The interface of shape.Planner and assignment.Assigner. names maps node IDs to display names."""
 
     names: dict[str, str]
 
@@ -49,12 +49,12 @@ class Planning(Protocol):
         """Return the plan."""
 
     def staying(self, plan: Plan) -> list[Endpoint]:
-        """Return the servers that are members after a plan."""
+        """Return the servers that will be members once the plan is applied."""
 
 
 @dataclass
 class Report:
-    """What a run has done so far."""
+    """The accumulated results of a run."""
 
     plan: list[str] = field(default_factory=list)
     done: list[str] = field(default_factory=list)
@@ -70,16 +70,16 @@ class Report:
 
     @property
     def keys_per_second(self) -> float:
-        """Keys moved in a second of moving."""
+        """The average migration rate."""
         return round(self.keys_moved / self.seconds, 1) if self.seconds else 0.0
 
     @property
     def seconds_left(self) -> float | None:
-        """Estimate for the remaining slots at the pace so far."""
+        """The estimated time needed for the remaining slots."""
         return round(self.seconds / self.slots_moved * self.remaining, 1) if self.slots_moved else None
 
     def result(self) -> dict[str, Any]:
-        """Return what both modules return of it."""
+        """Return the result fields shared by both modules."""
         return {
             "plan": self.plan,
             "done": self.done,
@@ -94,7 +94,7 @@ class Report:
         }
 
     def add(self, outcome: Outcome) -> None:
-        """Count what an engine did."""
+        """Add the outcome of a migration to the totals."""
         self.slots_moved += sum(move.count for move in outcome.done)
         self.keys_moved += outcome.progress.keys
         self.bytes_moved += outcome.progress.bytes
@@ -105,18 +105,22 @@ class Report:
 
 
 def check_limits(params: Mapping[str, Any]) -> str:
-    """Return what is wrong with the limits, empty when nothing is."""
+    """Return an error message if a limit is invalid, otherwise an empty string."""
     for name in ("keys_per_second", "max_p99"):
         value = params[name]
         if value is not None and value <= 0:
-            return f"{name} is {value}; it has to be more than 0. Leave it out for no limit"
-    return "" if params["time_budget"] >= 0 else f"time_budget is {params['time_budget']}; use 0 for no limit"
+            return f"{name} is {value}, but must be greater than 0. Omit it to disable the limit."
+    return (
+        ""
+        if params["time_budget"] >= 0
+        else f"time_budget is {params['time_budget']}, but must not be negative. Use 0 for no limit."
+    )
 
 
 class Converger:
-    """One run: reads, plans, acts and reads again until nothing is left to do.
+    """Observe, plan and apply repeatedly until the cluster reaches the desired state.
 
-    params: those of MOVE_OPTIONS. movers: connections that may wait long. planner: makes the planner for states.
+    params: see MOVE_OPTIONS. movers: connections with a long timeout. planner: a factory that takes the observed states.
     """
 
     def __init__(
@@ -128,7 +132,7 @@ class Converger:
         self.report = Report()
 
     def inspect(self) -> tuple[States, Planning, Plan]:
-        """Read the servers and plan. Raises one of FAILURES."""
+        """Query the servers and build a plan. Raises one of FAILURES."""
         deadline = time.monotonic() + SETTLE_SECONDS
         while True:
             states = self.cluster.observe()
@@ -148,7 +152,7 @@ class Converger:
             return states, planner, plan
 
     def _check(self, states: States, planner: Planning, plan: Plan) -> None:
-        """Refuse what could not be carried out, before anything is touched. Raises Refusal."""
+        """Validate the plan before changing anything. Raises Refusal."""
         shape.check_versions(plan, states, planner.names)
         by_id = {state.id: state for state in states.values()}
         engines.check(plan.move, by_id, planner.names, self.params["migration"])
@@ -165,14 +169,14 @@ class Converger:
         memory_check.check(loads, servers, planner.names)
 
     def _begin(self, states: States, planner: Planning, plan: Plan) -> None:
-        """Keep what the first look found."""
+        """Record the initial state and plan."""
         self.report.before = shape.rows(states, planner.names)
         self.report.plan = plan.lines(planner.names)
         self.report.formed = plan.forming
         self.report.remaining = sum(move.count for move in (*plan.heal, *plan.move))
 
     def converge(self) -> tuple[States, Planning]:
-        """Act until the plan is empty or the time is used up. Returns the last states. Raises one of FAILURES."""
+        """Apply plans until converged or out of time, and return the final states. Raises one of FAILURES."""
         self._await_jobs()
         for _round in range(ROUNDS):
             states, planner, plan = self.inspect()
@@ -183,24 +187,24 @@ class Converger:
                     self.cluster.agreement.await_cleared(staying, flagged)
                     continue
                 if settled(states, staying):
-                    # A server that has just started agrees with all others before it serves.
+                    # A freshly started server reports the correct topology before it accepts requests.
                     self.cluster.agreement.await_open(staying)
                 else:
                     self.cluster.agreement.agree(staying)
                 return states, planner
             if not self._act(states, planner, plan):
                 return self.cluster.observe(), planner
-        left = f"still to do: {', '.join(plan.lines(planner.names)[:5])}"
+        left = f"pending steps: {', '.join(plan.lines(planner.names)[:5])}"
         raise unsettled(0.0, [Disagreement(self.cluster.endpoints[0], left)])
 
     def _await_jobs(self) -> None:
-        """Let migrations end that an interrupted run or another tool began: they change what has to be planned."""
+        """Wait for migrations started by an interrupted run or another tool, because they affect the plan."""
         versions = self.cluster.versions()
         able = [endpoint for endpoint, version in versions.items() if version >= atomic.FIRST_VERSION]
         atomic.await_jobs(self.cluster.fleet, able, self.params["wait_timeout"])
 
     def _act(self, states: States, planner: Planning, plan: Plan) -> bool:
-        """Carry out a plan. Returns False when the time was used up before all slots were moved."""
+        """Apply a plan. Return False if the time budget ran out before all slots were moved."""
         endpoint_of = {state.id: endpoint for endpoint, state in states.items()}
         staying = planner.staying(plan)
         functions.load(self.cluster.fleet, plan.load, endpoint_of)
@@ -243,7 +247,7 @@ class Converger:
         limits = Limits(keys_per_second=self.params["keys_per_second"], max_p99=self.params["max_p99"])
         budget = self.params["time_budget"] or None
         left = None if budget is None else max(0.0, budget - self.report.seconds)
-        # Slots that are open already can only be finished the way they were begun.
+        # Open slots come from a key-by-key migration and must be completed the same way.
         way = engines.KEYS if verb else self.params["migration"]
         with Note("Moving slots", unit="slots", total=sum(move.count for move in moves)) as note:
             context = Context(
@@ -261,7 +265,7 @@ class Converger:
 
 
 def _lacking(fleet: Fleet, states: States, plan: Plan) -> tuple[Load, ...]:
-    """Return the libraries that nodes lack which are to get slots: whoever calls their functions would be refused there."""
+    """Return the libraries missing on the target nodes, where function calls would otherwise fail after the migration."""
     targets = {move.target for move in (*plan.heal, *plan.move)}
     if not targets:
         return ()
@@ -274,7 +278,7 @@ def _lacking(fleet: Fleet, states: States, plan: Plan) -> tuple[Load, ...]:
 def _check_key_sizes(
     fleet: Fleet, states: States, moves: Sequence[Move], names: Mapping[str, str], params: Mapping[str, Any]
 ) -> None:
-    """Raise Refusal if a slot that is to move holds a key above max_key_mib."""
+    """Raise Refusal if a slot to be migrated contains a key larger than max_key_mib."""
     limit = 0 if params["migration"] == engines.ATOMIC else params["max_key_mib"] << 20
     found = {
         f"{key.name!r} ({memory_check.mebibytes(key.size)}, slot {key.slot} on {names.get(state.id, state.id)})"
@@ -285,9 +289,9 @@ def _check_key_sizes(
     }
     if found:
         raise Refusal(
-            f"moving these keys could block their server until it fails over: {', '.join(sorted(found)[:10])}",
+            f"Migrating these keys could block their server long enough to trigger a failover: {', '.join(sorted(found)[:10])}",
             f"The limit is {params['max_key_mib']} MiB. Split the keys, pin their slots, or raise both max_key_mib"
-            " (valkey_migration_max_key_mib) and the node timeout",
+            " (valkey_migration_max_key_mib) and the node timeout.",
         )
 
 
@@ -300,11 +304,11 @@ def _check_no_failover(before: States, after: States, names: Mapping[str, str]) 
     ]
     if promoted:
         raise Refusal(
-            f"a shard failed over to {', '.join(promoted)} while slots were moving, so recent writes may be lost",
-            "Read the log of the former primary, then run again to finish",
+            f"A shard failed over to {', '.join(promoted)} during slot migration, so recent writes may be lost",
+            "Check the former primary's log, then rerun the playbook to complete the migration.",
         )
 
 
 def _endpoints(moves: Sequence[Move], endpoint_of: Mapping[str, Endpoint]) -> list[Endpoint]:
-    """Return the servers that give or take slots."""
+    """Return the source and target servers."""
     return [endpoint_of[node] for node in sorted({node for move in moves for node in (move.source, move.target)})]

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Which engine carries out which move."""
+"""Select the migration engine for each move."""
 
 from __future__ import annotations
 
@@ -20,44 +20,44 @@ WAYS = (AUTO, KEYS, ATOMIC)
 
 
 def check(moves: Sequence[Move], states: Mapping[str, State], names: Mapping[str, str], way: str) -> None:
-    """Refuse a way that a server of these moves does not know, or that loses data. states and names: by id. Raises Refusal."""
+    """Raise Refusal if the migration method is unsupported or would lose data. states and names are keyed by node ID."""
     if way != ATOMIC:
         return
     involved = {node for move in moves for node in (move.source, move.target)}
     old = sorted((names.get(n, n), states[n].server) for n in involved if states[n].server.version < FIRST_VERSION)
     if old:
-        found = ", ".join(f"{name} has {server.version_text}" for name, server in old)
+        found = ", ".join(f"{name} runs {server.version_text}" for name, server in old)
         raise Refusal(
-            f"migration atomic needs Valkey {FIRST_VERSION[0]}.{FIRST_VERSION[1]} or later, but {found}."
-            " Use auto or keys, or upgrade"
+            f"Atomic migration requires Valkey {FIRST_VERSION[0]}.{FIRST_VERSION[1]} or later, but {found}."
+            " Set migration to auto or keys, or upgrade Valkey."
         )
     several = {move.source for move in moves if states[move.source].databases > 1}
     if several:
         found = ", ".join(sorted(f"{names.get(n, n)} has {databases.SETTING} {states[n].databases}" for n in several))
         raise Refusal(
-            f"migration atomic is for clusters with one database, but {found}: servers write to the wrong database what"
-            " clients write to database 0 meanwhile. Use auto or keys"
+            f"Atomic migration requires a single database, but {found}. Writes to database 0 during the migration would be applied"
+            " to the wrong database. Set migration to auto or keys."
         )
 
 
 def check_databases(moves: Iterable[Move], states: Mapping[str, State], names: Mapping[str, str]) -> None:
-    """Refuse moves to a server that lacks a database in which the source has keys. states and names: by id. Raises Refusal."""
+    """Raise Refusal if a source has keys in a database that does not exist on the target. states and names are keyed by node ID."""
     for move in moves:
         source, target = states[move.source], states[move.target]
         filled = max(source.server.filled, default=0)
         if filled >= target.databases:
             raise Refusal(
                 f"{names.get(source.id, source.id)} has keys in database {filled}, but {names.get(target.id, target.id)} has"
-                f" {databases.SETTING} {target.databases}. Give all servers the same number of databases"
+                f" {databases.SETTING} {target.databases}. Configure the same number of databases on all servers."
             )
 
 
 def carry_out(context: Context, moves: Sequence[Move], budget: float | None, way: str) -> Outcome:
-    """Carry out moves: atomically where both servers can (AUTO, ATOMIC), else key by key (AUTO, KEYS).
+    """Migrate slots atomically if both servers support it (AUTO, ATOMIC), otherwise key by key (AUTO, KEYS).
 
-    A server with several databases can't: see check.
-    With AUTO what servers fail to move atomically is moved key by key. A rate or a latency limit is for keys only, so AUTO
-    with one of them goes key by key. Raises ValkeyError.
+    Atomic migration is unsafe with multiple databases; see check.
+    AUTO falls back to key-by-key migration for failed jobs. It also migrates key by key if a rate or latency limit is set, because
+    atomic migration cannot be throttled. Raises ValkeyError.
     """
     limits = context.limits
     guarded = limits.keys_per_second is not None or limits.max_p99 is not None
@@ -74,17 +74,17 @@ def carry_out(context: Context, moves: Sequence[Move], budget: float | None, way
 
 
 def _able(context: Context, move: Move) -> bool:
-    """Whether the servers of a move can make it themselves.
+    """Return whether a move can use atomic migration.
 
-    Of several databases Valkey 9.1.2 copies all keys, but the writes that follow begin in the last database copied, without
-    a SELECT, where they are for database 0: they are lost there and appear in the other one.
+    With multiple databases, Valkey 9.1.2 copies all keys but omits the SELECT before subsequent writes to database 0. Those writes
+    end up in the last database copied instead.
     """
     source, target = context.members[move.source], context.members[move.target]
     return source.version >= FIRST_VERSION and target.version >= FIRST_VERSION and source.databases == 1
 
 
 def _joined(first: Outcome, second: Outcome | None, rest: Sequence[Move]) -> Outcome:
-    """Return both outcomes as one; rest is what the second was to do."""
+    """Merge two outcomes. rest lists the moves assigned to the second engine."""
     waiting = tuple(move for move in first.remaining if move not in rest)
     if second is None:
         return Outcome(first.done, (*waiting, *rest), first.progress, first.way, first.notes)

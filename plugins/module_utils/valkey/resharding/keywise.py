@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Moving slots key by key, by MIGRATE: works with every version.
+"""Key-by-key slot migration using MIGRATE, which works with every version.
 
-Several movers work side by side, each with connections of its own. A mover takes a window of slots and hands over as many
-of them at a time as one round of pipelined MIGRATEs takes the keys of, so that slots are open for a moment only. A round
-is as large as its wished duration allows: the source serves nobody else meanwhile.
+Workers run in parallel on separate connections. Each takes a window of slots from the queue and opens only as many as fit in one
+round of pipelined MIGRATE commands, so that slots stay open only briefly. Rounds are sized to a target duration, because they
+block the source.
 """
 
 from __future__ import annotations
@@ -22,13 +22,13 @@ from ..slots import Move
 from ..topology import parse_info, parse_nodes, parse_spaces
 from .throttle import Bucket, Regulator, RoundSize, percentile
 
-# Slots that a mover takes from the queue at a time.
+# Number of slots that a worker dequeues at a time.
 WINDOW = 32
-# In which clients get to know a node that had no slots.
+# Time allowed for clients to discover a node that previously had no slots.
 INTRODUCTION_SECONDS = 1.0
-# Keys that a mover looks up at a time.
+# Number of keys that a worker looks up at a time.
 LOOKUP = 1000
-# Longer than the 2 s for which a server since 8.0 waits for its replicas before it answers NOREPLICAS.
+# Must exceed the 2 s that Valkey 8.0 and later waits for replicas before returning NOREPLICAS.
 PUBLISH_SECONDS = 15.0
 PUBLISH_PAUSE = 0.2
 PROBE_PAUSE = 0.004
@@ -36,12 +36,12 @@ PROBE_SAMPLES = 400
 EVALUATE_SECONDS = 0.2
 TURN_PAUSE = 0.01
 
-# Numbers of keys by slot and database.
+# Key counts by slot and database.
 Counts = Mapping[int, Mapping[int, int]]
 
 
 class Batch(NamedTuple):
-    """What one MIGRATE takes: keys of one database, and their bytes."""
+    """The keys for one MIGRATE command, all from the same database, and their total size in bytes."""
 
     database: int
     keys: list[bytes]
@@ -49,13 +49,13 @@ class Batch(NamedTuple):
 
 
 class KeywiseEngine:
-    """Moves keys by MIGRATE. See migration.Engine."""
+    """The key-by-key implementation of migration.Engine."""
 
     def __init__(self, context: Context) -> None:
         self._context = context
 
     def run(self, moves: Sequence[Move], budget: float | None = None) -> Outcome:
-        """Carry out moves as Engine says. At least one window is moved whatever the budget."""
+        """Run the moves as described in Engine, migrating at least one window regardless of the budget."""
         crew = _Crew(self._context, interleaved(moves), budget)
         crew.work()
         return Outcome(
@@ -64,13 +64,13 @@ class KeywiseEngine:
 
 
 def windows(move: Move) -> list[Move]:
-    """Return a move cut into windows."""
+    """Split a move into windows."""
     starts = range(move.first, move.last + 1, WINDOW)
     return [Move(first, min(first + WINDOW - 1, move.last), move.source, move.target) for first in starts]
 
 
 def interleaved(moves: Iterable[Move]) -> list[Move]:
-    """Return the windows of moves so that neighbours in the list have different sources where possible."""
+    """Split moves into windows, ordered so that consecutive windows have different sources where possible."""
     queues: dict[str, deque[Move]] = {}
     for move in moves:
         queues.setdefault(move.source, deque()).extend(windows(move))
@@ -84,7 +84,7 @@ def interleaved(moves: Iterable[Move]) -> list[Move]:
 
 
 class _Crew:
-    """Movers that share a queue of windows, a rate and a regulator."""
+    """A pool of workers that share a window queue, a rate limiter and a latency regulator."""
 
     def __init__(self, context: Context, todo: Sequence[Move], budget: float | None) -> None:
         self.context = context
@@ -109,7 +109,7 @@ class _Crew:
         return Progress(self._moved, self._total, self.keys, self.bytes, self.context.clock() - self._start)
 
     def work(self) -> None:
-        """Move windows until none is left or the time is used up. Raises the first mover's ValkeyError."""
+        """Migrate windows until the queue is empty or time runs out. Raises the ValkeyError of the first failed worker."""
         if not self.windows:
             return
         probe = Thread(target=self._watch, args=(self._endpoints(),), daemon=True)
@@ -164,14 +164,14 @@ class _Crew:
         return None
 
     def count(self, keys: int, size: int) -> None:
-        """Note what was moved."""
+        """Record migrated keys and report progress."""
         with self._lock:
             self.keys += keys
             self.bytes += size
             self.context.report(self.progress)
 
     def _watch(self, endpoints: Sequence[Endpoint]) -> None:
-        """Ask servers all the time how long an answer takes, and feed the regulator."""
+        """Continuously probe server latency and pass the results to the regulator."""
         samples: deque[float] = deque(maxlen=PROBE_SAMPLES)
         evaluated = time.perf_counter()
         with Fleet(self.context.fleet.options) as fleet:
@@ -181,7 +181,7 @@ class _Crew:
                     try:
                         fleet.client(endpoint).call("PING")
                     except (UnreachableError, ReplyError):
-                        # The movers meet the same and say so; a broken probe must not hide their error.
+                        # The workers will hit and report the same failure. A probe error must not mask it.
                         fleet.drop(endpoint)
                     samples.append((time.perf_counter() - begin) * 1000)
                 if time.perf_counter() - evaluated >= EVALUATE_SECONDS:
@@ -191,17 +191,17 @@ class _Crew:
 
 
 class _Owners:
-    """Tells nodes who owns a slot, over the connections of one mover."""
+    """Update slot ownership using one worker's connections."""
 
     def __init__(self, context: Context, fleet: Fleet) -> None:
         self._context = context
         self._fleet = fleet
 
     def publish(self, member: str, slots: Sequence[int], owner: str) -> None:
-        """Let a member know the new owner of slots. Raises ValkeyError when it does not within TELL_SECONDS.
+        """Set the new slot owner on a member. Raises ValkeyError if this does not succeed within PUBLISH_SECONDS.
 
-        Gossip may tell it first. A source without slots then turns into a replica: it closes connections that wait in
-        SETSLOT, and its own replicas leave, which it answers with NOREPLICAS.
+        The change may arrive through gossip first. A source left without slots then becomes a replica, closes the connections blocked
+        in SETSLOT, and returns NOREPLICAS as its own replicas detach.
         """
         deadline = self._context.clock() + PUBLISH_SECONDS
         while True:
@@ -219,7 +219,7 @@ class _Owners:
             time.sleep(PUBLISH_PAUSE)
 
     def _knows(self, member: str, slots: Sequence[int], owner: str) -> bool:
-        """Whether a member sees the owner of all these slots and has none of them open."""
+        """Return whether a member lists this owner for all the slots and has none of them open."""
         try:
             view = parse_nodes(self._fleet.client(self._context.members[member].endpoint).call("CLUSTER", "NODES"))
         except (UnreachableError, ReplyError):
@@ -228,10 +228,10 @@ class _Owners:
         return not is_open and all(view.owners.get(slot) == owner for slot in slots)
 
     def set(self, member: str, slots: Sequence[int], state: str, peer: str) -> None:
-        """Set the state of slots on a member, which may have it already. Raises ReplyError, UnreachableError.
+        """Idempotently set the state of slots on a member. Raises ReplyError, UnreachableError.
 
-        Replicas that are late are awaited for TELL_SECONDS: a server answers NOREPLICAS if none of its replicas has taken
-        the state within 2 s. Source: clusterCommandSetSlot of Valkey 8.1.
+        Retries for up to PUBLISH_SECONDS on NOREPLICAS, which the server returns if no replica acknowledges the change
+        within 2 s. Source: clusterCommandSetSlot in Valkey 8.1.
         """
         deadline = self._context.clock() + PUBLISH_SECONDS
         while True:
@@ -241,7 +241,7 @@ class _Owners:
             except ReplyError as error:
                 if error.code != "NOREPLICAS" or self._context.clock() >= deadline:
                     raise
-            # No server tells when a replica has caught up, so the question is put again.
+            # There is no notification when a replica catches up, so poll.
             time.sleep(PUBLISH_PAUSE)
 
     def _set_once(self, member: str, slots: Sequence[int], state: str, peer: str) -> None:
@@ -254,7 +254,7 @@ class _Owners:
 
 
 class _Mover:
-    """Moves windows over connections of its own."""
+    """A worker that migrates windows over dedicated connections."""
 
     def __init__(self, crew: _Crew, fleet: Fleet) -> None:
         self._crew = crew
@@ -264,10 +264,10 @@ class _Mover:
         self._size = RoundSize()
 
     def move(self, move: Move) -> None:
-        """Move one window, a few slots at a time: as many as one round takes the keys of.
+        """Migrate one window in groups of slots whose keys fit in a single round.
 
-        Clients that come while a slot is open are told to ask the target (ASK). Some can't follow that to a node that no
-        MOVED has told them of, so at first slots go one by one to a target that had none: one is open, many are moved.
+        Requests for an open slot are redirected with ASK. Some clients can only follow ASK to a node they have discovered through
+        MOVED, so a new target initially receives one slot at a time, which makes MOVED far more likely than ASK.
         """
         slots = range(move.first, move.last + 1)
         self._owners.set(move.target, slots, "IMPORTING", move.source)
@@ -280,10 +280,10 @@ class _Mover:
         return self._fleet.client(self._context.members[member].endpoint)
 
     def _hand_over(self, move: Move, counts: Counts) -> None:
-        """Open slots, send their keys, give them to the target. Keys are looked up, and the rate is kept, before that.
+        """Open the slots, migrate their keys and transfer ownership. Key lookup and rate limiting happen before the slots are opened.
 
-        The order is safe at every point: each key is served from one side or the other. The other nodes learn of the new
-        owner from its pings.
+        At every point in this sequence, each key is served by either the source or the target. The new owner's pings propagate the
+        change to the other nodes.
         """
         source, slots = self._client(move.source), list(counts)
         todo = deque(self._batches(source, counts))
@@ -297,10 +297,10 @@ class _Mover:
         self._owners.publish(move.source, slots, move.target)
 
     def _drain(self, move: Move, slots: Sequence[int]) -> None:
-        """Send what keys slots have, until the source has none of them in any database.
+        """Migrate keys until the slots are empty in every database on the source.
 
-        It takes no new keys for them any more, in no database (those that are elsewhere are asked for there, COPY and MOVE
-        are refused), so this ends, and a database that holds no key now gets none.
+        The source accepts no new keys in these slots: it redirects requests for missing keys and rejects COPY and MOVE. The loop
+        therefore terminates, and empty databases stay empty.
         """
         source = self._client(move.source)
         while True:
@@ -312,7 +312,7 @@ class _Mover:
                 self._send_all(source, move, deque(self._batches(source, group)))
 
     def _batches(self, source: Client, counts: Counts) -> Iterator[Batch]:
-        """Look up keys of slots, and return them as what one MIGRATE each takes."""
+        """Look up the keys in the slots, and yield one batch per MIGRATE command."""
         for database in sorted({database for numbers in counts.values() for database in numbers}):
             lookups = [
                 ("CLUSTER", "GETKEYSINSLOT", slot, min(numbers[database], LOOKUP))
@@ -323,14 +323,14 @@ class _Mover:
             yield from self._cut(source, database, found)
 
     def _cut(self, source: Client, database: int, found: Sequence[Sequence[bytes]]) -> Iterator[Batch]:
-        """Return keys of each slot, which the selected database has, in batches that keep the limits."""
+        """Split each slot's keys in the selected database into batches within the size limits."""
         limits = self._context.limits
         sizes = deque(_raw(source, [("MEMORY", "USAGE", key) for keys in found for key in keys]))
         for keys in found:
             batch: list[bytes] = []
             total = 0
             for key in keys:
-                # A key that has expired meanwhile has no size.
+                # A key that has expired since the lookup has no size.
                 size = sizes.popleft() or 0
                 if batch and (len(batch) >= limits.batch_keys or total + size > limits.batch_bytes):
                     yield Batch(database, batch, total)
@@ -341,7 +341,7 @@ class _Mover:
                 yield Batch(database, batch, total)
 
     def _send_all(self, source: Client, move: Move, todo: deque[Batch]) -> None:
-        """Send batches in rounds. A batch that alone is more than a round is cut."""
+        """Send batches in rounds, splitting any batch that exceeds the round size."""
         while todo:
             batches = self._round(todo)
             self._pay(batches)
@@ -376,7 +376,7 @@ class _Mover:
         return taken
 
     def _migrate(self, batch: Batch, move: Move) -> list[Any]:
-        """The command. REPLACE: a key on both sides is of an interrupted MIGRATE, and the source's is the newer."""
+        """Build the MIGRATE command. An interrupted MIGRATE can leave a stale copy on the target, hence REPLACE."""
         target, timeout = self._context.members[move.target], self._context.limits.migrate_timeout
         return [
             *("MIGRATE", target.address, target.port, "", batch.database, timeout, "REPLACE"),
@@ -387,7 +387,7 @@ class _Mover:
 
 
 def groups(counts: Counts, keys: int, slots: int | None = None) -> Iterator[Counts]:
-    """Return slots with their numbers of keys in groups of at most so many keys and slots, but of at least one slot."""
+    """Group slots within the given key and slot limits. Each group contains at least one slot."""
     group: dict[int, Mapping[int, int]] = {}
     size = 0
     for slot, numbers in counts.items():
@@ -402,13 +402,13 @@ def groups(counts: Counts, keys: int, slots: int | None = None) -> Iterator[Coun
 
 
 def _counts(source: Client, slots: Sequence[int]) -> dict[int, dict[int, int]]:
-    """Count the keys of slots in all databases that hold keys now. Raises ValkeyError."""
+    """Count the keys per slot in all non-empty databases. Raises ValkeyError."""
     filled = parse_spaces(parse_info(source.call("INFO", "keyspace")))
     return databases.counted(slots, filled, source.pipeline(databases.counting(slots, filled)))
 
 
 def _raw(client: Client, commands: Sequence[Command]) -> list[Any]:
-    """Do commands and return the replies with strings as bytes: keys need not be text. Raises ReplyError."""
+    """Run commands and return the undecoded replies, since keys can be binary. Raises ReplyError."""
     client.send(commands)
     replies = [client.receive_raw() for _command in commands]
     for command, reply in zip(commands, replies, strict=True):
@@ -418,7 +418,7 @@ def _raw(client: Client, commands: Sequence[Command]) -> list[Any]:
 
 
 def authentication(fleet: Fleet) -> list[str]:
-    """Return the words by which MIGRATE logs in at the target, as we log in."""
+    """Return the MIGRATE authentication arguments for the current credentials."""
     options = fleet.options
     if options.password is None:
         return []
@@ -426,10 +426,10 @@ def authentication(fleet: Fleet) -> list[str]:
 
 
 def _already(error: ReplyError, state: str) -> bool:
-    """True for errors of a step that is as good as done.
+    """Return whether an error means that the step has effectively been completed.
 
-    A slot that an interrupted run gave to its target can't be opened again. A source that gives its last slot may
-    follow the new owner before it has answered (setting cluster-allow-replica-migration).
+    A slot that an interrupted run already transferred cannot be reopened. A source that loses its last slot may become a replica
+    of the new owner before it replies (cluster-allow-replica-migration).
     """
     if state == "IMPORTING":
         return "already the owner" in error.problem

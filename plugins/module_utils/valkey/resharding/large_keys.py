@@ -27,7 +27,7 @@ return {page[1], large}"""
 
 
 class LargeKey(NamedTuple):
-    """A key, and its size in bytes as MEMORY USAGE estimates it."""
+    """A key and its size in bytes, as estimated by MEMORY USAGE."""
 
     name: str
     slot: int
@@ -35,7 +35,7 @@ class LargeKey(NamedTuple):
 
 
 def find(client: Client, databases: Iterable[int], limit: int) -> Iterator[LargeKey]:
-    """Yield a server's keys of more than limit bytes. Raises ValkeyError."""
+    """Yield the keys on a server that are larger than limit bytes. Raises ValkeyError."""
     for database in databases:
         cursor = None
         while cursor != "0":

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Whether servers have room in memory for what slots would bring them. No I/O."""
+"""Check that target servers have enough memory for the slots they will receive. No I/O."""
 
 from __future__ import annotations
 
@@ -13,21 +13,21 @@ from ..topology import Server
 
 @dataclass(frozen=True)
 class Load:
-    """What one move brings: its number of keys."""
+    """A move and its key count."""
 
     move: Move
     keys: int
 
 
 def limited(moves: Iterable[Move], servers: Mapping[str, Server]) -> list[Move]:
-    """Return the moves to servers whose memory is limited: those of which one has to know the keys."""
+    """Return the moves whose target has a memory limit. Only these need a key count."""
     return [move for move in moves if servers[move.target].max_memory and move.source]
 
 
 def check(loads: Sequence[Load], servers: Mapping[str, Server], names: Mapping[str, str]) -> None:
-    """Raise Refusal when a server would have to hold more than its `maxmemory`.
+    """Raise Refusal if a server would exceed its `maxmemory`.
 
-    servers: by id. A key is taken to be as large as its server's keys are on the average.
+    servers: keyed by node ID. The estimate uses the average key size on each source.
     """
     wanted: dict[str, float] = {}
     for load in loads:
@@ -41,21 +41,22 @@ def check(loads: Sequence[Load], servers: Mapping[str, Server], names: Mapping[s
     if not missing:
         return
     found = ", ".join(
-        f"{names.get(node, node)} would get about {mebibytes(size)} and has room for {mebibytes(max(0, room))}"
+        f"{names.get(node, node)} would receive about {mebibytes(size)} but has only {mebibytes(max(0, room))} free"
         f" (maxmemory {mebibytes(servers[node].max_memory)})"
         for node, (size, room) in sorted(missing.items(), key=lambda item: names.get(item[0], item[0]))
     )
     raise Refusal(
-        f"no room for the data: {found}",
-        "Raise maxmemory, add nodes or keep more of them; check_room false moves anyway, and servers then evict keys or refuse writes",
+        f"There is not enough memory for the migration: {found}",
+        "Increase maxmemory, add nodes or remove fewer nodes. To migrate anyway, set check_room to false. The servers will then evict"
+        " keys or reject writes.",
     )
 
 
 def average(server: Server) -> float:
-    """Bytes of memory for each key of a server."""
+    """Return a server's average memory usage per key, in bytes."""
     return server.key_memory / server.keys if server.keys else 0.0
 
 
 def mebibytes(size: float) -> str:
-    """Return a size as people read it."""
+    """Format a size in MiB."""
     return f"{size / 1024 / 1024:.1f} MiB"

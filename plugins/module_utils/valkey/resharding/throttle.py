@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""How hard slot moves may work: a rate for all movers together, and a regulator that keeps clients' latency. No I/O."""
+"""Throttle slot migration with a shared rate limiter and a latency regulator. No I/O."""
 
 from __future__ import annotations
 
@@ -9,18 +9,18 @@ from threading import Lock
 
 LEAST_ROUND = 0.0005
 GROWTH = 1.25
-# A p99 between this part of its limit and the limit is left alone.
+# No adjustment is made while p99 is between this fraction of the limit and the limit itself.
 COMFORT = 0.6
 
 
 def percentile(samples: Sequence[float], part: float) -> float:
-    """Return the smallest sample that this part (0 to 1) of all does not exceed, 0 without samples."""
+    """Return the sample at the given quantile (0 to 1), or 0 if there are no samples."""
     ordered = sorted(samples)
     return ordered[min(len(ordered) - 1, int(len(ordered) * part))] if ordered else 0.0
 
 
 class Bucket:
-    """Lets at most rate units a second through, for all threads together; None lets everything through at once."""
+    """A rate limiter shared between threads. rate is in units per second, or None for unlimited."""
 
     def __init__(self, rate: float | None, clock: Callable[[], float], sleep: Callable[[float], None]) -> None:
         self._rate = rate
@@ -30,7 +30,7 @@ class Bucket:
         self._lock = Lock()
 
     def take(self, units: int) -> None:
-        """Wait until what was taken before has been paid for, then take units."""
+        """Block until the rate limit allows more work, then consume units."""
         if not self._rate:
             return
         with self._lock:
@@ -41,10 +41,10 @@ class Bucket:
 
 @dataclass
 class Regulator:
-    """How long one round of MIGRATE may take, and how many movers may work, so that clients see at most max_p99.
+    """Adjust the round duration and worker count to keep client latency below max_p99.
 
-    max_p99: milliseconds, None for no limit. movers: most that may work. round_seconds: longest round.
-    Fast back, slow forth: a round is halved when the limit is exceeded, then movers are taken away one by one.
+    max_p99: in milliseconds, or None for no limit. movers: maximum worker count. round_seconds: maximum round duration.
+    Backs off quickly and recovers slowly. Above the limit, it removes workers one at a time and then halves the round duration.
     """
 
     max_p99: float | None
@@ -58,7 +58,7 @@ class Regulator:
         self.round = self.round_seconds if self.max_p99 is None else min(self.round_seconds, self.max_p99 / 4000)
 
     def feed(self, p99: float) -> None:
-        """Take in what a probe saw last, in milliseconds."""
+        """Adjust to the latest probe latency, in milliseconds."""
         if self.max_p99 is None:
             return
         if p99 > self.max_p99:
@@ -76,16 +76,16 @@ class Regulator:
 
 @dataclass
 class RoundSize:
-    """How many keys one round takes, so that a round takes about as long as it may.
+    """Adapt the number of keys per round to the target duration.
 
-    most: bound. keys: size now. A round that was too long shrinks it by as much as it was, a short one grows it slowly.
+    most: the upper bound. keys: the current size, which shrinks proportionally after a slow round and grows gradually after a fast one.
     """
 
     most: int = 1000
     keys: int = 16
 
     def feed(self, moved: int, seconds: float, requested: float) -> None:
-        """Take in how long a round of so many keys took."""
+        """Adjust the size based on the key count and duration of the last round."""
         if seconds > requested:
             self.keys = max(1, min(self.keys - 1, int(moved * requested / seconds)))
         elif moved * 2 >= self.keys:

@@ -1,7 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# What an operator adds to the lab's inventory in order to grow: one more host in every tier. etcd wants an odd number, so the backup
-# host becomes its fifth member. Used beside inventories/lab.
+# Scales out the lab by adding one host to every component. etcd needs an odd number of members, so the backup host becomes
+# the fifth. Use together with inventories/lab.
 all:
   children:
     etcd:

@@ -1,6 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# What is left of ../converged_grown once node4 is gone: etcd has one member too many. Used beside inventories/lab.
+# ../converged_grown after node4 is removed, which leaves one surplus etcd member. Use together with inventories/lab.
 all:
   children:
     etcd:

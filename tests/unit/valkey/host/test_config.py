@@ -34,7 +34,7 @@ def test_later_lines_win_but_save_points_add_up_until_the_empty_one():
 
 
 def test_an_open_quote_names_file_and_line():
-    with pytest.raises(Refusal, match=r"x.conf, line 2: cannot read 'dir \"/a'"):
+    with pytest.raises(Refusal, match=r"x.conf, line 2: cannot parse 'dir \"/a'"):
         config.parse_config('port 0\ndir "/a\n', "x.conf")
 
 
@@ -186,7 +186,7 @@ def test_shares_never_exceed_the_fraction(total, fraction, open_instances):
 
 
 def test_more_memory_than_the_host_has_is_refused():
-    with pytest.raises(Refusal, match="the host has 1073741824"):
+    with pytest.raises(Refusal, match="the host has only 1073741824"):
         config.share_memory(GIB, 0.5, {7001: GIB, 7002: 1})
     with pytest.raises(Refusal, match="valkey_memory_fraction: 0 bytes are left for the 1 instances"):
         config.share_memory(GIB, 0.5, {7001: GIB, 7002: None})
@@ -201,7 +201,7 @@ def test_ports_that_cannot_be(ports):
 
 def test_instances_that_would_share_files_are_refused():
     config.check_apart({1: {"dir": "/a", "unixsocket": "/x"}, 2: {"dir": "/b", "unixsocket": "/y"}})
-    with pytest.raises(Refusal, match=r"several instances have dir /a\. Put \{port\}"):
+    with pytest.raises(Refusal, match=r"multiple instances use dir /a\. Include \{port\}"):
         config.check_apart({1: {"dir": "/a", "unixsocket": "/x"}, 2: {"dir": "/a", "unixsocket": "/y"}})
 
 

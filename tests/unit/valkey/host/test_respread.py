@@ -73,7 +73,7 @@ def test_the_hosts_end_with_spread_primaries(shards: int, hosts: int, data: st.D
         if decision.promote:
             assert view.by_id[decision.promote].primary_id == decision.primary
             view = promoted(view, decision.primary, decision.promote)
-        elif decision.reason == "primaries are spread":
+        elif decision.reason == "primaries are balanced":
             break
         now += QUIET
     else:
@@ -94,7 +94,7 @@ def test_it_waits_until_the_cluster_has_been_quiet() -> None:
     assert due.promote
 
 
-def test_a_change_begins_the_wait_anew() -> None:
+def test_change_restarts_the_waiting_period() -> None:
     view, places = crowded()
     other = View(tuple(replace(node, epoch=node.epoch + 9) for node in view.nodes))
     old = decide(other, places, Memory(), replicas=1, now=0.0, quiet=QUIET).memory
@@ -109,9 +109,9 @@ def test_nothing_happens_in_an_unhealthy_cluster() -> None:
     stranger = replace(first, id="x", address="198.18.0.99", flags=frozenset({"slave"}), slots=())
     cases = {
         "a node is down": View((*rest[:-1], first, replace(rest[-1], flags=rest[-1].flags | {"fail?"}))),
-        "nodes are being met": View((*view.nodes, replace(stranger, flags=frozenset({"handshake"})))),
+        "nodes are joining": View((*view.nodes, replace(stranger, flags=frozenset({"handshake"})))),
         "a declared instance is not a member": View(view.nodes[:-1]),
-        "a member is not declared, or is to leave": View((*view.nodes, stranger)),
+        "a member is undeclared or being removed": View((*view.nodes, stranger)),
         "slots have no owner": View(tuple(replace(n, slots=n.slots[1:]) for n in view.nodes)),
         "slots are being moved": View((replace(first, marks=(Mark(1, "importing", "y"),)), *rest)),
     }

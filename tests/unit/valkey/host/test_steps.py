@@ -169,7 +169,7 @@ def test_what_runs_is_what_is_wished_but_for_what_waits_for_a_restart(first, sec
             assert server.live[name] == value or name in change.restart
 
 
-def test_bare_instances_get_folders_users_and_files_in_that_order():
+def test_new_instances_get_directories_users_and_files_in_order():
     empty = Host({KEY: "key"}, {}, set())
     verbs = [(step.verb, step.path) for step in empty.run({}, "user a")]
     configs = [(steps.WRITE, f"/etc/valkey/valkey-{port}.conf") for port in PORTS]
@@ -185,7 +185,7 @@ def test_users_are_not_loaded_from_a_file_that_the_server_does_not_know_yet():
 
 def test_a_setting_that_no_server_has_is_refused_with_the_nearest_one():
     found = host({}, "user a")
-    with pytest.raises(Refusal, match=r"valkey 7001: .* has no setting timeoot. Did you mean timeout\?"):
+    with pytest.raises(Refusal, match=r"valkey 7001: .* does not support the setting timeoot. Did you mean timeout\?"):
         found.run({"timeoot": "1"}, "user a")
 
 
@@ -196,9 +196,9 @@ def test_a_setting_that_no_server_has_is_refused_with_the_nearest_one():
         (
             {"cluster-databases": "2"},
             (0, 2),
-            "cluster-databases 2 is too few, database 2 holds keys.*Set it to 3 or more",
+            "cluster-databases 2 is too low, because database 2 contains keys.*Set it to 3 or more",
         ),
-        ({}, (1,), "cluster-databases 1 is too few, database 1 holds keys"),
+        ({}, (1,), "cluster-databases 1 is too low, because database 1 contains keys"),
         ({}, (0,), None),
         ({}, (), None),
     ],
@@ -216,8 +216,8 @@ def test_fewer_databases_than_hold_keys_are_refused(settings, filled, words):
     ("config", "size", "words"),
     [
         (CONFIG.replace("dir /data/{port}\n", ""), "64mb", "config: directive dir is missing. Add it"),
-        (CONFIG.replace("/data/{port}", "/data"), "64mb", "several instances have dir /data"),
-        (CONFIG, "64 elephants", "valkey_instances, port 7001, maxmemory: '64 elephants' is not a size"),
+        (CONFIG.replace("/data/{port}", "/data"), "64mb", "multiple instances use dir /data"),
+        (CONFIG, "64 elephants", "valkey_instances, port 7001, maxmemory: '64 elephants' is not a valid size"),
     ],
 )
 def test_what_cannot_be_is_refused(config, size, words):
@@ -243,7 +243,7 @@ def test_diffs_hold_no_secret_and_name_users_whose_password_changed():
     [desired, _other] = desired_items({})
     assert "staple" not in str(steps.file_diff(steps.Step(steps.WRITE, 7001, desired.path, "", desired.text)))
     live = steps.live_diff(desired, {"primaryauth": "staple"}, {"primaryauth": "old-staple"}, [KEY])
-    assert "staple" not in str(live) and f"# loaded again: {KEY}" in live["after"]
+    assert "staple" not in str(live) and f"# reloaded: {KEY}" in live["after"]
 
 
 def test_the_oldest_running_version_says_what_users_may_do():
@@ -252,7 +252,7 @@ def test_the_oldest_running_version_says_what_users_may_do():
     assert steps.acl_for(acl, [], "9.1") == "user a +get +new"
 
 
-def test_settings_of_the_text_are_those_of_the_wish():
+def test_rendered_settings_match_the_desired_state():
     for desired in desired_items({"timeout": "1"}):
         assert parse_config(desired.text) == desired.settings
         assert desired.settings["primaryauth"] == "staple"

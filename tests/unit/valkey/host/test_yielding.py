@@ -54,9 +54,9 @@ def test_nobody_waits_for_an_election_that_cannot_come(view: View) -> None:
 @pytest.mark.parametrize(
     ("other", "settings", "expected"),
     [
-        ({"role": "master", "second_repl_offset": "-1"}, {}, "Every replica has restarted"),
+        ({"role": "master", "second_repl_offset": "-1"}, {}, "All replicas have also restarted"),
         ({"role": "master", "second_repl_offset": "15"}, {}, "The replica b has been promoted"),
-        (RESTARTED, {}, "Every replica has restarted"),
+        (RESTARTED, {}, "All replicas have also restarted"),
         (RESTARTED, {"cluster-replica-validity-factor": "0"}, ""),
         ({**RESTARTED, "master_link_down_since_seconds": "2"}, {}, ""),
         ({}, {}, ""),

@@ -53,12 +53,12 @@ def test_a_replica_that_has_caught_up_gives_the_file():
 )
 def test_one_that_has_not_does_not(replica):
     assert sources(backup.AUTO, replica) == [A, B, C]
-    with pytest.raises(Refusal, match="no replica of"):
+    with pytest.raises(Refusal, match="has no connected replica"):
         sources(backup.REPLICA, replica)
 
 
 def test_a_primary_that_does_not_answer_ends_it():
-    with pytest.raises(Refusal, match=r"198\.18\.0\.2:7001 \(slots 5461-10922\) does not answer"):
+    with pytest.raises(Refusal, match=r"198\.18\.0\.2:7001 \(slots 5461-10922\) is unreachable"):
         backup.choose(VIEW, {A: server(), C: server()}, backup.AUTO)
 
 
@@ -72,7 +72,7 @@ def test_what_a_cluster_must_be():
     ]
     assert "198.18.0.2:7001 failed" in backup.unready([parse_nodes("\n".join(lines))])
     open_slot = f"{A} 198.18.0.1:7001@17001 myself,master - 0 0 1 connected 0-16383 [5->-{B}]"
-    assert "on their way" in backup.unready([parse_nodes(open_slot)])
+    assert "being migrated" in backup.unready([parse_nodes(open_slot)])
     assert "agree" in backup.unready([VIEW, parse_nodes(open_slot)])
 
 
@@ -80,7 +80,7 @@ def test_a_moment():
     good = [Fork(10, 10, True, 0.01), Fork(20, 20, True, 0.02)]
     assert backup.torn(good, 0.5) == ""
     assert "after 20 ms" in backup.torn(good, 0.02)
-    assert "1 shard(s) went on" in backup.torn([*good, Fork(10, 11, True, 0.01)], 0.5)
+    assert "1 shard(s) accepted writes" in backup.torn([*good, Fork(10, 11, True, 0.01)], 0.5)
     # Without a replica a primary does not count, the pause alone holds.
     assert backup.torn([Fork(0, 1, False, 0.01)], 0.5) == ""
 
@@ -91,14 +91,14 @@ def test_each_slot_is_in_exactly_one_file(bounds, data):
     owned = [(ranges.SlotRange(first, end - 1),) for first, end in pairwise(edges)]
     assert backup.uncovered(owned) == ""
     index = data.draw(st.integers(0, len(owned) - 1))
-    assert "are in no file" in backup.uncovered(owned[:index] + owned[index + 1 :])
+    assert "are not in any file" in backup.uncovered(owned[:index] + owned[index + 1 :])
     assert "are in two files" in backup.uncovered([*owned, owned[index]])
 
 
 def test_headers_and_ends():
     assert backup.rdb_version(b"REDIS0011\xfa") == 11
     assert backup.rdb_version(b"VALKEY080\xfa") == 80
-    with pytest.raises(ValueError, match="begins"):
+    with pytest.raises(ValueError, match="not an RDB header"):
         backup.rdb_version(b"-ERR whatever")
     assert backup.is_rdb_end(b"\xff12345678")
     assert not backup.is_rdb_end(b"\xff1234567")
@@ -149,8 +149,8 @@ def test_each_key_goes_to_whom_its_slot_belongs(keys, number):
 def test_older_servers_are_refused():
     assert restore.versions_problem("8.1.1", (8, 1, 4), {"a": (8, 1, 1), "b": (9, 1, 2)}) == ""
     assert "on this host is 8.1.1" in restore.versions_problem("9.1.2", (8, 1, 1), {"a": (9, 1, 2)})
-    assert "b is 8.1.1" in restore.versions_problem("9.1.2", (9, 1, 2), {"a": (9, 1, 2), "b": (8, 1, 1)})
-    assert "can't read" in restore.versions_problem("8.1.1", (9, 1, 2), {"a": (8, 1, 1)})
+    assert "b runs 8.1.1" in restore.versions_problem("9.1.2", (9, 1, 2), {"a": (9, 1, 2), "b": (8, 1, 1)})
+    assert "cannot read" in restore.versions_problem("8.1.1", (9, 1, 2), {"a": (8, 1, 1)})
 
 
 def test_as_many_shards_at_once_as_fit():

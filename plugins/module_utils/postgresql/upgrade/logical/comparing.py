@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Whether the copy has the rows of the old server: by their number and a sum over them, the small tables first, as far as the time goes."""
+"""Compare row counts and checksums between the old server and the copy, smallest tables first, within a time limit."""
 
 from __future__ import annotations
 
@@ -12,13 +12,13 @@ from ....refusal import Refusal
 from ..server import Server
 from . import queries
 
-# A table that changes all the time is equal at some look, or has to wait until nobody writes.
+# Comparison attempts per table. A busy table that never matches is deferred until writes stop.
 POLLS = 3
 
 
 @dataclass(frozen=True)
 class Table:
-    """A table of a database. name: quoted, with its schema; columns: quoted."""
+    """A table with its quoted, schema-qualified name and quoted column names."""
 
     database: str
     name: str
@@ -26,7 +26,7 @@ class Table:
 
 
 def tables_of(server: Server, databases: Iterable[str]) -> list[Table]:
-    """Return the tables of some databases, the smallest first. Raises Refusal."""
+    """Return the tables in the given databases, smallest first. Raises Refusal."""
     found: list[tuple[int, Table]] = []
     for database in databases:
         columns: Mapping[str, list[str]] = server.read(queries.COLUMNS, database)
@@ -38,9 +38,9 @@ def tables_of(server: Server, databases: Iterable[str]) -> list[Table]:
 def differing(
     old: Server, new: Server, tables: Iterable[Table], seconds: float, catch_up: Callable[[], None]
 ) -> list[Table]:
-    """Compare tables; return those that changed meanwhile, or for which there was no time. Raises Refusal for rows that are missing.
+    """Compare tables and return those left unverified due to concurrent writes or the time limit. Raises Refusal on a mismatch.
 
-    catch_up: waits until the copy has what the old server has now.
+    catch_up blocks until the copy reaches the old server's current position.
     """
     deadline = time.monotonic() + seconds
     changed, left = [], list(tables)
@@ -56,7 +56,7 @@ def differing(
 
 
 def _is_equal(old: Server, new: Server, table: Table, deadline: float, catch_up: Callable[[], None]) -> bool:
-    """Return whether a table was equal at some look. Raises Refusal where it stays another one though nobody writes, TooLong."""
+    """Return whether a table matched on any attempt. Raises TooLong, or Refusal if it differs without concurrent writes."""
     before = _digest(old, table, deadline)
     for _inspect in range(POLLS):
         catch_up()
@@ -66,8 +66,9 @@ def _is_equal(old: Server, new: Server, table: Table, deadline: float, catch_up:
         now = _digest(old, table, deadline)
         if now == before:
             raise Refusal(
-                f"{table.name} in {table.database} has other rows in the copy (number and sum: {there}) than in the old server ({before})",
-                "Go back with upgrade_action=back, and begin anew",
+                f"{table.name} in {table.database} differs between the copy (row count and checksum: {there}) "
+                f"and the old server ({before})",
+                "Roll back with upgrade_action=back, then restart the upgrade",
             )
         before = now
     return False
@@ -76,5 +77,5 @@ def _is_equal(old: Server, new: Server, table: Table, deadline: float, catch_up:
 def _digest(server: Server, table: Table, deadline: float) -> str:
     left = deadline - time.monotonic()
     if left <= 0:
-        raise TooLong("there is no time left to compare tables")
+        raise TooLong("The table comparison timed out")
     return server.ask(queries.digest_of(table.name, list(table.columns)), table.database, seconds=left)

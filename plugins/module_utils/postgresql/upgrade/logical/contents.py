@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""A database's schema as pg_dump has it: what of it comes when, and whether it is still the same. No I/O.
+"""Determine the restore order of a schema dump and detect schema changes. No I/O.
 
-Lines of `pg_restore --list` read `3325; 2606 16407 CONSTRAINT public items items_pkey owner` (PrintTOCSummary of
+`pg_restore --list` prints lines like `3325; 2606 16407 CONSTRAINT public items items_pkey owner` (PrintTOCSummary in
 src/bin/pg_dump/pg_backup_archiver.c, 15 to 18).
 """
 
@@ -12,14 +12,14 @@ import re
 from collections.abc import Collection
 from dataclasses import dataclass
 
-# What would act on rows that come from the other server, or on the commands that end the copy.
+# Objects that would affect replicated rows or the commands that finalize the copy.
 _ACTS = re.compile(r"^(?:EVENT TRIGGER|TRIGGER|ROW SECURITY|COMMENT \S+ (?:EVENT )?TRIGGER) ")
 _ENTRY = re.compile(r"^\d+; \d+ \d+ (?P<what>.+)$")
 
 
 @dataclass(frozen=True)
 class Order:
-    """Lines for `pg_restore --use-list`. keys: by which rows are found again; later: when all rows are there; last: when clients come."""
+    """`pg_restore --use-list` entries by phase: keys (replica identities), later (after the initial sync) and last (at cutover)."""
 
     keys: tuple[str, ...]
     later: tuple[str, ...]
@@ -27,10 +27,10 @@ class Order:
 
 
 def order(listed: str, keys: Collection[str], publication: str) -> Order:
-    """Return in which order the parts of a schema after its tables are restored.
+    """Group post-data entries by restore phase.
 
-    Parameters: listed, what `pg_restore --list --section=post-data` printed; keys, entries by which rows are found again, without number
-    and owner; publication, that of the copy itself, which stays out.
+    listed is the output of `pg_restore --list --section=post-data`. keys contains the replica identity entries without IDs
+    or owners. publication names the upgrade's publication, which is excluded.
     """
     known = frozenset(keys)
     found: dict[str, list[str]] = {"keys": [], "later": [], "last": []}
@@ -43,14 +43,14 @@ def order(listed: str, keys: Collection[str], publication: str) -> Order:
 
 
 def _when(what: str, keys: Collection[str]) -> str:
-    """Return at which time an entry is restored. Names may have spaces, as its owner at the end."""
+    """Return an entry's restore phase. Both object names and the trailing owner name may contain spaces."""
     if _ACTS.match(what):
         return "last"
     return "keys" if any(what[: space.start()] in keys for space in re.finditer(" ", what)) else "later"
 
 
 def fingerprint(dump: str, publication: str) -> str:
-    """Return what differs where a schema has changed, and not by what the copy itself needs of the old database."""
+    """Hash a schema dump, ignoring the changes made by the upgrade itself."""
     kept = (
         line
         for line in dump.splitlines()

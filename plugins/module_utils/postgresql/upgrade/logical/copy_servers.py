@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""The copy's servers: an empty cluster on the primary's host, and standbys of it that get everything as WAL.
+"""Manage the copy's servers: an initially empty cluster on the primary host and its physical standbys.
 
-They run beside Patroni's at a port of their own, and end with the host; the next run starts them again.
+They run alongside the Patroni-managed servers on a separate port. After a reboot, the next playbook run restarts them.
 """
 
 from __future__ import annotations
@@ -27,14 +27,14 @@ from . import queries, settings
 from .schema import carry_roles
 from .traces import Traces
 
-# How long a standby may take to stream from a primary that has its WAL.
+# Timeout for a standby to start streaming, assuming the primary still has the required WAL.
 STREAM_SECONDS = 15
 POLL_SECONDS = 0.1
 
 
 @dataclass(frozen=True)
 class Source:
-    """The primary of the copy: its address, its port now, the one that it will have, and its system identifier."""
+    """The address, temporary port, final port and system identifier of the copy's primary."""
 
     host: str
     beside: int
@@ -43,7 +43,7 @@ class Source:
 
 
 class Beside:
-    """The copy's server on one host. port: until it takes the old one's."""
+    """The copy's server on one host. It listens on `port` until cutover."""
 
     def __init__(self, host: Host, port: int) -> None:
         self.host = host
@@ -52,11 +52,11 @@ class Beside:
 
     @property
     def log(self) -> str:
-        """What the server says."""
+        """Path to the server log."""
         return os.path.join(self.server.data_dir, COPY_LOG)
 
     def errors(self) -> list[str]:
-        """Return what the server has found wrong, the last at the end. Raises OSError."""
+        """Return the errors in the server log, oldest first. Raises OSError."""
         with rights_of(self.server.data_dir):
             return prerequisites.said(read_text(self.log))
 
@@ -66,16 +66,16 @@ class Beside:
         return settings.running(self.host.state, self.member, self.server.version)
 
     def run(self) -> bool:
-        """Let the server run; return whether it did already. Raises Refusal."""
+        """Start the server if necessary and return whether it was already running. Raises Refusal."""
         if self.server.runs():
             return True
         self.host.run_apart(self.server, self.settings, self.log)
         return False
 
     def make(self, plan: Mapping[str, Any], source: Source | None) -> bool:
-        """Let an empty copy run here, or with source a standby of the copy there; return whether something was done.
+        """Create and start an empty copy, or a standby of source if given. Return whether anything changed.
 
-        plan: what planning.py returned. A copy that stands already stays as it is. Raises Refusal, OSError.
+        plan comes from planning.py. An existing copy is reused. Raises Refusal, OSError.
         """
         if self._stands(source):
             ran = self.run()
@@ -89,31 +89,31 @@ class Beside:
         self._place_wal()
         self.run()
         if source is None:
-            # Standbys log in as one of them.
+            # Standbys need the replication role to connect.
             carry_roles(self.host.old, self.server)
         elif not self._streams():
             raise Refusal(
-                f"the copy here does not follow {source.host}:{source.beside} after {STREAM_SECONDS} s",
-                f"{self.log} says why",
+                f"The local copy is not streaming from {source.host}:{source.beside} after {STREAM_SECONDS} s",
+                f"See {self.log} for details",
             )
-        # Whatever was killed before begins anew.
+        # Save this last, so that an interrupted setup starts over.
         self.host.save(system=self.server.control()["Database system identifier"])
         return True
 
     def _stands(self, source: Source | None) -> bool:
-        """Return whether the data here is what is asked for."""
+        """Return whether the existing data matches the requested role and system identifier."""
         state = self.host.state
         noted = steps.is_copy(state) and steps.is_noted(state) and self.host.new.exists
         system = source.system if source else state.get("system")
         return noted and state["primary"] == (source is None) and bool(system) and state.get("system") == system
 
     def _clear(self, plan: Mapping[str, Any], *, primary: bool) -> None:
-        """Begin anew. Raises Refusal, OSError."""
+        """Remove any existing copy and reset the state. Raises Refusal, OSError."""
         host = self.host
         if host.new.exists:
             host.new.stop()
         if steps.is_copy(host.state):
-            # Of a copy that was here when this host led.
+            # Slots may be left over from when this host was the primary.
             Traces(host.old, host.state.get("system", "")).drop_slots()
         host.remove_new()
         host.state = {}
@@ -125,7 +125,7 @@ class Beside:
         make_folder(host)
 
     def _found(self) -> None:
-        """Make an empty cluster like the old one, with checksums. Raises Refusal, OSError."""
+        """Initialize an empty cluster matching the old one, with checksums enabled. Raises Refusal, OSError."""
         means = self.host.old.read(queries.MEANS)
         options = settings.locale(means["template"], means["encoding"])
         make_cluster(self.host.old.control(), self.host.new, self.host.state["base"], *options, "--data-checksums")
@@ -134,17 +134,17 @@ class Beside:
             replace_file(path, "\n".join([*settings.rules(self.member), ""]), mode=0o600)
 
     def _join(self, source: Source) -> None:
-        """Copy the copy's primary, which has little yet. Raises Refusal."""
+        """Clone the copy's primary while it is still nearly empty. Raises Refusal."""
         where = settings.to_primary(self.member, source.host, (source.beside, source.port))
         login = self.member["postgresql"]["authentication"]["replication"]
         options = ["--write-recovery-conf", "--checkpoint=fast", "--wal-method=stream", "--progress"]
         self.server.run(
             "pg_basebackup", f"--pgdata={self.server.data_dir}", f"--dbname={where}", *options,
-            environment={"PGPASSWORD": login.get("password", "")}, progress="Copying from the copy's primary",
+            environment={"PGPASSWORD": login.get("password", "")}, progress="Cloning the new primary",
         )  # fmt: skip
 
     def _place_wal(self) -> None:
-        """Let WAL lie beside the old server's, where that is elsewhere. Raises Refusal, OSError."""
+        """Move the WAL next to the old server's separate WAL directory, if one is configured. Raises Refusal, OSError."""
         if self.host.places.wal_dir:
             user = pwd.getpwnam(self.server.user)
             wal_place.place(
@@ -152,7 +152,7 @@ class Beside:
             )
 
     def _streams(self) -> bool:
-        """Return whether a standby streams, as soon as it does."""
+        """Wait for the standby to start streaming. Return False on timeout."""
         deadline = time.monotonic() + STREAM_SECONDS
         while self.server.ask("SELECT count(*) FROM pg_stat_wal_receiver WHERE status = 'streaming'") != "1":
             if time.monotonic() >= deadline:

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""The copy of each database: its schema, then its rows by the servers themselves, then its indexes. The copy follows from then on.
+"""Copy each database by restoring its schema, replicating its rows and building its indexes. Replication then continues.
 
-A copy under way needs nobody but the two servers. A run that was killed finds it as it is now, and does what is left.
+The servers replicate independently of this process, so an interrupted run can be resumed.
 """
 
 from __future__ import annotations
@@ -23,14 +23,14 @@ from .schema import Schema, carry_roles, fingerprint
 from .traces import UNSUBSCRIBE, Traces
 
 POLL_SECONDS = 1.0
-# Connections break and come again; what fails so often does not heal by itself.
+# Tolerate transient connection errors, but treat this many failures as permanent.
 FAILURES = 5
-# A disk that fills up would take the old server with it.
+# A full disk would also bring down the old server.
 LEAST_FREE = 1 << 30
 
 
 class Copying:
-    """The databases of the old server on their way into the new one, on the primary's host. Every method raises Refusal and OSError."""
+    """Copy databases from the old server to the new one on the primary host. All methods can raise Refusal and OSError."""
 
     def __init__(self, beside: Beside, jobs: int) -> None:
         self._beside, self._jobs = beside, jobs
@@ -38,13 +38,13 @@ class Copying:
         self._traces = Traces(self._old, self._host.state["system"])
 
     def copy(self) -> bool:
-        """Copy what is not there yet, or has another schema by now; return whether there was something."""
+        """Copy the databases that are missing or whose schema has changed. Return whether anything changed."""
         carry_roles(self._old, self._new)
         databases = self._old.read(of_server.DATABASES)
         for database in set(self._new.read(of_server.DATABASES, "template1")) - set(databases):
             self._drop(database)
         self._host.save(schemas={name: found for name, found in self._noted("schemas").items() if name in databases})
-        # The others are made through template1.
+        # The other databases are created over a connection to template1.
         for database in sorted(databases, key=lambda name: name != "template1"):
             self._begin(database)
         self._wait()
@@ -64,7 +64,7 @@ class Copying:
         return {known: found for known, found in self._noted(name).items() if known != database}
 
     def _begin(self, database: str) -> None:
-        """Make a database with its tables, and let the servers copy the rows."""
+        """Create a database and its tables, and start the initial sync."""
         found = fingerprint(self._old, database)
         contents = self._old.read(queries.CONTENTS, database)
         tables = needs.sent(contents)
@@ -79,7 +79,7 @@ class Copying:
             schema = Schema(self._old, self._new, database, work)
             schema.make_database()
             schema.add(schema.order(contents["keys"]).keys, self._jobs)
-        # From here on the database is the one that was noted: its subscription says that the rows are on their way.
+        # The schema now matches the fingerprint. The subscription shows whether the initial sync has started.
         self._host.save(schemas={**noted["schemas"], database: found})
         if not tables:
             return
@@ -89,16 +89,16 @@ class Copying:
         self._subscribe(database, slot)
 
     def _is_there(self, database: str, slot: str) -> bool:
-        """Return whether a database was made, and with a slot follows."""
+        """Return whether a database exists and, if a slot is given, is replicating."""
         if not slot:
             return database in self._new.read(of_server.DATABASES, "template1")
         return database in self._new.read(queries.SUBSCRIBED, "template1") and self._traces.keeps(slot)
 
     def _subscribe(self, database: str, slot: str) -> None:
-        """Let the servers copy the rows. Waits until transactions that have begun before are over."""
+        """Create the subscription. This blocks until transactions already in progress have finished."""
         where = {"host": self._old.socket_dir, "port": str(self._old.port), "user": self._old.user, "dbname": database}
         options = f"slot_name = {literal(slot)}, streaming = on"
-        with Note(f"Waiting until transactions in {database} that have begun before are over"):
+        with Note(f"Waiting for open transactions in {database} to finish"):
             self._new.ask(
                 f"CREATE SUBSCRIPTION {steps.COPY} CONNECTION {literal(settings.conninfo(where))} "
                 f"PUBLICATION {steps.COPY} WITH ({options})",
@@ -106,18 +106,18 @@ class Copying:
             )
 
     def _drop(self, database: str) -> None:
-        """Drop a database of the copy, if it is there."""
+        """Drop a database from the copy if it exists."""
         if database not in self._new.read(of_server.DATABASES, "template1"):
             return
         if database in self._new.read(queries.SUBSCRIBED, "template1"):
             self._new.ask(UNSUBSCRIBE, database)
-        # A template can't be dropped, nor the database that one is connected to.
+        # Neither a template nor the current database can be dropped.
         drop = f"UPDATE pg_database SET datistemplate = false WHERE datname = {literal(database)};"
         through = "postgres" if database == "template1" else "template1"
         self._new.ask(f"{drop} DROP DATABASE {identifier(database)} WITH (FORCE)", through)
 
     def _wait(self) -> None:
-        """Wait until all rows are there."""
+        """Wait for the initial sync to complete."""
         databases = self._new.read(queries.SUBSCRIBED, "template1")
         total = float(self._old.ask(queries.SIZE))
         with Note(f"Copying the data to PostgreSQL {self._new.version}", unit=BYTES, total=total) as note:
@@ -133,37 +133,37 @@ class Copying:
                 time.sleep(POLL_SECONDS)
 
     def _refuse_stuck(self, failures: int) -> None:
-        """Raise Refusal where the copy does not come to its end by itself. failures: since this run looks."""
+        """Raise Refusal if the copy cannot complete without intervention. failures counts errors during this run."""
         free = shutil.disk_usage(self._new.data_dir).free
         if free < LEAST_FREE:
             self._host.new.stop()
             raise Refusal(
                 f"{self._new.data_dir} has only {free >> 20} MiB free, so the copy was stopped",
-                "Free space, then run this again",
+                "Free up disk space, then rerun the playbook",
             )
         if lost := self._traces.lost():
             raise Refusal(
-                f"the old server no longer has WAL that the copy needs ({lost}), as it keeps max_slot_wal_keep_size",
-                "Raise that in patroni_parameters, run site.yml, then this again: what lacks WAL is copied anew",
+                f"The old server has removed WAL that the copy needs ({lost}) because max_slot_wal_keep_size was exceeded",
+                "Increase it in patroni_parameters, run site.yml, then rerun the playbook to recopy the affected databases",
             )
         if failures >= FAILURES:
             errors = "; ".join(self._beside.errors()[-3:])
-            raise Refusal(f"the copy does not get further: {errors}", f"{self._beside.log} says more")
+            raise Refusal(f"The copy is not making progress: {errors}", f"See {self._beside.log} for details")
 
     def _index(self, database: str) -> None:
-        """Build what is left of a schema when all rows are there, but for what comes last."""
+        """Restore the remaining schema objects after the initial sync, except those deferred until cutover."""
         if self._noted("indexed").get(database):
             return
         contents = self._old.read(queries.CONTENTS, database)
-        with self._host.work() as work, Note(f"Building the indexes of {database}"):
+        with self._host.work() as work, Note(f"Building indexes in {database}"):
             schema = Schema(self._old, self._new, database, work)
             order = schema.order(contents["keys"])
-            # Where no rows come from the other server, nothing has to wait for clients.
+            # If no tables are replicated, nothing needs to be deferred.
             schema.add([*order.later, *([] if needs.sent(contents) else order.last)], self._jobs)
         self._host.save(indexed={**self._noted("indexed"), database: True})
 
     def _fill_views(self, database: str) -> None:
-        """Fill materialized views that the old server has filled. Some read others."""
+        """Refresh the materialized views that are populated on the old server, retrying those that depend on others."""
         wanted = set(self._old.read(queries.CONTENTS, database)["views"])
         while left := sorted(wanted & set(self._new.read(queries.EMPTY_VIEWS, database))):
             errors = []
@@ -173,4 +173,4 @@ class Copying:
                 except Refusal as error:
                     errors.append(str(error))
             if len(errors) == len(left):
-                raise Refusal(f"materialized views of {database} can't be filled: {errors[0]}")
+                raise Refusal(f"Cannot refresh the materialized views in {database}: {errors[0]}")

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""A copy planned while the cluster runs: what it can't carry, what it needs, and whether the new version takes the schemas."""
+"""Plan a logical upgrade on a running cluster by checking restrictions, resources and schema compatibility."""
 
 from __future__ import annotations
 
@@ -18,11 +18,16 @@ from .schema import Schema, carry_roles
 
 @dataclass(frozen=True)
 class Plan:
-    """What a copy needs, and how long it takes.
+    """Requirements and time estimates for a logical upgrade.
 
-    problems that prevent it; carried and base: settings for the new cluster; databases that have tables; tables copied at once; restarts:
-    whether the old server has to restart first; keyless: tables whose rows are known only by all of their columns; bytes to copy; copying
-    and stop: how long that takes, and how long clients wait, in seconds, estimated.
+    problems: upgrade blockers.
+    carried, base: settings for the new cluster.
+    databases: number of databases with tables.
+    tables: number of tables to copy in parallel.
+    restarts: whether the old server must restart first.
+    keyless: tables that need REPLICA IDENTITY FULL.
+    bytes: amount of data to copy.
+    copying, stop: estimated copy time and downtime, in seconds.
     """
 
     problems: tuple[str, ...]
@@ -37,12 +42,12 @@ class Plan:
     stop: float
 
     def to_dict(self) -> dict[str, Any]:
-        """Return it as plain data."""
+        """Return the plan as plain data."""
         return asdict(self)
 
 
 def make(old: Server, new: Server, accepted: Collection[str], jobs: int) -> Plan:
-    """Ask both versions, on the primary while it serves. Nothing of the trial stays. Raises Refusal, OSError."""
+    """Plan the upgrade on the running primary, using a temporary cluster of the new version. Raises Refusal, OSError."""
     with tried(old, new) as trial:
         means = old.read(queries.MEANS)
         contents = {name: old.read(queries.CONTENTS, name) for name in old.read(of_server.DATABASES)}
@@ -71,15 +76,15 @@ def make(old: Server, new: Server, accepted: Collection[str], jobs: int) -> Plan
 
 
 def _schemas(trial: Trial, databases: Collection[str]) -> Iterator[tuple[str, str]]:
-    """Give what the new version does not take, and partitions that rows may not fit into."""
+    """Yield problems for incompatible schemas and for partitions affected by collation changes."""
     carry_roles(trial.old, trial.server)
     for database in databases:
         errors = Schema(trial.old, trial.server, database, trial.work).refused()
         if errors:
             yield (
                 "",
-                f"PostgreSQL {trial.server.version} does not take the schema of {database}: {'; '.join(errors[:5])}. Change what it "
-                "names, or drop it",
+                f"PostgreSQL {trial.server.version} rejected the schema of {database}: {'; '.join(errors[:5])}. Alter or drop the "
+                "affected objects",
             )
             continue
         before, now = (server.read(of_server.SORTED, database) for server in (trial.old, trial.server))

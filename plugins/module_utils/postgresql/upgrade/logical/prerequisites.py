@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""What logical replication can't carry, and what it needs. No I/O.
+"""Check logical replication restrictions and requirements. No I/O.
 
-Sources: PostgreSQL's manual, "Logical Replication": "Restrictions", "Publication", "Configuration Settings", of 15 to 18.
+Sources: PostgreSQL manual, versions 15 to 18, "Logical Replication": "Restrictions", "Publication", "Configuration Settings".
 """
 
 from __future__ import annotations
@@ -11,63 +11,64 @@ from typing import Any
 
 from ..steps import COPY
 
-# What an operator may accept, by the word that stands in the problem.
+# Keywords for the problems an operator can accept. Each message includes its keyword.
 ACCEPTABLE = ("slots", "unlogged")
-# WAL that a standby of the copy may still need, and what else comes beside the data.
+# Space for WAL retained for the copy's standbys, and for other overhead.
 KEPT_WAL = 10 << 30
 SPARE_BYTES = 1 << 30
-# What one process copies in a second, indexes included: for an estimate.
+# Estimated bytes copied per second per worker, including index builds.
 COPY_RATE = 20e6
-# How long clients wait, measured: it does not depend on the data.
+# Measured downtime, which is independent of data size.
 STOP_SECONDS = 5.0
 
 
 def free_senders(means: Mapping[str, Any]) -> int:
-    """Return how many connections the old server has left to send. means: answer to questions.MEANS."""
+    """Return the number of free replication connections on the old server. means is the result of queries.MEANS."""
     return min(means["max_replication_slots"] - means["slots"], means["max_wal_senders"] - means["senders"])
 
 
 def of_server(
     means: Mapping[str, Any], slots: Sequence[Mapping[str, Any]], databases: int
 ) -> Iterator[tuple[str, str]]:
-    """Give what prevents a copy of the whole server, each with the word by which it can be accepted, empty where it can't.
+    """Yield server-wide blockers as (accept keyword, message). The keyword is empty if the problem cannot be accepted.
 
-    Parameters: means, answer to questions.MEANS; slots, as questions.SERVER of the way in place has them; databases that have tables.
+    means comes from queries.MEANS and slots from upgrade.queries.SERVER. databases is the number of databases with tables.
     """
     names = [slot["name"] for slot in slots if not slot["name"].startswith((COPY, "pg_"))]
     if names:
         yield (
             "slots",
-            f"the logical replication slots {', '.join(names)} do not come along: let their consumers begin anew (accept: slots)",
+            f"the logical replication slots {', '.join(names)} will not be migrated. Resynchronize their consumers (accept: slots)",
         )
     free = free_senders(means)
     if free <= databases:
         yield (
             "",
-            f"a copy of {databases} databases needs {databases + 1} replication slots and WAL senders, and {max(0, free)} are free: raise "
-            "max_replication_slots and max_wal_senders in patroni_parameters, run site.yml and update.yml",
+            f"copying {databases} databases needs {databases + 1} replication slots and WAL senders, but {max(0, free)} are free. "
+            "Increase max_replication_slots and max_wal_senders in patroni_parameters, then run site.yml and update.yml",
         )
     for setting in ("statement_timeout", "transaction_timeout"):
         if means[setting] != "0":
             yield (
                 "",
-                f"{setting} is {means[setting]} for the user postgres, which ends a long copy: ALTER ROLE postgres SET {setting} = 0",
+                f"{setting} is {means[setting]} for the user postgres and would abort a long copy. "
+                f"Run ALTER ROLE postgres SET {setting} = 0",
             )
 
 
 def of_database(name: str, contents: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
-    """Give what prevents the copy of a database, as of_server() does. contents: answer to questions.CONTENTS."""
+    """Yield a database's blockers in the same format as of_server(). contents is the result of queries.CONTENTS."""
     if contents["objects"]:
         yield (
             "",
-            f"{name} has {contents['objects']} large objects, which logical replication does not carry: move them into columns of type "
-            "bytea, and delete them (vacuumlo)",
+            f"{name} has {contents['objects']} large objects, which logical replication does not support. Move them to bytea "
+            "columns and delete them with vacuumlo",
         )
     if contents["subscriptions"]:
         yield (
             "slots",
-            f"{name} subscribes to another server ({', '.join(contents['subscriptions'])}), which the copy will not: subscribe anew "
-            "afterwards (accept: slots)",
+            f"{name} has subscriptions ({', '.join(contents['subscriptions'])}) that will not be migrated. Recreate them "
+            "after the upgrade (accept: slots)",
         )
     passing = [table["name"] for table in contents["tables"] if not table["logged"] and table["bytes"]]
     if passing:
@@ -78,26 +79,26 @@ def of_database(name: str, contents: Mapping[str, Any]) -> Iterator[tuple[str, s
 
 
 def of_extensions(database: str, installed: Collection[str]) -> Iterator[tuple[str, str]]:
-    """Yield the extensions that prevent the copy of a database, as of_server() does."""
+    """Yield a problem for each unsupported extension, in the same format as of_server()."""
     reasons = {"timescaledb": "new chunks are not replicated", "pg_cron": "jobs could run on both servers"}
     for name, reason in reasons.items():
         if name in installed:
-            yield "", f"{database} has the extension {name}, whose {reason}: use upgrade_way=in_place"
+            yield "", f"{database} has the extension {name}, whose {reason}. Use upgrade_way=in_place"
 
 
 def _of_table(database: str, table: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
-    """Give why nobody would find the rows of a table again."""
+    """Yield a problem if a table has no usable replica identity."""
     if table["computed"]:
         yield (
             "",
-            f"the key of {table['name']} in {database} has a generated column, which is not sent: let another unique index be its "
-            "REPLICA IDENTITY",
+            f"the key of {table['name']} in {database} has a generated column, which is not replicated. Use another unique index as "
+            "the REPLICA IDENTITY",
         )
     elif not table["key"] and table["incomparable"]:
         yield (
             "",
-            f"{table['name']} in {database} has no primary key, and its columns {', '.join(table['incomparable'])} can't be compared: give "
-            "it a primary key",
+            f"{table['name']} in {database} has no primary key, and its columns {', '.join(table['incomparable'])} cannot be compared. "
+            "Add a primary key",
         )
 
 
@@ -107,16 +108,16 @@ def sent(contents: Mapping[str, Any]) -> list[str]:
 
 
 def keyless(contents: Mapping[str, Any]) -> dict[str, str]:
-    """Return the tables whose rows are known again only by all of their columns, with what the server goes by now (`relreplident`)."""
+    """Map the tables that need REPLICA IDENTITY FULL to their current `relreplident`."""
     return {table["name"]: table["identity"] for table in contents["tables"] if table["logged"] and not table["key"]}
 
 
 def room_needed(size: int) -> int:
-    """Return how many bytes a copy takes."""
+    """Return the disk space required for a copy, in bytes."""
     return size + min(size, KEPT_WAL) + SPARE_BYTES
 
 
 def _some(names: Collection[str], most: int = 10) -> str:
-    """Return names as a list that ends."""
+    """Join names with commas, truncating after `most` entries."""
     shown = list(names)[:most]
     return ", ".join(shown) + (f" and {len(names) - most} others" if len(names) > most else "")

@@ -1,26 +1,26 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""What both servers are asked while one follows the other. No I/O.
+"""SQL queries for both servers in a logical upgrade. No I/O.
 
-Sources: PostgreSQL's manual, chapters "Logical Replication" and "System Catalogs", of 15 to 18.
+Sources: PostgreSQL manual, versions 15 to 18, "Logical Replication" and "System Catalogs".
 """
 
 from __future__ import annotations
 
 from ..steps import COPY
 
-# Relations of initdb have smaller numbers (FirstNormalObjectId of access/transam.h).
+# Relations created by initdb have lower OIDs (FirstNormalObjectId in access/transam.h).
 _OWN = "c.oid >= 16384 AND c.relpersistence <> 't'"
 
-# Types whose values the server can't tell apart: rows without a key that have some can't be found again (lookup_type_cache in
-# utils/cache/typcache.c wants a default class of btree or hash, its own or that of a type with the same bits).
+# Types without an equality operator, which prevent row matching in keyless tables. lookup_type_cache in utils/cache/typcache.c
+# requires a default btree or hash operator class for the type or a binary-coercible one.
 _INCOMPARABLE = """
   SELECT t.oid FROM pg_type t WHERE t.typtype = 'b' AND t.typcategory <> 'A' AND NOT EXISTS (
     SELECT FROM pg_opclass o JOIN pg_am m ON m.oid = o.opcmethod AND m.amname IN ('btree', 'hash')
     WHERE o.opcdefault AND (o.opcintype = t.oid OR o.opcintype IN (
       SELECT casttarget FROM pg_cast WHERE castsource = t.oid AND castmethod = 'b' AND castcontext = 'i')))"""
 
-# key: whether the server knows a row again by a key, or by all of it. computed: whether that key has a generated column, which is not sent.
-# keys: indexes by which rows are known, as entries of `pg_restore --list` name them.
+# key: whether the table has a replica identity. computed: whether that includes a generated column, which is not replicated.
+# keys: the identifying indexes, named as in `pg_restore --list`.
 CONTENTS = f"""
 WITH incomparable AS ({_INCOMPARABLE})
 SELECT json_build_object(
@@ -50,9 +50,9 @@ SELECT json_build_object(
                     WHERE subdbid = (SELECT oid FROM pg_database WHERE datname = current_database()))
 )"""
 
-# Not the slot or connection of a copy, or of a table that is on its way to one.
+# Excludes slots and connections used by the copy or by table synchronization.
 _OTHERS = rf"NOT starts_with({{0}}, '{COPY}') AND {{0}} !~ '^pg_\d+_sync_'"
-# The old server's means to send: what is there, and what others use of it.
+# The old server's replication capacity and its use by other consumers.
 MEANS = f"""
 SELECT json_build_object(
   'wal_level', current_setting('wal_level'),
@@ -68,12 +68,12 @@ SELECT json_build_object(
 
 SIZE = "SELECT coalesce(sum(pg_database_size(oid)), 0) FROM pg_database"
 
-# Tables that an extension has filled when it was created in the new version.
+# Tables populated by CREATE EXTENSION on the new server.
 FILLED = f"""
 SELECT coalesce(json_agg(format('%I.%I', n.nspname, c.relname)), '[]')
 FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace WHERE c.relkind = 'r' AND {_OWN} AND pg_relation_size(c.oid) > 0"""
 
-# How far the copy of a database is: tables that are not there yet, and failures that somebody has to look at.
+# Initial sync progress for a database: remaining tables and error count.
 COPYING = f"""
 SELECT json_build_object(
   'left', (SELECT count(*) FROM pg_subscription_rel WHERE srsubstate <> 'r'),
@@ -87,31 +87,31 @@ EMPTY_VIEWS = """
 SELECT coalesce(json_agg(format('%I.%I', n.nspname, c.relname)), '[]')
 FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace WHERE c.relkind = 'm' AND NOT c.relispopulated"""
 
-# The values of all sequences, as statements for another server. psql runs what the first SELECT returns.
+# Generates setval() statements for all sequences. psql executes the output of the outer SELECT.
 SEQUENCES = r"""
 SELECT format('SELECT format(''SELECT pg_catalog.setval(%%L, %%s, %%L);'', %L, last_value, is_called) FROM %s', name, name)
 FROM (SELECT format('%I.%I', n.nspname, c.relname) AS name FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
       WHERE c.relkind = 'S' AND c.relpersistence <> 't') AS sequence \gexec
 """
 
-# Which tables there are. One that was dropped and made anew, took another's name or got a column anew is not the one whose changes are
-# sent, though the statements that make it read the same. VACUUM FULL, TRUNCATE and ANALYZE change none of this.
+# Hash of table identities. Recreating a table or column, or swapping table names, breaks replication even if the resulting DDL
+# is identical. VACUUM FULL, TRUNCATE and ANALYZE do not affect the hash.
 TABLES = f"""
 SELECT hashtextextended(coalesce(string_agg(concat_ws(' ', c.oid, n.nspname, c.relname, (
     SELECT string_agg(a.xmin::text, ' ' ORDER BY a.attnum) FROM pg_attribute a WHERE a.attrelid = c.oid)), ',' ORDER BY c.oid), '')
   COLLATE "C", 0)
 FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace WHERE c.relkind = 'r' AND {_OWN}"""
 
-# A number that every transaction has, or is above, which comes from now on or is still open.
+# Lower bound for the IDs of all open and future transactions.
 HORIZON = "SELECT pg_snapshot_xmin(pg_current_snapshot())"
 
 
 def changed_since(horizon: str, tables: str) -> str:
-    """Return a question whether roles or the schema have changed since HORIZON and TABLES were asked, or something would stay behind.
+    """Return a query that detects role or schema changes since HORIZON and TABLES ran, and data that cannot be replicated.
 
-    Temporary tables do not count.
+    Temporary tables are ignored.
     """
-    # Rows that were frozen long ago keep a number that may be yet to come again.
+    # Frozen rows keep their xmin, which can appear to be in the future after wraparound.
     new = f"age(x.xmin) BETWEEN 0 AND age('{int(horizon)}'::xid8::xid)"
     on_tables = {
         "pg_attrdef": "adrelid",
@@ -133,14 +133,14 @@ def changed_since(horizon: str, tables: str) -> str:
     return f"SELECT {' OR '.join(parts)}"
 
 
-# The columns of each table by their names: a table that inherits has them in another order in the copy.
+# Sort columns by name, because inherited tables can have a different column order in the copy.
 COLUMNS = """
 SELECT coalesce(json_object_agg(format('%I.%I', n.nspname, c.relname), (
     SELECT coalesce(json_agg(quote_ident(attname) ORDER BY attname), '[]') FROM pg_attribute
     WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped)), '{}')
 FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace WHERE c.relkind = 'r' AND c.relpersistence = 'p' AND c.oid >= 16384"""
 
-# What a value's text depends on; and who asked may be gone.
+# Pin the settings that affect text output, and cancel the query if the client disconnects.
 PLAIN = (
     "SET datestyle = 'ISO, YMD'; SET intervalstyle = 'postgres'; SET timezone = 'UTC'; SET bytea_output = 'hex'; "
     "SET extra_float_digits = 1; SET lc_monetary = 'C'; SET statement_timeout = 0; SET client_connection_check_interval = '500ms'; "
@@ -148,6 +148,6 @@ PLAIN = (
 
 
 def digest_of(table: str, columns: list[str]) -> str:
-    """Return a question for the number of a table's rows and a sum over them that no order changes. Names are quoted."""
+    """Return a query for a table's row count and order-independent checksum. Names must already be quoted."""
     row = f"ROW({', '.join(columns)})::text" if columns else "''"
     return f"{PLAIN}SELECT concat_ws(' ', count(*), sum(hashtextextended({row} COLLATE \"C\", 0))) FROM ONLY {table}"

@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Roles and schemas on their way to the new version.
+"""Migrate roles and schemas to the new version.
 
-Roles come by the new version's pg_dumpall, which knows that 16 and later refuse grants whose giver has lost the right to give them. Schemas
-come by the old version's pg_dump: it alone knows what the minor release of its server keeps in the catalogs (17.12's pg_attver, which
-18.6 refuses), and its output is meant for newer servers (PostgreSQL's manual, pg_dump, "Notes").
+Roles are dumped with the new pg_dumpall, which accounts for PostgreSQL 16 and later rejecting grants whose grantor has lost the
+privilege. Schemas are dumped with the old pg_dump, because only it handles its minor release's catalog contents (such as pg_attver
+in 17.12, which 18.6 rejects). Its output is designed to load into newer servers (PostgreSQL manual, pg_dump, "Notes").
 """
 
 from __future__ import annotations
@@ -18,27 +18,27 @@ from .. import prerequisites, steps
 from ..server import Server
 from . import contents, queries, settings
 
-# What a server says of something that is there.
+# Errors reported for objects that already exist.
 _MADE = re.compile(r"already exists|multiple primary keys")
 
 
 def carry_roles(old: Server, new: Server) -> None:
-    """Give the new server the roles of the old one, with their passwords. Raises Refusal."""
+    """Copy roles and their passwords from the old server to the new one. Raises Refusal."""
     text = new.run("pg_dumpall", *old.reach(), "--globals-only")
     reported = new.hear("psql", "--no-psqlrc", "--quiet", *new.reach("template1"), given=text)
-    # Roles that are there get what has changed by the statements after them.
+    # Existing roles are updated by the ALTER ROLE statements that follow.
     if errors := [text for text in prerequisites.said(reported) if not _MADE.search(text)]:
-        raise Refusal(f"PostgreSQL {new.version} does not take all roles: {'; '.join(errors[:5])}")
+        raise Refusal(f"Cannot restore all roles on PostgreSQL {new.version}: {'; '.join(errors[:5])}")
 
 
 def fingerprint(old: Server, database: str) -> str:
-    """Return what differs where the schema of a database has changed, or a table is another one. Raises Refusal."""
+    """Return a fingerprint that changes if the schema is modified or a table is recreated. Raises Refusal."""
     text = old.run("pg_dump", *old.reach(), _named(database), "--schema-only", "--create")
     return f"{contents.fingerprint(text, steps.COPY)} {old.ask(queries.TABLES, database)}"
 
 
 class Schema:
-    """The schema of one database, dumped into a folder that the servers' user may enter. Raises Refusal."""
+    """A database's schema dump, stored in a directory accessible to the server user. Raises Refusal."""
 
     def __init__(self, old: Server, new: Server, database: str, work: str) -> None:
         self._new, self._database, self._work = new, database, work
@@ -54,13 +54,13 @@ class Schema:
         )
 
     def make_database(self) -> None:
-        """Make the database with its tables, without indexes. Raises Refusal."""
-        # Nobody is connected to another database for long while this runs.
+        """Create the database and its tables, without indexes. Raises Refusal."""
+        # Connections to other databases are short-lived at this point.
         through = self._through("template1" if self._database != "template1" else "postgres")
         self._new.run("pg_restore", *through, "--exit-on-error", "--create", "--section=pre-data", self._file)
 
     def refused(self) -> list[str]:
-        """Make all of it in a server that nobody needs; return what that refuses. Raises Refusal."""
+        """Restore the full schema to a disposable server and return the errors. Raises Refusal."""
         template = self._database in ("postgres", "template1")
         through = self._through(self._database if template else "postgres")
         return prerequisites.said(
@@ -68,12 +68,12 @@ class Schema:
         )
 
     def order(self, keys: Sequence[str]) -> contents.Order:
-        """Return when the rest comes. keys: of contents.order(). Raises Refusal."""
+        """Return the restore order of the post-data objects. See contents.order() for keys. Raises Refusal."""
         listed = self._new.run("pg_restore", "--list", "--section=post-data", self._file)
         return contents.order(listed, keys, steps.COPY)
 
     def add(self, lines: Sequence[str], jobs: int) -> None:
-        """Restore parts of it, but those that a killed run has made already. Raises Refusal with what the server refuses."""
+        """Restore the given entries, ignoring objects created by an interrupted run. Raises Refusal on other errors."""
         if not lines:
             return
         reported = self._new.hear(
@@ -81,11 +81,11 @@ class Schema:
         )
         if errors := [text for text in prerequisites.said(reported) if not _MADE.search(text)]:
             raise Refusal(
-                f"PostgreSQL {self._new.version} does not take all of {self._database}: {'; '.join(errors[:5])}"
+                f"Cannot restore the schema of {self._database} on PostgreSQL {self._new.version}: {'; '.join(errors[:5])}"
             )
 
     def script(self, lines: Sequence[str]) -> str:
-        """Return parts of it as statements. Raises Refusal."""
+        """Return the SQL for the given entries. Raises Refusal."""
         return self._new.run("pg_restore", self._use(lines), "--file=-", self._file) if lines else ""
 
     def _use(self, lines: Sequence[str]) -> str:

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""How the copy's servers run before Patroni has them: apart from clients, and close enough to what comes that standbys live on. No I/O.
+"""Settings that isolate the copy from clients while allowing its standbys to survive the handover to Patroni. No I/O.
 
-Sources: PostgreSQL's manual, "Server Configuration", "Logical Replication: Configuration Settings", "Database Connection Control
+Sources: PostgreSQL manual, "Server Configuration", "Logical Replication: Configuration Settings", "Database Connection Control
 Functions"; Patroni's documentation, "YAML Configuration Settings" (postgresql.authentication).
 """
 
@@ -10,29 +10,29 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-# From this version on origins have a setting of their own.
+# First version with a separate limit for replication origins.
 COUNTS_ORIGINS = 18
-# What a member's configuration says about its connections and its memory for indexes.
+# TLS and index build settings inherited from the member configuration.
 _OF_MEMBER = ("ssl", "ssl_ca_file", "ssl_cert_file", "ssl_key_file", "maintenance_work_mem")
 _PROVIDERS = {"b": "builtin", "c": "libc", "i": "icu"}
 
 
 def tables_at_once(databases: int, jobs: int, free: int) -> int:
-    """Return how many tables are copied at once.
+    """Return the number of tables to copy in parallel.
 
-    Parameters: databases that have tables, each of which keeps a connection for itself; jobs, how many are wished; free, connections that
-    the old server has left to send.
+    databases is the number of databases with tables, each of which uses one connection. jobs is the requested parallelism,
+    and free is the number of free replication connections on the old server.
     """
     return max(1, min(jobs, free - databases))
 
 
 def running(plan: Mapping[str, Any], member: Mapping[str, Any], version: int) -> dict[str, str]:
-    """Return the settings of a server of the copy. Parameters: plan, of planning.py; member, Patroni's configuration."""
-    # Below those of the old server no standby may go.
+    """Return the server settings for the copy. plan comes from planning.py, and member is the Patroni configuration."""
+    # A standby must not use lower values than the old server.
     carried: Mapping[str, str] = plan["carried"]
     wanted = plan["databases"] + plan["tables"]
     parameters = member["postgresql"].get("parameters", {})
-    # With more than Patroni declares its members would wait for a restart afterwards. One is the launcher of the others.
+    # Exceeding Patroni's value would leave members pending a restart. The extra worker is the launcher.
     workers = max(int(carried["max_worker_processes"]), wanted + 1)
     origins = {"max_active_replication_origins": str(wanted)} if version >= COUNTS_ORIGINS else {}
     return {
@@ -45,25 +45,25 @@ def running(plan: Mapping[str, Any], member: Mapping[str, Any], version: int) ->
         "max_logical_replication_workers": str(wanted),
         "max_sync_workers_per_subscription": str(plan["tables"]),
         "max_replication_slots": str(max(int(carried["max_replication_slots"]), wanted)),
-        # A standby that was away follows on; one that was away for longer is copied anew.
+        # Allows a standby to catch up after a short outage. After a longer one, it is cloned again.
         "wal_keep_size": "10GB",
-        # The old server waits for this when it stops, and standbys look for the primary where it goes.
+        # The old server waits for feedback at shutdown, and standbys must reconnect quickly when the primary changes port.
         "wal_receiver_status_interval": "1s",
         "wal_retrieve_retry_interval": "100ms",
     }
 
 
 def rules(member: Mapping[str, Any]) -> list[str]:
-    """Return the lines of pg_hba.conf: the system user, and standbys as Patroni's configuration lets them in."""
+    """Return pg_hba.conf lines for local peer access and for the replication rules in the Patroni configuration."""
     lines = member["postgresql"]["pg_hba"]
     standbys = [line for line in lines if line.split()[0] != "local" and line.split()[1] == "replication"]
     return ["local all all peer", "local replication all peer", *standbys]
 
 
 def locale(template: Mapping[str, Any], encoding: str) -> list[str]:
-    """Return the options by which initdb makes template databases like the old ones. template: the row of template0 in pg_database."""
+    """Return initdb options matching the old locale and encoding. template is the pg_database row for template0."""
     provider = _PROVIDERS[template["datlocprovider"]]
-    # Its column had another name until 16.
+    # The column was named daticulocale through PostgreSQL 16.
     name = template.get("datlocale") or template.get("daticulocale")
     options = [
         f"--encoding={encoding}",
@@ -79,12 +79,12 @@ def locale(template: Mapping[str, Any], encoding: str) -> list[str]:
 
 
 def conninfo(values: Mapping[str, str]) -> str:
-    """Return a connection string of libpq."""
+    """Build a libpq connection string."""
     return " ".join(f"{name}='{_escaped(value)}'" for name, value in values.items())
 
 
 def to_primary(member: Mapping[str, Any], host: str, ports: Sequence[int]) -> str:
-    """Return how a standby reaches the primary, without the password: at its present port, and at the one that it will have."""
+    """Return a standby's connection string, without the password, for the primary's temporary and final ports."""
     login = member["postgresql"]["authentication"]["replication"]
     files = {name: login[name] for name in ("sslmode", "sslrootcert", "sslcert", "sslkey") if name in login}
     where = {"host": ",".join([host] * len(ports)), "port": ",".join(map(str, ports))}

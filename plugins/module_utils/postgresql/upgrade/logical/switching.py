@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""The copy takes over. One process on the primary's host does all of it, so that nothing else passes while clients wait.
+"""Cut over to the copy. A single process on the primary host runs every step to minimize downtime.
 
-Until the old server stops, a failure lets it serve on. From then on everything that is left is written down, and a killed run is continued.
+If a step fails before the old server stops, that server stays in service. After that, saved state allows an interrupted run to resume.
 """
 
 from __future__ import annotations
@@ -26,31 +26,31 @@ from .copy_servers import Beside
 from .traces import QUIET, UNSUBSCRIBE, Traces
 from .verification import Proved
 
-# How long the copy may take to have what the old server has, and members to come and go.
+# Timeouts for the copy to catch up and for members to start or stop.
 CATCH_SECONDS = 10.0
 MEMBER_SECONDS = 30.0
-# The timers that resume the pools wait for a pause no longer than a minute.
+# The timers that resume the pools wait at most one minute for the pause to begin.
 CHECKPOINT_SECONDS = 30.0
 POLL_SECONDS = 0.05
-# Of the stop, for tables that change all the time.
+# Downtime budget for comparing busy tables.
 LAST_POLL_SECONDS = 0.5
 
 
 class Pools(Protocol):
-    """Clients that can wait."""
+    """Connection pools that can be paused."""
 
     def pause(self, seconds: float) -> Mapping[str, float]:
-        """Let clients wait."""
+        """Pause the pools."""
 
     def resume(self, *, renew: bool) -> None:
-        """Let them continue."""
+        """Resume the pools."""
 
 
 class Switch:
-    """Takes the place of the old server. Every method raises Refusal, OSError, EtcdError and PatroniError.
+    """Replace the old server with the copy. All methods can raise Refusal, OSError, EtcdError and PatroniError.
 
-    Parameters: pools whose clients wait, if any; seconds that their transactions may last; replica, `none`, `streaming` or `synchronous`:
-    which one has to follow before clients write.
+    pools are the pools to pause, if any, and seconds is the timeout for open transactions. replica (`none`, `streaming` or
+    `synchronous`) is the kind of replica required before clients can write.
     """
 
     def __init__(self, beside: Beside, config_file: str, pools: Pools | None, seconds: float, replica: str) -> None:
@@ -61,10 +61,10 @@ class Switch:
         self._begun = 0.0
 
     def run(self) -> dict[str, float | bool]:
-        """Switch, or continue; return how long clients have waited, and whether they write now."""
+        """Run or resume the cutover. Return the downtime and whether clients can write."""
         self._begun = time.monotonic()
         if not steps.reached(self._host.state, steps.STOPPED):
-            # Where it was killed while the old server stopped, all that is left is written down.
+            # If a run was interrupted while stopping the old server, the remaining changes are already saved.
             if self._old.runs():
                 self._leave()
             else:
@@ -80,16 +80,17 @@ class Switch:
         return {"seconds": round(waited, 1), "opened": is_open}
 
     def _leave(self) -> None:
-        """Let clients wait until the copy has everything, and write down what it lacks. If that fails, the old server serves on."""
+        """Pause clients, wait for the copy to catch up and save the remaining changes. On failure, resume on the old server."""
         proved = Proved.read(self._host)
         begun = time.monotonic()
         for server in (self._new, self._old):
             server.ask("CHECKPOINT", "template1")
         if time.monotonic() - begun > CHECKPOINT_SECONDS:
             raise Refusal(
-                f"checkpoints take longer than {CHECKPOINT_SECONDS:.0f} s", "Run this again when clients write less"
+                f"Checkpoints took longer than {CHECKPOINT_SECONDS:.0f} s",
+                "Rerun the playbook when the write load is lower",
             )
-        # A host that boots in the middle must not bring the old cluster up.
+        # A reboot during cutover must not start the old cluster.
         self._host.systemctl("disable")
         try:
             self._pause()
@@ -103,12 +104,12 @@ class Switch:
                 values = workers.map(lambda name: self._old.ask(queries.SEQUENCES, name), proved.last)
                 if names := [name for name, does in zip(proved.last, changed, strict=True) if does == "t"]:
                     raise Refusal(
-                        f"somebody has changed roles or the schema of {', '.join(names)} just now", "Run this again"
+                        f"Roles or the schema of {', '.join(names)} changed after verification", "Rerun the playbook"
                     )
                 found = dict(zip(proved.last, values, strict=True))
             if not self._traces.wait_received(proved.follows, CATCH_SECONDS):
                 raise Refusal(
-                    f"the copy does not have everything after {CATCH_SECONDS:.0f} s", f"{self._beside.log} says more"
+                    f"The copy did not catch up within {CATCH_SECONDS:.0f} s", f"See {self._beside.log} for details"
                 )
             differing(self._old, self._new, proved.busy, LAST_POLL_SECONDS, lambda: None)
             replace(proved, values=found).write(self._host)
@@ -126,7 +127,7 @@ class Switch:
             self._pools.pause(self._seconds)
 
     def _stop(self) -> None:
-        """Stop the old server, which waits until the copy has its last word. Other members see in etcd that they have to leave."""
+        """Signal the other members through etcd and stop the old server. Shutdown waits until the copy has all changes."""
         keys_of(self._beside.member, cutover.ETCD_SECONDS).put("initialize", self._host.state["system"])
         with ThreadPoolExecutor() as workers:
             patroni = workers.submit(self._host.systemctl, "stop")
@@ -134,7 +135,7 @@ class Switch:
             patroni.result()
 
     def _take(self) -> None:
-        """Give the copy what it lacks, each database at once and whole, and end the subscriptions."""
+        """Apply the remaining changes and drop the subscriptions, in parallel and in one transaction per database."""
         self._beside.run()
         proved = Proved.read(self._host)
         subscribed = self._new.read(queries.SUBSCRIBED, "template1")
@@ -149,14 +150,14 @@ class Switch:
         self._host.save(reached=steps.READY)
 
     def _lead(self) -> None:
-        """Let Patroni lead with the copy, which lets no client in yet."""
+        """Start Patroni as leader on the copy, with clients still blocked."""
         self._wait_for_others()
         cutover.start(self._host, self._config_file, lead=True)
         self._host.systemctl("start")
         self._host.save(reached=steps.RUNNING)
 
     def _wait_for_others(self) -> None:
-        """Wait until no other member's Patroni answers: one that sees the copy's configuration beside old data ends its server."""
+        """Wait for Patroni to exit on the other members. With old data and the new configuration, it would stop PostgreSQL."""
         member = self._beside.member
         urls = {
             name: url
@@ -167,12 +168,13 @@ class Switch:
         while left := [name for name, url in urls.items() if _answers(url)]:
             if time.monotonic() >= deadline:
                 raise Refusal(
-                    f"Patroni of {', '.join(left)} still runs after {MEMBER_SECONDS:.0f} s", "Look at its journal there"
+                    f"Patroni is still running on {', '.join(left)} after {MEMBER_SECONDS:.0f} s",
+                    "Check the Patroni journal",
                 )
             time.sleep(POLL_SECONDS)
 
     def _open(self) -> bool:
-        """Let clients in as soon as a replica follows; return whether one did."""
+        """Allow client connections once a replica is streaming. Return False if none is streaming in time."""
         cutover.wait_until_leading(self._host.new, MEMBER_SECONDS)
         if self._replica != "none":
             synchronous = self._replica == "synchronous"
@@ -188,7 +190,7 @@ class Switch:
 
 
 def _answers(url: str) -> bool:
-    """Return whether somebody listens at the address of a URL."""
+    """Return whether the URL's host and port accept TCP connections."""
     where = urlsplit(url)
     try:
         socket.create_connection((where.hostname, where.port), 1).close()
@@ -198,15 +200,15 @@ def _answers(url: str) -> bool:
 
 
 def step_aside(beside: Beside, seconds: float) -> None:
-    """End a replica's Patroni as soon as the primary's old server goes, so that nobody reads old data there.
+    """Stop Patroni on a replica as soon as the old primary shuts down, to prevent stale reads.
 
-    Its PostgreSQL runs on, and has the last WAL. Raises Refusal after seconds, EtcdError, OSError.
+    PostgreSQL keeps running to receive the final WAL. Raises EtcdError, OSError, or Refusal on timeout.
     """
     keys, deadline = keys_of(beside.member, cutover.ETCD_SECONDS), time.monotonic() + seconds
     while (found := keys.get("initialize")) is None or found.value != beside.host.state["system"]:
         if time.monotonic() >= deadline:
             raise Refusal(
-                f"the primary's old server did not go within {seconds:.0f} s", "The messages of the primary say why"
+                f"The old primary did not stop within {seconds:.0f} s", "Check the task output for the primary"
             )
         time.sleep(POLL_SECONDS)
     beside.host.save(reached=steps.STOPPING)

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""What a copy needs of the old server: a publication in each database, slots, and rows that are known again by all of their columns.
+"""Manage the publications, slots and replica identities that a logical upgrade needs on the old server.
 
-The publication's comment says what the server went by before. So whoever takes the traces away finds all of them, on whichever host.
+The original replica identities are stored in the publication comment, so cleanup can run on any host.
 """
 
 from __future__ import annotations
@@ -16,32 +16,32 @@ from .. import queries as of_server
 from ..server import Server
 from ..steps import COPY
 
-# Leaves the slot to whoever removes it: the old server may be gone.
+# The old server may be down, so the slot is dropped separately.
 UNSUBSCRIBE = (
     f"ALTER SUBSCRIPTION {COPY} DISABLE; ALTER SUBSCRIPTION {COPY} SET (slot_name = NONE); DROP SUBSCRIPTION {COPY};"
 )
-# Event triggers of others are not for this.
+# Suppress user-defined event triggers.
 QUIET = {"PGOPTIONS": "-c session_replication_role=replica"}
-# Clients queue up behind a lock that somebody waits for.
+# Keep lock waits short, because clients queue behind a pending lock request.
 LOCK_SECONDS = 2
 ATTEMPTS = 30
 _SHORT = {"PGOPTIONS": f"{QUIET['PGOPTIONS']} -c lock_timeout={LOCK_SECONDS}s"}
-# `relreplident` in words. An index that was named once and is gone leaves `i`, which is nothing.
+# Maps `relreplident` to SQL. `i` remains after the identity index is dropped, and then behaves like NOTHING.
 _IDENTITIES = {"d": "DEFAULT", "i": "NOTHING", "n": "NOTHING"}
 
 
 class Traces:
-    """Those on the old server. system: the copy's identifier, which is part of the names of slots. Every method raises Refusal."""
+    """Upgrade objects on the old server. system is the copy's system identifier, used in slot names. Methods can raise Refusal."""
 
     def __init__(self, old: Server, system: str) -> None:
         self._old = old
         self._slots = f"pg_replication_slots WHERE (starts_with(slot_name, '{COPY}_') OR slot_name ~ '^pg_\\d+_sync_\\d+_{system}$')"
 
     def publish(self, database: str, tables: Sequence[str], keyless: Mapping[str, str]) -> None:
-        """Let a database send its changes.
+        """Create the publication for a database.
 
-        Each table is named. FOR ALL TABLES would take new ones as well, and clients could change no row of one without a key.
-        Parameters: keyless, tables without one, with what the server goes by now.
+        Tables are listed explicitly, because FOR ALL TABLES would break UPDATE and DELETE on new tables without a key.
+        keyless maps the tables without a key to their current replica identity.
         """
         before = literal(json.dumps(dict(keyless)))
         self._change(f"CREATE PUBLICATION {COPY}; COMMENT ON PUBLICATION {COPY} IS {before}", database)
@@ -50,7 +50,7 @@ class Traces:
         self._change(f"ALTER PUBLICATION {COPY} SET TABLE {', '.join(f'ONLY {table}' for table in tables)}", database)
 
     def remove(self, database: str) -> None:
-        """Take away what a database had for the copy."""
+        """Drop a database's upgrade slots and publication, and restore its replica identities."""
         self.drop_slots("database = current_database()", database)
         said = self._old.ask(
             f"SELECT obj_description(oid, 'pg_publication') FROM pg_publication WHERE pubname = '{COPY}'", database
@@ -61,29 +61,29 @@ class Traces:
         self._change(f"DROP PUBLICATION IF EXISTS {COPY}", database)
 
     def drop_slots(self, which: str = "true", database: str = "postgres") -> None:
-        """Drop the copy's slots, on a replica too. which: a condition for them, as `database` sees it."""
+        """Drop the copy's slots on a primary or replica. `which` is an SQL filter evaluated in `database`."""
         own = f"{self._slots} AND {which}"
         leave = f"SELECT pg_terminate_backend(active_pid, 5000) FROM {own} AND active"
         self._old.ask(f"{leave}; SELECT pg_drop_replication_slot(slot_name) FROM {own}", database)
 
     def remove_all(self) -> None:
-        """Take away what every database had for the copy."""
+        """Remove the upgrade objects from all databases."""
         for database in self._old.read(of_server.DATABASES):
             self.remove(database)
 
     def keeps(self, slot: str) -> bool:
-        """Return whether a slot is there and has its WAL. A server that led only later has none."""
+        """Return whether a slot exists and retains its WAL. A server promoted after the slot was created does not have it."""
         return (
             self._old.ask(f"SELECT count(*) FROM {self._slots} AND slot_name = '{slot}' AND wal_status <> 'lost'")
             == "1"
         )
 
     def lost(self) -> str:
-        """Return the slots whose WAL is gone."""
+        """Return the names of the slots that have lost required WAL."""
         return self._old.ask(f"SELECT string_agg(slot_name, ', ') FROM {self._slots} AND wal_status = 'lost'")
 
     def wait_received(self, databases: int, seconds: float) -> bool:
-        """Wait until the copy has on disk what the old server has now; return whether it has in time. databases: that follow."""
+        """Wait for the given number of databases to flush up to the old server's current LSN. Return False on timeout."""
         position = self._old.ask("SELECT pg_current_wal_insert_lsn()")
         question = (
             f"SELECT count(*) >= {databases} FROM {self._slots} AND active AND confirmed_flush_lsn >= '{position}'"
@@ -96,7 +96,7 @@ class Traces:
         return True
 
     def _change(self, statement: str, database: str) -> None:
-        """Change a table or publication without keeping clients waiting for long."""
+        """Run DDL with a short lock timeout and retries to avoid blocking clients."""
         for attempt in range(ATTEMPTS):
             try:
                 self._old.ask(statement, database, environment=_SHORT)

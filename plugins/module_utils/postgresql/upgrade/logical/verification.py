@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""The copy proved while clients work: it has the old server's schemas and rows, and takes what comes last."""
+"""Verify the copy's schemas and rows and test the deferred DDL while the cluster is online."""
 
 from __future__ import annotations
 
@@ -17,17 +17,20 @@ from .copy_servers import Beside
 from .schema import Schema, carry_roles, fingerprint
 from .traces import Traces
 
-# How long the copy may take to have what the old server has.
+# Timeout for the copy to catch up with the old server.
 CATCH_SECONDS = 60.0
 
 
 @dataclass(frozen=True)
 class Proved:
-    """What the switch goes by, written down on the primary's host.
+    """Verification results, saved on the primary host for the cutover.
 
-    horizon: from which on another change of a schema counts; tables: what questions.TABLES said of each database; follows: how many
-    databases do; last: statements by database that wait until clients come; busy: tables that changed while they were compared; values
-    of all sequences, statements by database, when clients have gone.
+    horizon: transaction ID from which schema changes invalidate the verification.
+    tables: result of queries.TABLES for each database.
+    follows: number of subscribed databases.
+    last: DDL deferred until cutover, by database.
+    busy: tables that changed during the comparison.
+    values: statements that set the sequences, by database, captured after clients are disconnected.
     """
 
     horizon: str
@@ -39,21 +42,21 @@ class Proved:
 
     @staticmethod
     def read(host: Host) -> Proved:
-        """Return what was written down. Raises Refusal, OSError."""
+        """Load the saved results. Raises Refusal, OSError."""
         text = read_text(host.places.takeover)
         if not text:
-            raise Refusal("the copy was not proved yet", "Run the playbook, which does so")
+            raise Refusal("The copy has not been verified yet", "Run the playbook to verify it")
         data = json.loads(text)
         busy = tuple(Table(item["database"], item["name"], tuple(item["columns"])) for item in data.pop("busy"))
         return Proved(busy=busy, **data)
 
     def write(self, host: Host) -> None:
-        """Write it down. Raises OSError."""
+        """Save the results. Raises OSError."""
         replace_file(host.places.takeover, json.dumps(asdict(self)), mode=0o600)
 
 
 def prove(beside: Beside, seconds: float) -> int:
-    """Compare schemas, and tables for some seconds; return how many tables were not equal at any look. Raises Refusal, OSError."""
+    """Compare schemas, then tables for up to `seconds`. Return the number of unverified tables. Raises Refusal, OSError."""
     host, old, new = beside.host, beside.host.old, beside.server
     horizon = old.ask(queries.HORIZON)
     carry_roles(old, new)
@@ -63,7 +66,7 @@ def prove(beside: Beside, seconds: float) -> int:
         tables[database] = old.ask(queries.TABLES, database)
         if host.state["schemas"].get(database) != fingerprint(old, database):
             raise Refusal(
-                f"the schema of {database} has changed since it was copied", "Run this again: it is copied anew"
+                f"The schema of {database} has changed since it was copied", "Rerun the playbook to recopy the database"
             )
         last[database] = _last(beside, database) if database in subscribed else ""
     traces = Traces(old, host.state["system"])
@@ -71,13 +74,13 @@ def prove(beside: Beside, seconds: float) -> int:
     def catch_up() -> None:
         if not traces.wait_received(len(subscribed), CATCH_SECONDS):
             raise Refusal(
-                f"the copy is behind for more than {CATCH_SECONDS:.0f} s",
-                f"Run this again when it follows; {beside.log} says more",
+                f"The copy did not catch up within {CATCH_SECONDS:.0f} s",
+                f"Check {beside.log}, and rerun the playbook once replication has caught up",
             )
 
     catch_up()
     busy = differing(old, new, tables_of(old, last) if seconds else (), seconds, catch_up)
-    # What is left to write at the switch is little then.
+    # Checkpoint now to reduce the amount of data flushed during cutover.
     for server in (new, old):
         server.ask("CHECKPOINT", "template1")
     Proved(horizon, tables, len(subscribed), last, tuple(busy)).write(host)
@@ -85,7 +88,7 @@ def prove(beside: Beside, seconds: float) -> int:
 
 
 def _last(beside: Beside, database: str) -> str:
-    """Return what a database gets when clients come. The new server takes it, or says now that it does not."""
+    """Return the DDL deferred until cutover, after testing it in a rolled-back transaction."""
     old, new = beside.host.old, beside.server
     with beside.host.work() as work:
         schema = Schema(old, new, database, work)
