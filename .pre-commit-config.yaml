@@ -1,6 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# Local hooks only: they use what `make lint` uses, and need no network.
+# All hooks are local, so they use the same tools as `make lint` and work offline.
 repos:
   - repo: local
     hooks:

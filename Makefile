@@ -24,9 +24,10 @@ PYTEST = python -m pytest $(if $(SEED),--random-order-seed=$(SEED))
 # A test that hangs fails after 15 minutes, with a stack trace.
 PARALLEL = --numprocesses=$(WORKERS) --dist=loadfile -o faulthandler_timeout=900 -o faulthandler_exit_on_timeout=true
 TEST_PACKAGES = . tools/lib.sh && install_packages zstd=zstd age=age rclone=rclone shellcheck=shellcheck ssh=openssh-client
+MKDOCS = PYTHONPATH=.link NO_MKDOCS_2_WARNING=1 mkdocs
 BENCHMARKS = $(basename $(notdir $(shell grep --files-with-matches '^if __name__' tests/bench/*.py)))
 
-.PHONY: help bootstrap lock lab lab-hosts site status lab-down lint .lint-code .lint-ansible unit test e2e e2e-full faults bench clean
+.PHONY: help bootstrap lock lab lab-hosts site status lab-down docs lint .lint-code .lint-ansible unit test e2e e2e-full faults bench clean
 
 help: ## List the commands
 	@grep --extended-regexp '^[a-z0-9-]+:.*##' Makefile | sed --regexp-extended 's/:.*## /\t/' | expand --tabs=12
@@ -55,7 +56,10 @@ lab-down: bootstrap ## Remove the lab
 	@tools/engine
 	@$(ANSIBLE_PLAYBOOK) molecule/default/destroy.yml
 
-lint: bootstrap ## Check Python, shell, YAML, plugin documentation and the changelog
+docs: bootstrap ## Build the documentation site and serve it at http://127.0.0.1:8000
+	@$(MKDOCS) serve
+
+lint: bootstrap ## Check the code, the prose, the documentation site and the changelog
 	@$(TEST_PACKAGES)
 	@$(MAKE) --jobs=2 --output-sync .lint-code .lint-ansible
 
@@ -67,6 +71,8 @@ lint: bootstrap ## Check Python, shell, YAML, plugin documentation and the chang
 	MYPYPATH=tests:tests/module mypy --cache-dir=.mypy_cache/tests molecule/default tests/e2e tests/faults tests/harness
 	antsibull-docs lint-collection-docs --plugin-docs --validate-collection-refs=self .
 	antsibull-changelog lint
+	python tools/prose.py
+	$(MKDOCS) build
 
 .lint-ansible:
 	ansible-lint --profile production --offline

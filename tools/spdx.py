@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Write the line of the licence into every file of the checkout that lacks it: python tools/spdx.py. A second run changes nothing.
+"""Add missing SPDX license headers. Usage: python tools/spdx.py
 
-Files under plugins/ may also be used under the GPL 3.0 or later (README). REUSE.toml covers what can carry no comment, what is generated,
-documents, and data of tests, which stays as its program wrote it. tests/unit/test_licences.py holds all of this.
+Files under plugins/ are also licensed under GPL 3.0 or later (see the README). REUSE.toml covers documentation, generated files,
+verbatim test data and formats that do not support comments. tests/unit/test_licences.py enforces these rules.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[1]
 MARK = "SPDX-License-Identifier:"
-# How a comment begins and ends, by the end of a file's name or by its whole name.
+# Comment delimiters by file extension or file name.
 HASH, SLASHES, DASHES, JINJA = ("# ", ""), ("// ", ""), ("-- ", ""), ("{# ", " -#}")
 STYLES = {
     **dict.fromkeys(
@@ -28,20 +28,20 @@ STYLES = {
     ".csproj": ("<!-- ", " -->"),
     ".css": ("/* ", " */"),
 }
-# What REUSE.toml covers alone; the policy is a template that is also run as it is.
+# Files covered only by REUSE.toml. The policy-rc.d template is listed because it is also executed without rendering.
 COVERED = re.compile(
     r"LICENSE|LICENSES/.*|tests/data/.*|tests/faults/results/.*|changelogs/(changelog\.yaml|fragments/.*)|.*\.(md|json|jsonl|php|png)"
-    r"|roles/host/templates/policy-rc\.d\.j2"
+    r"|roles/host/templates/policy-rc\.d\.j2|tools/glossary\.txt"
 )
 
 
 def licence(path: str) -> str:
-    """Return the licence of a file, by its path in the checkout."""
+    """Return the license for a path relative to the repository root."""
     return "Apache-2.0 OR GPL-3.0-or-later" if path.startswith("plugins/") else "Apache-2.0"
 
 
 def files() -> Iterator[str]:
-    """Yield the paths of the files that carry the line themselves."""
+    """Yield the paths of the files that require a header."""
     listed = subprocess.run(
         ["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard"],
         cwd=ROOT,
@@ -55,19 +55,19 @@ def files() -> Iterator[str]:
 
 
 def style(path: str, text: str) -> tuple[str, str]:
-    """Return how a comment of a file begins and ends. Raises KeyError where that is not known."""
+    """Return a file's comment delimiters. Raise KeyError for an unknown file type."""
     name = Path(path)
     key = name.name if name.name in STYLES else name.suffix
     return HASH if text.startswith("#!") and key not in STYLES else STYLES[key]
 
 
 def has_line(text: str) -> bool:
-    """Return whether a file's text says its licence in its head."""
+    """Return whether the first ten lines contain an SPDX header."""
     return any(MARK in line for line in text.splitlines()[:10])
 
 
 def with_line(path: str, text: str) -> str:
-    """Return a file's text with the line: after what must be first, and after a notice of copyright, which it belongs to."""
+    """Return the text with an SPDX header after any shebang, document marker, Jinja directive or copyright notice."""
     if not text or has_line(text):
         return text
     begin, end = style(path, text)
@@ -82,7 +82,7 @@ def with_line(path: str, text: str) -> str:
 
 
 def main() -> int:
-    """Write what is missing, say which files were changed, and return the exit status."""
+    """Add missing headers, print the changed paths, and return the exit status."""
     for path in files():
         file = ROOT / path
         old = file.read_text(encoding="utf-8")

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The collection as its users get it: built into a tarball, installed, run by name from any folder."""
+"""Test the collection as distributed: built into a tarball, installed, and run by name from any directory."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ DEVELOPMENT = (
     "tools/",
     "galaxy.yml",
 )
-# What a used checkout holds beside the tracked files. None of it may reach a tarball.
+# Untracked files that accumulate in a checkout and must be excluded from the tarball.
 JUNK = (
     ".lab/connection.env",
     ".venv/bin/python",
@@ -81,7 +81,7 @@ def tarball(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 @pytest.fixture(scope="module")
 def installed(tarball: Path, tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """A folder of collections into which the tarball is installed; its dependencies must be at hand already."""
+    """Install the tarball and return the collections directory. The dependencies must already be installed."""
     path = tmp_path_factory.mktemp("collections")
     run("ansible-galaxy", "collection", "install", tarball, "--offline", "--collections-path", path, cwd=path)
     return path
@@ -89,7 +89,7 @@ def installed(tarball: Path, tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 @pytest.fixture
 def elsewhere(tmp_path: Path) -> Path:
-    """A folder that has nothing to do with the checkout, with an inventory of three machines."""
+    """Return a directory outside the checkout that contains a three-host inventory."""
     groups = {
         group: {"hosts": {"a1": None, "a2": None, "a3": None}} for group in ("etcd", "postgresql", "balancer", "valkey")
     }
@@ -111,7 +111,7 @@ def test_tarball_holds_the_users_files_and_nothing_else(tarball: Path) -> None:
     assert {member.name for member in members if member.isdir()} == folders
 
 
-def test_manifest_names_version_licence_and_bounded_dependencies(tarball: Path) -> None:
+def test_manifest_declares_version_license_and_bounded_dependencies(tarball: Path) -> None:
     with tarfile.open(tarball) as archive:
         stream = archive.extractfile("MANIFEST.json")
         assert stream is not None

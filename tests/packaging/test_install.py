@@ -35,12 +35,12 @@ def documented(page: str, heading: str) -> str:
     return found[1]
 
 
-README = documented("README.md", "Use it")
+README = documented("README.md", "Installation")
 INSTALL_ANSIBLE = documented("docs/install.md", "Install Ansible")
 BUILD = documented("docs/install.md", "Build the tarball")
 INSTALL_COLLECTION = documented("docs/install.md", "Install the collection")
 VERIFY = documented("docs/install.md", "Verify the installation")
-UPGRADE = documented("docs/upgrade.md", "Upgrade the collection")
+UPGRADE = documented("docs/upgrade.md", "Steps")
 ACTIVATE = ". ~/holdfast/venv/bin/activate\n"
 
 

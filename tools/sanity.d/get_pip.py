@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Stand-in for the script that ansible-test downloads to put pip into its empty virtual environments.
+"""Replacement for the script that ansible-test downloads to install pip in its virtual environments.
 
-Installs the pip that Python itself carries, then, from the package index, what the command line asks for.
+Installs Python's bundled pip, then installs the requested packages from the package index.
 """
 
 from __future__ import annotations
@@ -9,7 +9,7 @@ from __future__ import annotations
 import subprocess
 import sys
 
-# get-pip also installs setuptools and wheel unless told not to; this never does.
+# These options are specific to get-pip. This script does not install setuptools or wheel by default.
 REFUSALS = {"--no-setuptools", "--no-wheel"}
 
 subprocess.run([sys.executable, "-m", "ensurepip", "--default-pip"], check=True, stdout=subprocess.DEVNULL)

@@ -1,0 +1,87 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Check spelling and terminology with codespell. Usage: prose.py [PATH...]
+
+The glossary applies to prose but not to identifiers, so codespell reads copies of the files from which the code has been removed.
+"""
+
+from __future__ import annotations
+
+import ast
+import re
+import subprocess
+import sys
+import tempfile
+from collections.abc import Iterator
+from pathlib import Path
+
+GLOSSARY = Path(__file__).with_name("glossary.txt").resolve()
+EXCLUDED = (
+    # Third-party data and generated files.
+    "LICENSE*",
+    "*.png",
+    "*.json",
+    "*.lock",
+    "*.sum",
+    "tests/data",
+    "tests/RESULTS.md",
+    "CHANGELOG.md",
+    "changelogs/changelog.yaml",
+    # codespell would read the copy as its configuration.
+    "pyproject.toml",
+    # These list the terms to avoid.
+    "tools/glossary.txt",
+    "docs/style.md",
+    # Changing even a comment in a deployed file can restart a service.
+    "roles/*/templates/*",
+    "roles/*/files/*.service",
+    "roles/*/files/*.sql",
+)
+CODE = re.compile(
+    r"`[^`\n]*`|\b[A-Z]{1,2}\([^)\n]*\)|\]\([^)\n]*\)|\{\{.*?\}\}|\{%.*?%\}|\{\w+(?:!r)?\}"  # Markup and placeholders.
+    r"|['\"]\w+['\"]|\w+: (?:null|\{)|^ *choices: .*|holdfast-backup \w+"  # Values and subcommands.
+    r"|[\w$-]*(?:[./$-]\w+)+|\w+[(=\[]|^[ -]*\w+(?:, \w+)*:(?!\w)"  # Paths, options, calls and keys.
+    r"|(?i:certificate authorit\w+)"
+)
+YAML_PROSE = re.compile(r"^(?![ -]*(?:when|that|until|loop|\w+_when):).*[A-Za-z]+ [A-Za-z]+ [A-Za-z]+")
+
+
+def prose(path: Path) -> Iterator[tuple[int, str]]:
+    """Yield the line number and text of each comment, sentence and test name in a file."""
+    text = path.read_text(encoding="utf-8")
+    for number, line in enumerate(text.splitlines(), start=1):
+        if path.suffix == ".md" or (path.suffix in {".yml", ".yaml"} and YAML_PROSE.match(line)):
+            yield number, line
+        elif comment := re.search(r"(?:^|\s)(#+ .*)|^\s*(?://+|--) (.*)", line):
+            yield number, comment[1] or comment[2] or ""
+    for node in ast.walk(ast.parse(text)) if path.suffix == ".py" else ():
+        if isinstance(node, ast.Constant) and isinstance(node.value, str) and " " in node.value:
+            yield from enumerate(node.value.splitlines(), start=node.lineno)
+        elif isinstance(node, ast.FunctionDef) and node.name.startswith("test_"):
+            yield node.lineno, node.name.replace("_", " ")
+
+
+def check(paths: list[Path]) -> int:
+    """Print the errors in files below the current directory, and return codespell's exit status."""
+    phrases = re.findall(r"^(\w+ \w+)->", GLOSSARY.read_text(encoding="utf-8"), re.MULTILINE)
+    with tempfile.TemporaryDirectory() as directory:
+        for path in paths:
+            lines: dict[int, str] = {}
+            for number, text in prose(path):
+                lines[number] = f"{lines.get(number, '')}; {CODE.sub(';', text)}"
+            copy = directory / path
+            copy.parent.mkdir(parents=True, exist_ok=True)
+            copy.write_text("\n".join(lines.get(n + 1, "") for n in range(max(lines, default=0))), encoding="utf-8")
+        options = [
+            "--builtin=clear,rare,en-GB_to_en-US",
+            "--dictionary=-",
+            f"--dictionary={GLOSSARY}",
+            rf"--regex=(?i)\b(?:{'|'.join(phrases)})\b|\w+(?:'t)?",
+            "--check-hidden",
+        ]
+        return subprocess.run([sys.executable, "-m", "codespell_lib", *options], cwd=directory, check=False).returncode
+
+
+if __name__ == "__main__":
+    listing = ["git", "ls-files", "--cached", "--others", "--exclude-standard", "--", *sys.argv[1:]]
+    names = subprocess.check_output([*listing, *(f":!{pattern}" for pattern in EXCLUDED)], text=True).splitlines()
+    sys.exit(check([Path(name) for name in names if Path(name).is_file()]))
