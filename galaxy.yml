@@ -1,20 +1,20 @@
 # SPDX-License-Identifier: Apache-2.0
 namespace: holdfast
 name: persistence
-version: 0.2.0
+version: 0.3.0
 readme: README.md
 authors:
   - The holdfast.persistence authors
 description: >-
-  PostgreSQL under Patroni and etcd, PgBouncer and HAProxy in front, a Valkey cluster beside it,
-  on plain Debian hosts.
+  Highly available PostgreSQL (Patroni, etcd, PgBouncer, HAProxy) and Valkey clusters
+  on bare metal and VMs, with one backup system for both.
 license_file: LICENSE
 tags: [postgresql, patroni, etcd, pgbouncer, haproxy, valkey, cluster, database, infrastructure]
 dependencies:
   community.postgresql: ">=4.0.0"
 # The project has no public repository yet. ansible-lint requires the key.
 repository: ""
-# The tarball carries what its users need. Left out: hidden files (an inventory's secrets are among them), and what only a checkout uses.
+# Exclude development files and hidden files, which include inventory secrets.
 build_ignore:
   - ".*"
   - "*/.*"
@@ -25,6 +25,7 @@ build_ignore:
   - changelogs/fragments
   - findings
   - inventories/lab
+  - mkdocs.yml
   - molecule
   - pyproject.toml
   - requirements-dev.txt

@@ -1329,3 +1329,118 @@ releases:
           name: dashboards
           namespace: null
     release_date: '2026-12-26'
+  0.3.0:
+    changes:
+      breaking_changes:
+        - A restore cannot be rolled back after clients have been admitted. Complete
+          any restore before upgrading.
+        - Backup jobs, rather than ``pgbackrest backup``, now expire backups.
+        - Change data capture uses the new ``NAME_cdc`` slot, and ``patroni_config``
+          no longer purges logical slots.
+        - Declared extensions are updated automatically, and unknown extensions require
+          ``patroni_extensions_extra``.
+        - Declared users and databases lose undeclared privileges. Existing clusters
+          require ``confirm_revoke`` first.
+        - In-place major upgrades require a recent successful rehearsal.
+        - Internal modules, filters and derived variables are now private or have
+          been removed.
+        - Messages, task names and text output have been reworded. JSON keys, rule
+          IDs and metric names are unchanged.
+        - Playbooks that make changes fail if an unlisted host is unreachable. Cluster-wide
+          operations reject ``--limit``.
+        - Replace ``switchover_ignored_balancers`` with ``cluster_hosts_down``, and
+          ``pgbackrest_adopt`` with ``confirm_new_cluster``.
+        - Replicas enable ``hot_standby_feedback``, and lose their client connections
+          if they lag by more than 15 seconds.
+        - The Valkey user names ``sentinel`` and ``sentinel_check`` are reserved.
+        - ansible-core 2.19 or later is required. ``requirements.txt`` no longer installs
+          ``jmespath``, ``psycopg`` or ``valkey``.
+      bugfixes:
+        - Backups - one failing repository, dump or host no longer blocks the others.
+        - Boot - do not start services without their data mounts, and tolerate IP
+          addresses that are assigned late.
+        - Controller - support ansible-core 2.22, and hold the run lock across reboots.
+        - Failover - an unreachable backup host no longer delays a promotion, and
+          a missing watchdog device is detected before deployment.
+        - Load balancers - adding a balancer no longer moves the virtual IP, and renewing
+          a pool no longer disconnects clients.
+        - Load balancers - port 5002 now has a backend in ``synchronous`` mode with
+          Patroni 4.
+        - Monitoring - fix false alerts during switchovers, missing disk alerts, and
+          Valkey exporter authentication on Debian 12.
+        - PostgreSQL - ``patroni_parameters`` now overrides computed parameters, and
+          ``adopt.yml`` works for a new cluster.
+        - Power failures - prevent the loss of newly generated secrets and Valkey's
+          ``nodes.conf``, and recover from a truncated AOF or a partial replica.
+        - Restores - fix ``restore_type=backup``, and logical restores of database
+          settings, TimescaleDB, pg_cron and PostGIS.
+        - Upgrades - fix several rollback and resume failures, including one after
+          which cleanup would have deleted the only copy of the data.
+        - Upgrades - rebuild indexes when the collation version changes.
+        - Valkey - fix atomic slot migration on version 9, the resumption of interrupted
+          resharding, and the repair of modified ACLs.
+        - Valkey - modules and helper services now trust only the configured CA.
+      deprecated_features:
+        - The variables ``site_all_tiers`` and ``site_all_tiers_after`` have no effect.
+      known_issues:
+        - The Kubernetes manifests are experimental and have never run on a cluster.
+          Ubuntu and the PGDG repository are untested.
+      major_changes:
+        - Backups - ``clone.yml`` creates or refreshes a cluster from another cluster's
+          backups, with optional data masking.
+        - Backups - ``disaster_recovery.yml`` rebuilds PostgreSQL and Valkey on empty
+          hosts from the backups and an encrypted recovery kit.
+        - Backups - ``restore_postgresql.yml`` supports lost data directories, new
+          hosts, tablespaces and delta restores, and needs about half the downtime.
+        - Operations - all playbooks honor ``cluster_hosts_down``, and ``reboot.yml``
+          performs rolling reboots.
+        - Operations - in the four-host lab, ``site.yml`` applies a configuration
+          change in about a quarter of the previous time.
+        - PostgreSQL - ``cluster_postgresql_version`` and ``host_package_source``
+          select the major version and the package repository.
+        - PostgreSQL - ``patroni_logical_slots`` declares logical replication slots
+          that survive failover.
+        - PostgreSQL - declaring an extension on a database installs its packages,
+          preloads its library and creates it.
+        - Valkey - ``valkey_mode=replication`` runs one primary with Sentinel behind
+          a single address, for Celery, RQ, Sidekiq and BullMQ.
+      minor_changes:
+        - Backups - ``site.yml`` starts the first backup, ``status.yml`` shows the
+          recovery window, and drills verify off-site Valkey backups.
+        - Documentation - add a searchable site with a tutorial, a production checklist
+          and a generated reference.
+        - Event stores - reduce the impact of exports on writers, and generate Debezium
+          settings.
+        - Load balancers - add an HTTP health endpoint on port 5008, and ``haproxy_vip_command``
+          for floating IPs.
+        - Monitoring - detect configuration drift, missing firewall rules, unusable
+          backups, and Valkey primaries that reject writes.
+        - Output - the ``holdfast.persistence.readable`` callback prints each error
+          once, as plain text.
+        - PostgreSQL - add tuning profiles (``patroni_workload``), the ``remote_apply``
+          mode, reporting replicas and user removal.
+        - PostgreSQL - load ``pg_stat_statements``, log slow statements, and report
+          top queries, lock waits and bloat.
+        - PostgreSQL - shorten the client pause during a switchover.
+        - PostgreSQL - terminate the largest session before a host runs out of memory.
+        - Valkey - validate memory and client limits against the running server, and
+          reject slot migrations with oversized keys.
+      release_summary: This release adds disaster recovery in one command, Valkey
+        with Sentinel, PostgreSQL extensions, and logical slots that survive failover.
+        It also makes deployments and restores faster. Read the porting guide, ``docs/porting.md``,
+        before upgrading from 0.2.0.
+    fragments:
+      - 0.3.0.yml
+    modules:
+      - description: Manage PostgreSQL roles, databases, extensions, schemas and privileges.
+        name: postgresql_objects
+        namespace: ''
+      - description: Switch a Sentinel\-managed Valkey primary over to a replica.
+        name: valkey_switchover
+        namespace: ''
+    plugins:
+      callback:
+        - description: Print each error once, as plain text.
+          name: readable
+          namespace: null
+    release_date: '2027-01-02'
