@@ -9,7 +9,7 @@
   vars:
     __playbook: adopt
 
-- name: Require a confirmation and one standalone server
+- name: Validate the adoption request
   hosts: postgresql
   gather_facts: false
   strategy: ansible.builtin.linear
@@ -181,7 +181,7 @@
           vars:
             __adopt_promotion: "{{ hostvars[__adopt.__adopt_cluster.leader].__role_change }}"
           block:
-            - name: Wait for the last WAL, and promote
+            - name: Wait for the remaining WAL and promote the cluster
               holdfast.persistence._patroni_standby:
                 state: primary
                 checkpoint: "{{ hostvars[groups['standalone'][0]].__adopt_end.position }}"

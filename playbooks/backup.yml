@@ -23,7 +23,7 @@
           - __backup_now_all | length > 0
           - __options.backup_engines | difference(__backup_now_all) | length == 0
         fail_msg: >-
-          Nothing was backed up. Requested: {{ __options.backup_engines | join(', ') or 'every engine' }}; the hosts can back up
+          Nothing was backed up. Requested: {{ __options.backup_engines | join(', ') or 'every engine' }}; available for backup:
           {{ __backup_now_all | join(', ') or 'none' }}. Physical PostgreSQL backups require pgbackrest_repositories or a host in the backup group.
           Logical dumps and Valkey backups require a host in the backup group.
         quiet: true

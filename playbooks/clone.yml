@@ -92,7 +92,7 @@
 - name: Configure pgBackRest
   ansible.builtin.import_playbook: _site/backup_host.yml
 
-- name: Protect the backups of an earlier cluster with the clone's name
+- name: Check for existing backups under the clone's name
   ansible.builtin.import_playbook: _site/guard.yml
   when: lookup('holdfast.persistence._decide', 'clone').is_new
 
@@ -110,7 +110,7 @@
 - name: Create the stanza and verify archiving
   ansible.builtin.import_playbook: _site/archiving.yml
 
-- name: Deploy the balancers
+- name: Deploy the load balancers
   ansible.builtin.import_playbook: _site/balancer.yml
 
 - name: Back up the clone
@@ -132,7 +132,7 @@
   gather_facts: false
   strategy: ansible.builtin.linear
   tasks:
-    - name: Require every host to have succeeded
+    - name: Check that no host has failed
       ansible.builtin.fail:
         msg: "The clone failed on {{ __clone_failed | join(', ') }}. Fix the error above, then rerun the playbook."
       run_once: true

@@ -56,7 +56,7 @@
         unit: patroni.service
       when: __role_change is changed and not ansible_check_mode
 
-    - name: Drop the logical slots, which a standby cluster does not advance
+    - name: Drop the logical replication slots on the standby cluster
       ansible.builtin.include_role:
         name: holdfast.persistence.patroni
         tasks_from: slots.yml

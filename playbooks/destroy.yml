@@ -35,8 +35,8 @@
       ansible.builtin.assert:
         that: not (cluster_plan.hosts_down and (__options.destroy_secrets or __options.destroy_repositories))
         fail_msg: >-
-          Nothing was changed. destroy_secrets and destroy_repositories need {{ cluster_plan.hosts_down | join(', ') }} (cluster_hosts_down).
-          Start the host, or remove the host from the inventory.
+          Nothing was changed. destroy_secrets and destroy_repositories require access to {{ cluster_plan.hosts_down | join(', ') }} (cluster_hosts_down).
+          Start the host or remove it from the inventory.
         quiet: true
       run_once: true
       any_errors_fatal: true

@@ -19,7 +19,7 @@
       holdfast.persistence._host_probe:
       register: __recovery_probe
 
-    - name: Require empty hosts or an interrupted recovery
+    - name: Check that the hosts are empty unless resuming a recovery
       ansible.builtin.fail: &reject
         msg: "{{ __recovery.problems | join(' ') }} No host was changed."
       run_once: true
@@ -60,7 +60,7 @@
         # In check mode, the kit's passphrases have not been restored.
         - not (ansible_check_mode and __recovery_kit is changed)
 
-    - name: Require a backup that reaches the target
+    - name: Check that a backup covers the recovery target
       ansible.builtin.fail: *reject
       run_once: true
       when: __recovery.problems | length > 0
@@ -113,7 +113,7 @@
   ansible.builtin.import_playbook: _disaster_recovery/record.yml
 
 # Clients can then connect as soon as the primary starts, while the replicas are still being copied.
-- name: Deploy the balancers
+- name: Deploy the load balancers
   ansible.builtin.import_playbook: _site/balancer.yml
 
 - name: Restore PostgreSQL
@@ -180,7 +180,7 @@
   any_errors_fatal: true
   vars: *decision
   tasks:
-    - name: Require every host to have succeeded
+    - name: Check that no host has failed
       ansible.builtin.fail:
         msg: "The recovery failed on {{ __recovery.hosts | difference(ansible_play_hosts) | join(', ') }}. Fix the error above, then rerun the playbook."
       run_once: true

@@ -12,7 +12,7 @@
   strategy: ansible.builtin.linear
   become: true
   tasks:
-    - name: Find a host to log in from
+    - name: Select a host for the login tests
       ansible.builtin.import_tasks: _common/tasks/find_host.yml
       vars:
         __find_among: "{{ (groups['postgresql'] | default([]) + groups['valkey'] | default([])) | unique | reject('in', cluster_plan.hosts_down) }}"

@@ -56,13 +56,13 @@
       ansible.builtin.include_tasks: _common/tasks/wait_until_healthy.yml
       when: (__reboot.first + __reboot.last) | length > 0
 
-    - name: Record the request, so that an interrupted run can continue
+    - name: Record the reboot request so that an interrupted run can resume
       holdfast.persistence._service:
         files:
           - {path: "{{ __reboot.request }}", lines: [reboot.yml]}
       when: "'request' in __reboot.steps"
 
-- name: Reboot all hosts but the primary
+- name: Reboot all hosts except the primary
   ansible.builtin.import_playbook: _reboot/hosts.yml
   vars:
     __hosts_to_reboot: "{{ __reboot.first | default([]) }}"

@@ -22,7 +22,7 @@
           '{{ cluster_plan.name }}'. If a copy of the directory exists in a backup or on another controller, restore that instead. After a recovery,
           certificates expire within {{ cluster_plan.tls.days }} days and cannot be renewed until rotate_certificates.yml has switched to new internal and
           client CAs. Every client needs the new ca.crt before the switch step, and all client certificates must be replaced before the finish step.
-          Passwords do not change, and application passwords remain known only to their owners. To continue, rerun the playbook with
+          Passwords do not change, but application passwords cannot be recovered in plain text. To continue, rerun the playbook with
           -e confirm_recover_secrets={{ cluster_plan.name }}.
         quiet: true
       run_once: true
@@ -63,7 +63,7 @@
     - name: Show the next steps
       ansible.builtin.debug:
         msg: >-
-          The secrets directory now contains every secret that the cluster uses. Back it up. Both CA keys are lost, so replace the CAs by running
+          The secrets directory now contains every secret that the cluster uses. Back it up. Both CA keys were lost, so replace the CAs by running
           rotate_certificates.yml with rotate_certificates_ca=begin, then switch, then finish. If the lost directory may have been compromised, also run
           rotate_passwords.yml.
       run_once: true

@@ -36,7 +36,7 @@
 - name: Remove etcd
   ansible.builtin.import_playbook: _remove_node/etcd.yml
 
-- name: Remove the balancer services
+- name: Remove the load balancer services
   ansible.builtin.import_playbook: _remove_node/balancer.yml
 
 - name: Reconfigure the remaining hosts

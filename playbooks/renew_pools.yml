@@ -30,7 +30,7 @@
           recycled when they finish.
       when: __renew_pools.pending | length > 0
 
-- name: Report the renewed pools
+- name: Report the recycled pools
   hosts: "balancer{{ ':!__left_out' if '__left_out' in groups else '' }}"
   gather_facts: false
   strategy: ansible.builtin.linear
@@ -42,11 +42,11 @@
           __options.renew_pools_database in cluster_plan.patroni.database_names
           or ansible_play_hosts_all | map('extract', hostvars) | map(attribute='__renew_pools.known') is any
         fail_msg: >-
-          Unknown database {{ __options.renew_pools_database }}. It was not found on any balancer or in patroni_databases
-          ({{ cluster_plan.patroni.database_names | join(', ') }}). Nothing was renewed.
+          Unknown database {{ __options.renew_pools_database }}. It was not found on any load balancer or in patroni_databases
+          ({{ cluster_plan.patroni.database_names | join(', ') }}). No connections were recycled.
         quiet: true
       run_once: true
 
-    - name: Report the renewed pools
+    - name: Report the recycled pools
       ansible.builtin.debug:
         msg: "{{ __renew_pools.renewed | join(', ') | default('no connections', true) }}"

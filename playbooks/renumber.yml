@@ -36,7 +36,7 @@
             content: "{{ __renumber.former }}\n"
       when: __renumber.former != cluster_plan.address
 
-- name: Resolve the inventory with the former addresses
+- name: Resolve the inventory with the previous addresses
   ansible.builtin.import_playbook: _common/resolve.yml
   vars:
     __renumber_certificates: true

@@ -24,7 +24,7 @@
 - name: Configure pgBackRest
   ansible.builtin.import_playbook: _site/backup_host.yml
 
-- name: Protect backups and unfinished restores
+- name: Check for existing backups and unfinished restores
   ansible.builtin.import_playbook: _site/guard.yml
 
 - name: Deploy Patroni and PostgreSQL
@@ -33,7 +33,7 @@
 - name: Create the stanza and verify archiving
   ansible.builtin.import_playbook: _site/archiving.yml
 
-- name: Deploy the balancers
+- name: Deploy the load balancers
   ansible.builtin.import_playbook: _site/balancer.yml
 
 - name: Deploy Valkey

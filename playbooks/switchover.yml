@@ -20,6 +20,6 @@
   ansible.builtin.import_playbook: _switchover/postgresql.yml
   when: __options.switchover_engine == 'postgresql'
 
-- name: Switch Valkey over
+- name: Perform the Valkey switchover
   ansible.builtin.import_playbook: _switchover/valkey.yml
   when: __options.switchover_engine == 'valkey'

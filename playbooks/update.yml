@@ -46,7 +46,7 @@
 - name: Update pgBackRest
   ansible.builtin.import_playbook: _update/pgbackrest.yml
 
-- name: Update the balancers
+- name: Update the load balancers
   ansible.builtin.import_playbook: _update/balancer.yml
 
 - name: Update Valkey

@@ -42,7 +42,7 @@
         - name: Show the expected downtime
           ansible.builtin.debug:
             msg: >-
-              Backup {{ __upgrade_rehearsal.backup }} was successfully upgraded to PostgreSQL {{ __upgrade.new.version }}. Clients will wait for about
+              Backup {{ __upgrade_rehearsal.backup }} was successfully upgraded to PostgreSQL {{ __upgrade.new.version }}. Clients will be paused for about
               {{ __upgrade_rehearsal.seconds.stop | round | int }} s, including {{ __upgrade_rehearsal.seconds.sort | round | int }} s to rebuild
               {{ __upgrade_rehearsal.indexes }} indexes.
 
@@ -55,7 +55,7 @@
 - name: Upgrade in place while the pools are paused
   ansible.builtin.import_playbook: _upgrade_postgresql/in_place.yml
 
-- name: Roll back, clean up or start the remaining replicas
+- name: Complete the requested upgrade action
   hosts: postgresql
   gather_facts: false
   strategy: ansible.builtin.linear

@@ -1,6 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# Upgrades all hosts to the next Debian release: `-e upgrade_to=trixie`. Each host in turn is drained, upgraded, rebooted and returned to service. The
+# Upgrades all hosts to the next Debian release: `-e upgrade_to=trixie`. Hosts are drained, upgraded, rebooted and returned to service one at a time. The
 # PostgreSQL major version does not change; upgrade it afterward with upgrade_postgresql.yml.
 # Use --check for a dry run. Rerun the playbook to resume after an interruption.
 - name: Validate playbook variables

@@ -15,7 +15,7 @@
       holdfast.persistence._status:
       register: __status
 
-    - name: Retry queries from unreachable hosts on another host
+    - name: Retry the queries on a reachable host
       holdfast.persistence._status:
         retry: true
       register: __status_again

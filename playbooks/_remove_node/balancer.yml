@@ -1,7 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
 # Move the virtual IP first, while PgBouncer still accepts connections.
-- name: Remove the balancer services from the host
+- name: Remove the load balancer services from the host
   hosts: "balancer:&{{ remove_node_host | default('nobody', true) }}"
   gather_facts: false
   strategy: ansible.builtin.linear

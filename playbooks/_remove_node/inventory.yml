@@ -25,7 +25,7 @@
         quiet: true
       tags: [patroni]
 
-    - name: Prevent removal of the last balancer
+    - name: Prevent removal of the last load balancer
       ansible.builtin.assert:
         that: groups['balancer'] | default([]) != [remove_node_host]
         fail_msg: >-

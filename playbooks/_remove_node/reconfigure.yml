@@ -27,11 +27,11 @@
 - name: Reconfigure Patroni
   ansible.builtin.import_playbook: ../_site/patroni.yml
 
-- name: Reconfigure the balancers
+- name: Reconfigure the load balancers
   ansible.builtin.import_playbook: ../_site/balancer.yml
 
 # Must run after the balancers are reconfigured. While they still count the removed Sentinel, they need all of the remaining ones.
-- name: Remove the host from the Sentinels
+- name: Remove the host from the Sentinel configuration
   hosts: "valkey{{ ':!__left_out' if '__left_out' in groups else '' }}"
   gather_facts: false
   strategy: ansible.builtin.linear

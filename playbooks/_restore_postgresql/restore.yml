@@ -115,7 +115,7 @@
             __patroni_start: false
           when: "'configure' in __restore_steps"
 
-        - name: Stop the primary, restore the backup, recover to the target, run the probes, and remove the old cluster from etcd
+        - name: Stop the primary, then restore and verify the backup
           holdfast.persistence._pgbackrest_restore:
             step: "{{ __restore_steps | select('in', ['stop_primary', 'restore', 'verify', 'reset_dcs']) }}"
             probes: "{{ __options.restore_probes }}"

@@ -37,7 +37,7 @@
         tasks_from: rotate_switch.yml
       when: not __options.rotate_passwords_finish
 
-- name: Update the Sentinel password on the balancers
+- name: Update the Sentinel password on the load balancers
   hosts: balancer
   gather_facts: false
   strategy: ansible.builtin.linear

@@ -1,7 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
 # Applications connect to PgBouncer, which reaches the primary through HAProxy.
-- name: Deploy the balancers
+- name: Deploy the load balancers
   hosts: "balancer{{ ':!__left_out' if '__left_out' in groups else '' }}"
   gather_facts: false
   strategy: ansible.builtin.linear

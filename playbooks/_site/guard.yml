@@ -1,7 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
 # Runs before Patroni is configured, because Patroni initializes a new cluster as soon as it starts on empty hosts.
-- name: Protect backups and unfinished restores
+- name: Check for existing backups and unfinished restores
   hosts: "postgresql{{ ':!__left_out' if '__left_out' in groups else '' }}"
   gather_facts: false
   strategy: ansible.builtin.linear

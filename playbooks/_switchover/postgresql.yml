@@ -71,7 +71,7 @@
 
     - name: Switch over
       block:
-        - name: Arm the automatic resume timer on each balancer
+        - name: Arm the automatic resume timer on each load balancer
           holdfast.persistence.pgbouncer_pool:
             socket: "{{ cluster_plan.pgbouncer.socket }}"
             state: armed

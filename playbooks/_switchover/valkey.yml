@@ -1,6 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-- name: Switch Valkey over to a replica
+- name: Switch over to a Valkey replica
   hosts: "valkey{{ ':!__left_out' if '__left_out' in groups else '' }}"
   gather_facts: false
   strategy: ansible.builtin.linear

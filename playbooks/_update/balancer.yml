@@ -1,6 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-- name: Update the balancers
+- name: Update the load balancers
   hosts: balancer
   gather_facts: false
   strategy: ansible.builtin.linear
@@ -30,14 +30,14 @@
         query: host
       register: __balancer_host
 
-    - name: Show the balancer update plan
+    - name: Show the load balancer update plan
       ansible.builtin.debug:
         msg: "{{ item }}: {{ hostvars[item].__balancer_status.reasons | join(', ') }}"
       loop: "{{ __balancer_update.order }}"
       changed_when: ansible_check_mode
       run_once: true
 
-    - name: Update one balancer at a time
+    - name: Update one load balancer at a time
       ansible.builtin.include_tasks: tasks/balancer.yml
       loop: "{{ __balancer_update.order }}"
       loop_control:

@@ -114,7 +114,7 @@
           when: "'reject_no_replica' in __upgrade.steps"
 
         # With forks=1, the primary would block waiting for a replica that has not been started.
-        - name: Start the first replica early when forks is 1
+        - name: Start the first replica early if Ansible uses a single fork
           holdfast.persistence._postgresql_upgrade:
             step: start
           when: "'start_first_replica' in __upgrade.steps and ansible_forks == 1"

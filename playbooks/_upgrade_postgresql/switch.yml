@@ -1,6 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# Cuts over to the logical copy. A single process on the primary host pauses and resumes all pools together, and a timer on each balancer resumes them if
+# Cuts over to the logical copy. A single process on the primary host pauses and resumes all pools together, and a timer on each load balancer resumes them if
 # that process dies. A failed cutover is rolled back.
 - name: Cut over to the copy while the pools are paused
   hosts: postgresql:balancer
@@ -37,7 +37,7 @@
             state: resumed
           when: "'resume_earlier_pause' in __upgrade.steps"
 
-        - name: Arm the automatic resume timer on each balancer
+        - name: Arm the automatic resume timer on each load balancer
           holdfast.persistence.pgbouncer_pool:
             state: armed
             arm: 60

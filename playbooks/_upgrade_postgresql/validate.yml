@@ -1,7 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
 # Reports all upgrade blockers before any service is stopped. Sets __upgrade_old and __upgrade_new on each member.
-- name: See how far an upgrade is
+- name: Determine the upgrade progress
   hosts: postgresql
   gather_facts: false
   strategy: ansible.builtin.linear
@@ -30,7 +30,7 @@
         quiet: true
       run_once: true
   tasks:
-    - name: See how far an upgrade is
+    - name: Determine the upgrade progress
       holdfast.persistence._postgresql_upgrade:
         step: inspect
       register: __upgrade_before
@@ -41,7 +41,7 @@
       run_once: true
       when: "'require_rollback' in __upgrade.steps"
 
-    - name: Resolve the inventory for the old and the new version
+    - name: Resolve the inventory for the old and new versions
       holdfast.persistence._resolve:
         variables: {__postgresql_version: "{{ item | string }}"}
       loop:
@@ -90,7 +90,7 @@
         variables: {__postgresql_version: "{{ __upgrade.new.version | string }}"}
       register: __upgrade_resolved
 
-    - name: Check that the new version can be installed and backed up
+    - name: Check package availability and backup support for the new version
       ansible.builtin.include_tasks: tasks/validate_packages.yml
       when: "'install' in __upgrade.steps"
 

@@ -9,7 +9,7 @@
   any_errors_fatal: true
   tasks:
     # Otherwise Ansible would continue without a host that failed in an earlier play.
-    - name: Require every host to have succeeded
+    - name: Check that no host has failed
       ansible.builtin.assert:
         that: ansible_play_hosts | length == ansible_play_hosts_all | length
         fail_msg: >-

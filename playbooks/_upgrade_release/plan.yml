@@ -10,7 +10,7 @@
   roles:
     - role: holdfast.persistence.cluster
   tasks:
-    - name: Gather addresses and running operations
+    - name: Gather host addresses and check for running operations
       holdfast.persistence._status:
         query: host
       register: __release_status

@@ -34,7 +34,7 @@ argument_specs:
         elements: str
         default: []
       akka_export_parallel:
-        description: Number of parts to read in parallel. If 0, two readers are used, or one when reading from a primary whose database is in use.
+        description: Number of parts to read in parallel. If 0, one reader is used for an active database on the primary, and two are used otherwise.
         type: int
         default: 0
       akka_export_rate:

@@ -23,7 +23,8 @@ argument_specs:
         default: false
       confirm_expire:
         description: >-
-          Set to the cluster name to allow retention to expire the last backup of an earlier cluster and the last backup without page checksum errors.
+          Set to the cluster name to allow protected backups to expire.
+          These are the last backup of an earlier cluster and the last backup without page checksum errors.
         type: str
         default: ""
 # Variable names used by earlier releases.

@@ -52,7 +52,7 @@ argument_specs:
         type: bool
         default: true
       events_export_carry:
-        description: Tables to export unchanged even though this release does not recognize them.
+        description: Unrecognized tables to include in the export without modification.
         type: list
         elements: str
         default: []
@@ -62,7 +62,7 @@ argument_specs:
         elements: str
         default: []
       events_export_parallel:
-        description: Number of parts to read in parallel. If 0, two readers are used, or one when reading from a primary whose database is in use.
+        description: Number of parts to read in parallel. If 0, one reader is used for an active database on the primary, and two are used otherwise.
         type: int
         default: 0
       events_export_rate:

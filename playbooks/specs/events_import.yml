@@ -8,7 +8,7 @@ argument_specs:
       - Use --check for a dry run.
     options:
       events_import_archive:
-        description: Archive name or catalog label. A name selects the latest archive with that name.
+        description: Archive name or catalog label. If several archives have the same name, the latest is used.
         type: str
         default: ""
       events_import_database:

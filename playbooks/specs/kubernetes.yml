@@ -33,7 +33,7 @@ argument_specs:
         type: str
         default: ""
       kubernetes_valkey_image:
-        description: Valkey image. Defaults to C(valkey/valkey) at the version used for the Debian release.
+        description: Valkey image. Defaults to the C(valkey/valkey) version that corresponds to the Debian release.
         type: str
         default: ""
       kubernetes_storage_class:

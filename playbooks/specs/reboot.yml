@@ -12,7 +12,7 @@ argument_specs:
         type: bool
         default: false
       reboot_timeout:
-        description: Maximum number of seconds to wait for running backups to finish, and then for each host to come back online.
+        description: Maximum number of seconds to wait for each host to come back online. The same timeout applies when waiting for running backups.
         type: int
         default: 900
 includes: [switchover]

@@ -4,7 +4,7 @@ argument_specs:
   main:
     short_description: Compact and defragment etcd
     description:
-      - Compacts the history, defragments every member, and then disarms the alarm. Patroni is not modified.
+      - Compacts the history, defragments every member, and then disarms the NOSPACE alarm. Patroni is not modified.
     options: {}
 # Required inventory groups. At least one group in each list must contain a host.
 needs: [[etcd]]

@@ -4,7 +4,7 @@ argument_specs:
   main:
     short_description: Remove a host from the cluster
     description:
-      - Moves data off the host, removes the host from the cluster and deletes its local data. Remove the host from the inventory afterward.
+      - Drains the host, removes it from the cluster and deletes its local data. Remove the host from the inventory afterward.
       - Use --tags with etcd, patroni, balancer or valkey to remove a single component.
     options:
       remove_node_host:

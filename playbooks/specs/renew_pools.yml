@@ -4,14 +4,14 @@ argument_specs:
   main:
     short_description: Recycle the PgBouncer server connections for a database
     description:
-      - Run this playbook after a schema migration. Connections are recycled one balancer at a time, without client errors.
+      - Run this playbook after a schema migration. Connections are recycled on one load balancer at a time, without client errors.
     options:
       renew_pools_database:
         description: Name of the PostgreSQL database. Its read-only pool is also recycled.
         type: str
         required: true
       renew_pools_wait:
-        description: Maximum number of seconds to wait for active transactions on each balancer.
+        description: Maximum number of seconds to wait for active transactions on each load balancer.
         type: int
         default: 30
 # Required inventory groups. At least one group in each list must contain a host.

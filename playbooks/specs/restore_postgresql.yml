@@ -30,7 +30,7 @@ argument_specs:
         type: bool
         default: false
       restore_label:
-        description: Label of the base backup. Defaults to the latest backup that can reach the target.
+        description: Label of the base backup. Defaults to the latest backup from which the target can be reached.
         type: str
         default: ""
       restore_timeline:

@@ -17,7 +17,7 @@ argument_specs:
         choices: [restore, back]
         default: restore
       restore_label:
-        description: Label of the backup to restore. Defaults to the backup used by an interrupted restore, if any, or the latest valid backup.
+        description: Label of the backup to restore. Defaults to the latest valid backup. An interrupted restore resumes with its original backup.
         type: str
         default: ""
       restore_existing:

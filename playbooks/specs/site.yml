@@ -9,14 +9,14 @@ argument_specs:
     options:
       confirm_retire:
         description: >-
-          Set to the cluster name to revoke the logins, passwords and certificates of applications that are no longer in the inventory. Otherwise, they are
-          only listed.
+          Set to the cluster name to revoke the logins, passwords and certificates of applications that are no longer in the inventory.
+          Otherwise, these credentials are listed but not revoked.
         type: str
         default: ""
       confirm_revoke:
         description: >-
-          Set to the cluster name to revoke undeclared privileges on existing users and databases. Required once per user or database. Until then, pending
-          revocations are only listed.
+          Set to the cluster name to revoke undeclared privileges on existing users and databases. Confirmation is required once per user or database.
+          Without it, the privileges are listed but not revoked.
         type: str
         default: ""
       confirm_new_cluster:
@@ -25,11 +25,11 @@ argument_specs:
         type: str
         default: ""
       site_all_tiers:
-        description: Deprecated and ignored. Every run converges all roles.
+        description: Deprecated and ignored. All roles are applied on every run.
         type: bool
         default: false
       site_all_tiers_after:
-        description: Deprecated and ignored. Previously set the number of days after which a run converged all roles.
+        description: Deprecated and ignored. This option used to set the number of days between full runs.
         type: int
         default: 7
 # Valid values for --tags.

@@ -4,7 +4,7 @@ argument_specs:
   main:
     short_description: Promote a PostgreSQL or Valkey replica
     description:
-      - Clients of transaction pools are paused during the switchover and receive no errors.
+      - Clients that use transaction pooling are paused during the switchover and receive no errors.
       - Use --check to show which member would be promoted.
     options:
       switchover_engine:

@@ -30,7 +30,7 @@ argument_specs:
         type: int
         default: 0
       upgrade_accept:
-        description: Problems to accept, identified by the keywords shown in the error message.
+        description: Known risks to accept, identified by the keywords shown in the error message.
         type: list
         elements: str
         choices: [partitions, rehearsal, schema, slots, unlogged, writes]

@@ -4,7 +4,7 @@ argument_specs:
   main:
     short_description: Upgrade all hosts to the next Debian release
     description:
-      - Each host in turn is drained, upgraded, rebooted and returned to service while the cluster stays online.
+      - Hosts are drained, upgraded, rebooted and returned to service one at a time while the cluster stays online.
       - The PostgreSQL major version does not change. Rerun the playbook to resume after an interruption.
     options:
       upgrade_to:

@@ -94,7 +94,7 @@ class ActionModule(ActionBase):
         for name in DEPRECATED:
             if name in options and by_host(name, hosts):
                 DISPLAY.deprecated(
-                    f"{name} is ignored, because site.yml now converges all roles in every run.",
+                    f"{name} is ignored because site.yml now applies all roles on every run.",
                     version="1.0.0",
                     collection_name="holdfast.persistence",
                 )
@@ -106,7 +106,7 @@ class ActionModule(ActionBase):
         if down:
             steps = policies.postponed(groups, down) if policy.limit == "running" else []
             left_out = "; ".join([f"{', '.join(down)} (cluster_hosts_down)", *steps])
-            DISPLAY.warning(f"Skipping {left_out}. Run site.yml when a host is back online.")
+            DISPLAY.warning(f"Skipping {left_out}. Run site.yml when a skipped host is back online.")
         used = [name for name in policies.select(policy.uses, groups) if name not in (*down, *lost)]
         return {
             **result,
@@ -133,7 +133,7 @@ def hosts_down(hosts):
     if not isinstance(first, list) or not all(isinstance(name, str) for name in first):
         raise Refusal(f"cluster_hosts_down is {first!r}", "Expected a list, as in -e '{cluster_hosts_down: [node2]}'")
     if any(other != first for other in others):
-        raise Refusal("cluster_hosts_down differs between hosts", "Set it for the group all, or with --extra-vars")
+        raise Refusal("cluster_hosts_down differs between hosts", "Set it in group_vars/all or with --extra-vars")
     return first
 
 

@@ -128,7 +128,7 @@ class Tier:
         balancers = self._cluster.group("balancer")
         if not balancers:
             raise Refusal(
-                "Applications connect through the balancers, but the balancer group is empty",
+                "Applications connect through the load balancers, but the balancer group is empty",
                 "Add a host and run site.yml.",
             )
         vip = self._host["cluster_vip"]

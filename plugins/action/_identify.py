@@ -54,14 +54,14 @@ class ActionModule(ActionBase):
             if found and found != str(own["cluster_name"]):
                 raise Refusal(
                     f"{host} belongs to the cluster '{found}', but cluster_name is '{own['cluster_name']}'",
-                    "Correct the inventory. To reuse the host, first run remove_node.yml or destroy.yml for its own cluster",
+                    "Correct the inventory. To reuse the host, first run remove_node.yml or destroy.yml against its current cluster",
                 )
             if unmounted := ", ".join(values(output, "unmounted")):
-                raise Refusal(f"{unmounted} on {host} held the cluster's data and is not mounted", mounts.REMEDY)
+                raise Refusal(f"{unmounted} on {host} is used for cluster data but is not mounted", mounts.REMEDY)
             # The other hosts' firewalls do not allow connections from a new host yet.
             if found and options["peers"] and (silent := self._silent(options["peers"], task_vars)):
                 raise Refusal(
-                    f"{host} cannot reach {', '.join(silent)}, which --limit excludes. If they are running, remove --limit",
+                    f"{host} cannot reach {', '.join(silent)}, which --limit excludes. If those hosts are running, remove --limit",
                     remedy(own, silent),
                 )
         except AnsibleConnectionFailure as error:

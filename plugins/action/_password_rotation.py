@@ -58,7 +58,7 @@ def validate(passwords):
     if weak := password_rotation.weak_passwords(passwords):
         raise Refusal(
             f"Nothing was changed. {'; '.join(weak)}",
-            "Use a stronger password, or delete the file to generate one.",
+            "Use a stronger password, or delete the file to have one generated.",
         )
 
 

@@ -213,7 +213,7 @@ def not_probed(inventory, task_vars):
                 subject="",
                 found="the host could not be probed",
                 allowed="a reachable host with Python and root privileges",
-                remedy="See the error above. Correct ansible_host, the SSH key or become, or add the host to cluster_hosts_down.",
+                remedy="See the error above. Check the SSH and become settings, or add the host to cluster_hosts_down.",
             )
 
 
@@ -221,7 +221,7 @@ def _message_left(leaving, tiers, verdict):
     """Format the validation result for the inventory without the host being removed."""
     place = f"{leaving} in {', '.join(tiers)}"
     if not verdict.problems:
-        return f"The inventory has no new problems without {place}."
+        return f"No new inventory problems would result from removing {place}."
     rules = ", ".join(f'"{problem.rule}"' for problem in verdict.problems)
     return (
         f"Nothing was changed. Without {place}, site.yml would reject the inventory:\n{validation.render(verdict.problems)}\n"

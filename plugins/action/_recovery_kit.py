@@ -62,7 +62,7 @@ def read(path):
         kit = json.loads(vault().decrypt(Path(path).read_bytes()))
         return {key: kit[key] for key in ("cluster_name", "secrets", *recovery_kit.STORES)}
     raise Refusal(
-        f"{path} is not a recovery kit, or {PASSPHRASE} is not its passphrase", "Check the path and passphrase"
+        f"{path} is not a recovery kit, or {PASSPHRASE} contains the wrong passphrase", "Check the path and passphrase"
     )
 
 
@@ -78,7 +78,8 @@ def write(path, directory, inventory):
     # The old kit may contain the only copy of a backup passphrase.
     if old and (list(recovery_kit.conflicts(old, inventory)) or old["secrets"].keys() - inventory["secrets"].keys()):
         raise Refusal(
-            f"{path} is the kit for other backups and was not replaced", "Set recovery_kit to a different file"
+            f"{path} is a recovery kit for different backups and was not overwritten",
+            "Set recovery_kit to a different file",
         )
     text = read_text(path) if old == inventory else vault().encrypt(json.dumps(inventory, indent=2)).decode()
     return {Path(path).absolute(): text, directory / recovery_kit.RECORD: recovery_kit.digest(inventory)}

@@ -36,7 +36,9 @@ class ActionModule(RemoteAction):
             answer = self._note(arguments, task_vars)
         except AnsibleConnectionFailure as error:
             # --limit can exclude a host that is down. ignore_unreachable would still end a play that has any_errors_fatal.
-            self._display.warning(f"{self._task.delegate_to} is unreachable and does not hold the run lock: {error}")
+            self._display.warning(
+                f"{self._task.delegate_to} is unreachable, so the run lock was not acquired on it: {error}"
+            )
             return {**result, "changed": False, "taken": False}
         if is_dead(answer.get("holder", "")):
             answer = self._note({**arguments, "dead": answer["holder"]}, task_vars)

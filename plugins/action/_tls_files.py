@@ -39,8 +39,8 @@ def collect(params: dict, check_mode: bool, now: datetime.datetime, new_authorit
     if not check_mode and not new_authority and not os.path.exists(os.path.join(params["folder"], "ca.crt")):
         raise Refusals(
             [
-                f"{os.path.join(params['folder'], 'ca.crt')} is missing, and only site.yml creates a CA, after checking the "
-                "hosts. Copy the directory from the controller that has it, or run site.yml for a new cluster."
+                f"{os.path.join(params['folder'], 'ca.crt')} is missing. Only site.yml can create a "
+                "CA. Copy the directory from the controller that has it, or run site.yml for a new cluster."
             ]
         )
     days = {name: params[name] for name in ("days", "renew_days", "ca_days", "client_days")}

@@ -17,7 +17,8 @@ options:
     type: str
     default: ''
   parallel:
-    description: Number of parts to read in parallel. V(0) selects two, or one if the server is a primary and the database is in use.
+    description: Number of parts to read in parallel.
+      If V(0), one reader is used for an active database on the primary, and two are used otherwise.
     type: int
     default: 0
   rate:

@@ -13,7 +13,7 @@ version_added: 0.3.0
 author: The holdfast.persistence authors (@holdfast)
 description:
   - This filter is private to the collection. It can change or be removed in any release.
-  - Orders instances with a pending restart by shard. Within each shard, replicas are restarted before the primary.
+  - Groups the instances that require a restart by shard. Within each shard, replicas are restarted before the primary.
 positional: waiting
 options:
   _input:
@@ -26,7 +26,7 @@ options:
     type: dict
     required: true
   primary:
-    description: In replication mode, the primary as C(address:port). The input is then the list of declared nodes.
+    description: The primary in C(address:port) format (replication mode only). If set, the input must be the list of declared nodes.
     type: str
     default: ""
 """

@@ -31,7 +31,7 @@ EXAMPLES = r"""
 
 RETURN = r"""
 _raw:
-  description: The names of the steps that apply to the host, in C(steps), and the values those steps need.
+  description: A dictionary containing the step names for the host (C(steps)) and the values used by those steps.
   type: list
   elements: dict
 """

@@ -17,7 +17,7 @@ description:
   - This module is private to the collection. It can change or be removed in any release.
   - Reads events from Azure Table Storage and snapshots from Azure Blob Storage, unwraps their envelopes, and writes an archive that
     M(holdfast.persistence.akka_import) can load into Akka.Persistence.Sql tables.
-  - Only data not listed in O(known) is read. The module can run repeatedly while actors are writing, with a final run after they stop.
+  - Data listed in O(known) is skipped. You can run the module repeatedly while actors are writing. Run it a final time after they stop.
   - If an archive is incomplete or has not been imported yet, the next run adds to it. Delete the archive directory after importing it.
   - The C(akka_azure_migrate) playbook automates the entire migration.
 options:
@@ -55,7 +55,7 @@ options:
   known:
     description:
       - Data already in PostgreSQL, as printed by C(holdfast-backup events-known) on a backup host. C(events) maps persistence IDs to their
-        last sequence number. C(snapshots) gives snapshot times in ticks by persistence ID and sequence number.
+        last sequence number. C(snapshots) contains snapshot timestamps in ticks, keyed by persistence ID and sequence number.
     type: dict
     default: {}
   accept_adapters:
@@ -130,7 +130,8 @@ actors:
   sample: 37
 foreign_snapshots:
   description: >-
-    Persistence IDs for which the Azure plugin would load another actor's snapshot, each mapped to the ID of that actor. This problem does
+    Persistence IDs for which the Azure plugin would load another actor's snapshot. Each ID is mapped to the ID of the other actor. This
+    problem does
     not affect the archive.
   type: dict
   returned: success

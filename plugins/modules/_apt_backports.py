@@ -15,8 +15,8 @@ author:
   - The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
-  - Finds the release's source in C(/etc/apt/sources.list) and C(/etc/apt/sources.list.d), and adds a source
-    for its backports, or for O(suite), with the same mirror and key.
+  - Finds the release's source in C(/etc/apt/sources.list) and C(/etc/apt/sources.list.d). Then adds a source with the same mirror and key
+    for the backports suite or O(suite).
   - No source is added if the suite is already configured.
   - Debian backports have a low priority and are used only for packages that are unavailable elsewhere. Any other
     suite requires O(packages), to prevent the entire host from being upgraded to it.
@@ -57,7 +57,7 @@ EXAMPLES = r"""
   holdfast.persistence._apt_backports:
     release: bookworm
 
-- name: Pin only Valkey to the next release
+- name: Pin the Valkey packages to the next Debian release
   holdfast.persistence._apt_backports:
     release: trixie
     suite: forky

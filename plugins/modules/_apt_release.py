@@ -54,7 +54,7 @@ RETURN = r"""
 foreign:
   description:
     - Third-party suites that contain the O(former) codename, each prefixed with its file path.
-    - If any are found, no files are changed.
+    - If any such suites are found, no files are changed.
   type: list
   elements: str
   returned: always

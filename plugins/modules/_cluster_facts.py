@@ -89,7 +89,8 @@ EXAMPLES = r"""
 RETURN = r"""
 patroni:
   description:
-    - The local configuration (V(config)), the dynamic configuration (V(dynamic)) and the V(members) from Patroni's C(/cluster) endpoint.
+    - The local configuration (V(config)), the dynamic configuration (V(dynamic)) and the member list (V(members)) from Patroni's
+      C(/cluster) endpoint.
     - V(own) is true if this collection wrote the configuration. V(hidden) lists the omitted secrets. V(error) is the API error, if any.
     - Empty if Patroni is not running.
   type: dict
@@ -131,7 +132,8 @@ backup:
   returned: always
   sample: false
 pgbouncer:
-  description: The V(settings) and V(databases) in the PgBouncer configuration, and the names of omitted secrets. Empty if not running.
+  description: The V(settings) and V(databases) in the PgBouncer configuration, and the names of omitted secrets. Empty if PgBouncer is not
+    running.
   type: dict
   returned: always
   sample: {settings: {pool_mode: transaction}, databases: {orderdb: {host: 127.0.0.1, port: "5000"}}, hidden: []}
@@ -150,8 +152,8 @@ keepalived:
   sample: {address: 192.0.2.10, prefix: 24, interface: eth0, router_id: 51}
 valkey:
   description:
-    - One entry per server, with V(port), V(program), V(version), V(cluster_enabled), configured (V(declared)) and runtime (V(live))
-      settings, its view of the cluster V(nodes), V(users) without passwords, and the login V(error), if any.
+    - One entry per server, with the keys V(port), V(program), V(version), V(cluster_enabled), V(declared) (configured settings), V(live)
+      (runtime settings), V(nodes) (cluster topology), V(users) (without passwords) and V(error) (login error, if any).
   type: list
   elements: dict
   returned: always

@@ -51,7 +51,7 @@ EXAMPLES = r"""
 
 RETURN = r"""
 options:
-  description: The effective value of each option of the playbook and the playbooks it runs, converted to the declared type.
+  description: Effective option values, converted to their declared types. Includes the options of any playbooks that this playbook runs.
   type: dict
   returned: success
   sample: {switchover_candidate: node2, switchover_hold: 15}

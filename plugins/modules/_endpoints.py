@@ -71,7 +71,7 @@ EXAMPLES = r"""
 
 RETURN = r"""
 changed_paths:
-  description: Files that were written or deleted, or would be in check mode.
+  description: Files that were written or deleted. In check mode, the files that would change.
   type: list
   elements: str
   returned: success

@@ -16,7 +16,7 @@ description:
   - This module is private to the collection. It can change or be removed in any release.
   - Generates hosts, groups and variables from the M(holdfast.persistence._cluster_facts) and M(holdfast.persistence._host_probe) results
     of every host in the play. Variables that match the role defaults are omitted.
-  - Unsupported settings, open decisions and required secrets are documented in comments next to the variables and in a README.md.
+  - Unsupported settings, pending decisions and required secrets are documented in comments next to the variables and in a README.md.
   - This action plugin runs on the controller. It does not connect to any host or write any secrets.
   - Fails if the directory already has different contents, unless O(overwrite) is true. In that case, only the inventory files are replaced.
 options:
@@ -41,7 +41,7 @@ attributes:
     description: Reports which files would be written.
     support: full
   diff_mode:
-    description: Shows the lines that change.
+    description: Shows the changed lines.
     support: full
 seealso:
   - module: holdfast.persistence._cluster_facts
@@ -70,13 +70,14 @@ folder:
   returned: success
   sample: /srv/inventories/orders
 changed_paths:
-  description: Files that were written, or would be in check mode.
+  description: Files that were written. In check mode, the files that would be written.
   type: list
   elements: str
   returned: success
   sample: [/srv/inventories/orders/hosts.yml]
 notes:
-  description: Items that need review, each with V(area), V(kind) (V(secret), V(decide) or V(lost)), V(about) and V(text).
+  description: Items that need review, each with the keys V(area), V(kind), V(about) and V(text). The kind is V(secret), V(decide) or
+    V(lost).
   type: list
   elements: dict
   returned: success

@@ -14,8 +14,8 @@ version_added: 0.3.0
 author: The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
-  - Reads the release, memory, clock, file systems, addresses, listening ports and existing data directories of a host,
-    in one task.
+  - Gathers facts about the OS release, memory, clock, file systems, addresses, listening ports and existing data directories of a host in a
+    single task.
   - Works on an unconfigured host and makes no changes.
   - An action plugin adds O(ignore:clock), the lower and upper bounds of the host's clock offset from the controller.
   - Requires root to identify listening processes and read data directories.
@@ -182,13 +182,13 @@ clock:
   returned: always
   sample: {low: -0.021, high: 0.034}
 interfaces:
-  description: IP addresses, each with the interface V(name), V(address) and V(prefix) length in bits.
+  description: IP addresses, each with the keys V(name) (interface name), V(address) and V(prefix) (prefix length in bits).
   type: list
   elements: dict
   returned: always
   sample: [{name: eth0, address: 192.0.2.11, prefix: 24}]
 listeners:
-  description: Listening TCP sockets, each with V(port), V(address), V(process) and its working V(directory).
+  description: Listening TCP sockets, each with V(port), V(address), V(process) and V(directory) (the working directory of the process).
   type: list
   elements: dict
   returned: always
@@ -201,24 +201,24 @@ filesystems:
   sample: [{path: /var/lib/etcd, mount: /, free_mib: 81920, size_mib: 102400, read_only: false}]
 postgresql_dirs:
   description:
-    - Existing or potential PostgreSQL data directories, each with V(path), V(version), V(system_identifier), whether it is V(empty),
-      its resolved path (V(real)), whether that path is a mount point (V(mount)), and the location of C(pg_wal) (V(wal)).
+    - Existing or potential PostgreSQL data directories, each with the keys V(path), V(version), V(system_identifier), V(empty), V(real)
+      (resolved path), V(mount) (true for a mount point) and V(wal) (location of C(pg_wal)).
   type: list
   elements: dict
   returned: always
   sample: [{path: /srv/data, version: "17", system_identifier: "7574563", empty: false, real: /srv/data, mount: false, wal: /srv/wal/lab}]
 etcd_dirs:
   description:
-    - etcd data directories, each with V(path), whether it is V(populated), whether etcd is V(configured) to use it,
-      and the cluster token (V(owner)).
+    - etcd data directories, each with the keys V(path), V(populated), V(configured) (true if etcd is configured to use the directory) and
+      V(owner) (cluster token).
   type: list
   elements: dict
   returned: always
   sample: [{path: /var/lib/etcd/holdfast, populated: true, configured: true, owner: holdfast}]
 valkey_dirs:
   description:
-    - Valkey data directories, each with V(path), whether it is V(populated), whether an instance is V(configured) to use it,
-      and V(owner), which is V(cluster) for an instance in cluster mode.
+    - Valkey data directories, each with the keys V(path), V(populated), V(configured) (true if an instance is configured to use the
+      directory) and V(owner). In cluster mode, the owner is V(cluster).
   type: list
   elements: dict
   returned: always
@@ -290,13 +290,13 @@ managed:
     dpkg_interrupted: {description: Whether a package installation was interrupted., type: bool}
     users: {description: The collection's system users that exist on the host., type: list, elements: str}
     files: {description: Files that indicate a previous run of the C(host) and C(monitoring) roles., type: list, elements: str}
-    pgbouncer_user: {description: Owner of PgBouncer's key., type: str}
+    pgbouncer_user: {description: Owner of the PgBouncer private key file., type: str}
     closed_ports: {description: Whether the internal ports remain closed even if C(host_firewall) is disabled., type: bool}
     rules_drifted: {description: Whether the active firewall rules differ from the rules file., type: bool}
     foreign_policy: {description: Whether an unmanaged C(/usr/sbin/policy-rc.d) exists., type: bool}
     watchdog: {description: Whether O(watchdog_device) is present and in use., type: dict}
     has_patroni: {description: Whether Patroni is configured., type: bool}
-    tuning: {description: The tuning last applied by the C(patroni) role., type: dict}
+    tuning: {description: The tuning settings last applied by the C(patroni) role., type: dict}
     legacy_authentication: {description: Whether PostgreSQL still accepts client certificates issued by release 0.1., type: bool}
 """
 

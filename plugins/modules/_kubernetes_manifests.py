@@ -74,7 +74,7 @@ stale:
   returned: success
   sample: []
 issued:
-  description: The reason each certificate was issued, or would be in check mode, keyed by purpose.
+  description: Reason for issuing each certificate, keyed by certificate purpose. Also reported in check mode.
   type: dict
   returned: success
   sample: {valkey: is missing}

@@ -16,7 +16,7 @@ author:
 description:
   - This module is private to the collection. It can change or be removed in any release.
   - C(meta/runtime.yml) routes modules to the action plugin of this name. No task calls it directly.
-  - With pipelining, modules that run as root cache their bytecode in C(/run/holdfast-bytecode), even in check mode.
+  - If pipelining is enabled, modules that run as root cache their bytecode in C(/run/holdfast-bytecode), even in check mode.
 options: {}
 attributes:
   check_mode:

@@ -16,8 +16,8 @@ author:
 description:
   - This module is private to the collection. It can change or be removed in any release.
   - Compares the installed versions with the candidates in the host's apt package lists.
-  - A service needs a restart if its executable was replaced after it started, regardless of how it was upgraded.
-    For interpreted services, the start time is compared with the time their packages were unpacked.
+  - A service needs a restart if its executable was replaced after the service started, regardless of the upgrade method. For services
+    written in an interpreted language, the start time is compared with the time their packages were unpacked.
 options:
   programs:
     description: Services to inspect.

@@ -40,7 +40,7 @@ options:
     default: []
   undo_bootstrap:
     description:
-      - Whether to rename O(path) and O(wal_path) unless they are empty, and release Patroni's bootstrap lock.
+      - Whether to release Patroni's bootstrap lock and rename O(path) and O(wal_path). Empty directories are not renamed.
       - Use this only if a previous call returned RV(bootstrap_interrupted=true).
     type: bool
     default: false
@@ -89,12 +89,12 @@ state:
   returned: success
   sample: ours
 bootstrap_interrupted:
-  description: Whether Patroni started a bootstrap that it cannot finish. RV(state) is then V(empty).
+  description: Whether Patroni started a bootstrap that it cannot finish. In that case, RV(state) is V(empty).
   type: bool
   returned: success
   sample: false
 new_cluster:
-  description: Whether RV(state) is V(empty), Patroni is not running here, and no peer has data.
+  description: True if RV(state) is V(empty), Patroni is not running on this host, and no peer has data.
   type: bool
   returned: success
   sample: false
@@ -109,7 +109,7 @@ system_identifier:
   returned: success
   sample: "7574950921763389847"
 stale_certificate:
-  description: Whether Patroni is not yet serving the certificate in O(client_cert).
+  description: True if Patroni is not yet serving the certificate in O(client_cert).
   type: bool
   returned: if Patroni is running
   sample: false
@@ -205,7 +205,7 @@ def is_running(params: dict) -> bool:
         raise PatroniError(
             client.url,
             f"this host belongs to cluster {scope}",
-            f"Expected {params['cluster_name']}. Correct cluster_name or the host",
+            f"Expected {params['cluster_name']}. Check cluster_name and the target host",
         )
     return True
 

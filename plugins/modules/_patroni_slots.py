@@ -15,7 +15,7 @@ author:
   - The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
-  - Patroni would restart all replicas simultaneously to copy a new slot, so this module first copies it to one replica at a time.
+  - Patroni would restart all replicas simultaneously to copy a new slot, so this module first copies the slot to one replica at a time.
   - The slots must be in Patroni's C(ignore_slots).
 extends_documentation_fragment:
   - holdfast.persistence.patroni
@@ -43,7 +43,7 @@ options:
     elements: str
     default: []
   recovered:
-    description: Whether the data comes from a backup or another site. C(check.yml) then reports a new slot as recreated.
+    description: Whether the data comes from a backup or another site. If so, C(check.yml) reports a new slot as recreated.
     type: bool
     default: false
   port:
@@ -153,18 +153,20 @@ class Member:
         """Create the new slots on the primary, and remove the absent ones from Patroni's configuration."""
         if self._params["excluded"] and (self.new or self._managed.keys() & self._absent):
             excluded = ", ".join(self._params["excluded"])
-            raise Refusal(f"Cannot add or remove a slot without {excluded}", "Run site.yml without --limit.")
+            raise Refusal(
+                f"Cannot add or remove a slot because this run excludes {excluded}", "Run site.yml without --limit."
+            )
         if self._own.role != "leader":
             return
         for name, desired in self._desired.items():
             if (found := self._found.get(name, desired)) != desired:
                 raise Refusal(
                     f"Slot {name} uses database {found['database']} and plugin {found['plugin']}, which cannot be changed",
-                    "Specify these values, or choose another slot name.",
+                    "Specify the existing values, or choose another slot name.",
                 )
         if self.new and not self._logical:
             self._module.warn(
-                f"PostgreSQL must restart with wal_level logical to create the slots {', '.join(self.new)}."
+                f"PostgreSQL must be restarted with wal_level=logical to create the slots {', '.join(self.new)}."
                 " Run update.yml, then rerun site.yml."
             )
             return
@@ -209,7 +211,7 @@ class Member:
             return
         if not self._logical:
             raise Refusal(
-                "PostgreSQL must first restart with wal_level logical", "Run update.yml, then rerun site.yml."
+                "PostgreSQL must first be restarted with wal_level=logical", "Run update.yml, then rerun site.yml."
             )
         # A failure on one host does not keep Ansible from running the task on the next.
         for replica in self._cluster.replicas:
@@ -229,7 +231,7 @@ class Member:
             if time.monotonic() > deadline:
                 raise Refusal(
                     f"{replica.name} is not streaming, so no other replica will be restarted",
-                    "Repair it, then rerun site.yml.",
+                    "Repair that replica, then rerun site.yml.",
                 )
             # PostgreSQL has no function that waits for a replica.
             time.sleep(0.5)

@@ -16,7 +16,7 @@ author:
 description:
   - This module is private to the collection. It can change or be removed in any release.
   - Runs on the leader. It checks the other site, waits for replication, and changes C(standby_cluster) in Patroni's configuration.
-  - If the module fails after it may have updated the configuration, it still reports a change.
+  - On failure, the module still reports a change if the configuration may have been updated.
 options:
   state:
     description: Desired role of the cluster.
@@ -24,7 +24,7 @@ options:
     choices: [primary, standby]
     required: true
   upstream:
-    description: For V(standby), the value of C(standby_cluster), with at least C(host) and C(port).
+    description: Value of C(standby_cluster) when the desired role is V(standby). Must include C(host) and C(port).
     type: dict
   rewind_password:
     description: Password of the C(rewinder) user at the other site.
@@ -34,7 +34,7 @@ options:
     type: bool
     default: false
   checkpoint:
-    description: For V(primary), the LSN of the shutdown checkpoint of a stopped upstream server. That server is then not contacted.
+    description: Shutdown checkpoint LSN of a stopped upstream server, used for promotion. If set, the upstream server is not contacted.
     type: str
   wait:
     description: Maximum number of seconds to wait for replication to catch up.
@@ -48,7 +48,7 @@ extends_documentation_fragment:
   - holdfast.persistence.patroni
 attributes:
   check_mode:
-    description: Checks the other site and changes nothing.
+    description: Checks the other site without making changes.
     support: full
   diff_mode:
     description: Shows the role of the cluster.
@@ -157,7 +157,7 @@ class RoleChange:
             try:
                 other = standby.Site(*row(self._remote(upstream), standby.QUERY))
             except Refusal as error:
-                warning = f" {error}. Transactions that it has not sent are lost, and it must not return as a primary."
+                warning = f" {error}. Unreplicated transactions are lost. Do not restart that site as a primary."
             standby.check_promotion(upstream["host"], other, self._params["beside_primary"])
         if self._params["checkpoint"]:
             # The LSN of a checkpoint is where its record starts.
@@ -177,7 +177,9 @@ class RoleChange:
             self._await_replay(remote, ">=", own.position)
         self._apply(upstream, lambda: parse_cluster(self._client.get("/cluster")).is_standby)
         verb = "Would demote" if self._module.check_mode else "Demoted"
-        hint = " Neither site accepts writes until you run promote_cluster.yml there." if other.replica else ""
+        hint = (
+            " Neither site accepts writes until you run promote_cluster.yml at the other site." if other.replica else ""
+        )
         return f"{verb} {leader} to replicate from {upstream['host']}.{hint}"
 
     def _await_replay(self, server: Mapping[str, Any], operator: str, position: str) -> None:

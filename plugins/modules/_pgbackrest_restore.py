@@ -24,12 +24,12 @@ options:
       - V(inspect) reports the host's data directory and the progress of a restore.
       - V(plan) returns this host's remaining steps. On the restore host, it also chooses the backup and the timeline.
       - V(preview) chooses the backup from O(sources). It also works on hosts that have not been deployed yet.
-      - V(guard) fails if starting Patroni would endanger a restore, the archive or existing backups.
+      - V(guard) fails if starting Patroni would put a restore, the archive or existing backups at risk.
       - V(validate) checks directories and disk space. V(begin) records the plan.
       - V(stop_replica) and V(stop_primary) stop and disable Patroni.
-      - V(restore) sets the current data aside and copies the backup. V(set_aside) prepares a replica to be cloned.
+      - V(restore) moves the current data aside and copies the backup. V(set_aside) prepares a replica to be cloned.
       - V(verify) recovers to the target in isolation, runs O(probes) and sets the passwords of O(users).
-      - V(reset_dcs) removes the cluster from etcd. V(roll_back) puts the original data back.
+      - V(reset_dcs) removes the cluster from etcd. V(roll_back) moves the original data back into place.
       - V(serve) records that all members are running. V(finish) completes the restore.
       - V(cleanup) deletes the data preserved by earlier restores.
     type: list
@@ -164,7 +164,7 @@ options:
         type: str
         default: postgres
       query:
-        description: SQL that returns one Boolean.
+        description: SQL query that returns a single Boolean value.
         type: str
         required: true
   users:
@@ -228,7 +228,7 @@ recovery_point:
   returned: for V(serve), on the restore host
   sample: LSN 0/9000000, last commit at 2026-01-31 12:00:00+00
 host:
-  description: The host's data directory and its record of the last restore.
+  description: State of the data directory and the most recent restore on this host.
   type: dict
   returned: O(step=inspect)
   sample: {name: node1, timeline: 2, primary: true, running: true}
@@ -329,9 +329,13 @@ def plan(module: AnsibleModule, local: LocalHost) -> dict[str, Any]:
             )
         for warning in state.plan["warnings"]:
             module.warn(warning)
-        kept = "There is no rollback." if state.delta else f"The current data is kept as *.before-{state.id}."
+        kept = (
+            "This restore cannot be rolled back."
+            if state.delta
+            else f"The current data is kept as *.before-{state.id}."
+        )
         summary = (
-            f"Finishing the restore {state.id}, which is already open to clients."
+            f"Finishing restore {state.id}. The cluster is already open to clients."
             if "restore" not in decision.steps
             else (
                 f"Restoring {state.host} to {steps.describe(state.request)} from backup {state.plan['backup']} on timeline "
@@ -362,7 +366,7 @@ def preview(module: AnsibleModule, local: LocalHost) -> dict[str, Any]:
         return {"problem": str(error)}
     backup = f"backup {chosen.backup.label} of {stanza} ({chosen.backup.size >> 20} MiB)"
     return {
-        "summary": f"Found {backup}, which recovers to {steps.describe(params['request'])} on timeline {chosen.timeline}."
+        "summary": f"Found {backup}, which can be recovered to {steps.describe(params['request'])} on timeline {chosen.timeline}."
     }
 
 
@@ -433,8 +437,8 @@ def guard(module: AnsibleModule, local: LocalHost) -> dict[str, Any]:
         raise Refusal(
             f"The PostgreSQL hosts have no data, but repository {newest.repository} contains backups of the cluster {params['stanza']} "
             f"(the newest is {newest.label}). No new cluster was created",
-            f"To rebuild the whole cluster from them, run disaster_recovery.yml -e confirm_restore={params['stanza']}. "
-            "If Valkey still has its data, run restore_postgresql.yml, then site.yml again. "
+            f"To rebuild the whole cluster from these backups, run disaster_recovery.yml -e confirm_restore={params['stanza']}. "
+            "If Valkey still has its data, run restore_postgresql.yml, then rerun site.yml. "
             f"To start with an empty cluster instead, run site.yml -e confirm_new_cluster={params['stanza']}",
         )
     # Patroni does not initialize a cluster while etcd still contains the previous cluster's state.
@@ -450,7 +454,7 @@ def run(module: AnsibleModule, local: LocalHost) -> dict[str, Any]:
     # The kernel releases the lock when this process ends.
     if os.path.isdir(settings.state_dir) and not locked(os.open(settings.state_dir, os.O_RDONLY), settings.timeout):
         raise Refusal(
-            f"Another step of a restore is still running after {settings.timeout} s",
+            f"Another restore step is still running after {settings.timeout} s",
             f"Find its process with `fuser -v {settings.state_dir}`",
         )
     results = [run_step(module, local, step) for step in params["step"]]

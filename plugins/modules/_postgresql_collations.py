@@ -14,7 +14,7 @@ version_added: 0.3.0
 author: The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
-  - Compares the collation versions in the catalogs with those of the installed libraries, and records the new ones after the rebuild.
+  - Compares the collation versions in the catalogs with those of the installed libraries, and records the new versions after the rebuild.
   - Indexes are rebuilt concurrently unless they back an exclusion constraint. The module does nothing on a replica.
 options:
   login_unix_socket: {description: Directory containing the PostgreSQL Unix socket., type: path, default: /var/run/postgresql}
@@ -30,7 +30,7 @@ attributes:
 """
 
 EXAMPLES = r"""
-- name: Rebuild indexes after an upgrade of the C library
+- name: Rebuild indexes after a C library upgrade
   holdfast.persistence._postgresql_collations:
 
 - name: Rebuild indexes on a server with a custom port
@@ -75,8 +75,8 @@ def rebuild(module: AnsibleModule, session: Session, database: str) -> None:
         session.apply([Change(f"{verb} {name} in {database}", f"{command} INDEX {how} {name}")])
     if partitioned := [item["name"] for item in outdated if item["kind"] == "partitions"]:
         module.warn(
-            f"{', '.join(partitioned)} in {database} are partitioned by ranges of text, whose order may have changed."
-            " The old collation version stays recorded; see docs/runbooks/drift.md."
+            f"{', '.join(partitioned)} in {database} are range-partitioned on text, and the sort order may have changed."
+            " The recorded collation version was not updated. See docs/runbooks/drift.md."
         )
         return
     stale = session.inspect(queries.STALE)[0]["stale"]

@@ -14,7 +14,7 @@ version_added: 0.3.0
 author: The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
-  - PostgreSQL checks a role only at login, so sessions outlive C(NOLOGIN) and even C(DROP ROLE).
+  - PostgreSQL checks a role only at login, so existing sessions stay open after C(NOLOGIN) and even after C(DROP ROLE).
   - Run this module on the primary first, and then on every replica.
 options:
   locked: {description: Users to prevent from logging in., type: list, elements: str, default: []}

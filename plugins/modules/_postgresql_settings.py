@@ -121,7 +121,7 @@ def libraries_in_use(params: dict[str, Any]) -> Iterator[str]:
         with connect(params, database, []) as session:
             for row in session.inspect("SELECT extname FROM pg_extension WHERE extname::text = ANY (%s)", removed):
                 yield (
-                    f"{row['extname']} would no longer be preloaded, but the database {database} has that extension. "
+                    f"{row['extname']} would no longer be preloaded, but the database {database} uses that extension. "
                     "Declare it in patroni_databases, or run DROP EXTENSION first"
                 )
 

@@ -16,7 +16,7 @@ author:
 description:
   - This module is private to the collection. It can change or be removed in any release.
   - Used by C(adopt.yml) to manage a server with the Debian layout, C(/etc/postgresql/VERSION/NAME).
-  - Adds a drop-in file to C(conf.d), a block at the top of C(pg_hba.conf) and the C(replicator) user, and updates C(start.conf) at
+  - Adds a drop-in file to C(conf.d), prepends a block to C(pg_hba.conf), creates the C(replicator) user, and updates C(start.conf) at
     cutover. The data directory is never modified directly.
   - The module is idempotent and can be rerun after an interruption.
 options:
@@ -50,7 +50,7 @@ options:
         type: dict
         default: {}
       glibc:
-        description: The glibc version on the cluster hosts.
+        description: The glibc version installed on the cluster hosts.
         type: str
         default: ""
   accept:
@@ -114,7 +114,7 @@ adopted:
   returned: success
   sample: true
 position:
-  description: Final WAL position. Returned with O(state=stopped), or if the server was stopped earlier.
+  description: Final WAL position. Returned with O(state=stopped), or if the server had already been stopped.
   type: str
   returned: success
   sample: 0/3000060
@@ -268,7 +268,9 @@ def checked(module: AnsibleModule, standalone: Standalone) -> dict[str, Any]:
     if standalone.adopted and not standalone.listed.is_online:
         state, position = standalone.control()
         if state not in STOPPED_STATES:
-            raise Refusal(f"The server was stopped for adoption, but its data is in state '{state}', not 'shut down'")
+            raise Refusal(
+                f"The server was stopped for adoption, but its data directory is in state '{state}', not 'shut down'"
+            )
         return {"changed": False, "position": position}
     if not standalone.listed.is_online:
         raise Refusal(f"The server is in state '{standalone.listed.status}', but must be 'online'. Start the server")
@@ -329,7 +331,7 @@ def stopped(module: AnsibleModule, standalone: Standalone) -> dict[str, Any]:
         standalone.systemctl("stop")
     state, position = standalone.control()
     if state not in STOPPED_STATES:
-        raise Refusal(f"The server did not shut down cleanly. Its data is in state '{state}'")
+        raise Refusal(f"The server did not shut down cleanly. Its data directory is in state '{state}'")
     return {"changed": changed, "position": position}
 
 

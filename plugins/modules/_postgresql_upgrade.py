@@ -22,13 +22,13 @@ options:
   step:
     description:
       - V(inspect) reports the upgrade state of this host.
-      - V(plan) reports upgrade blockers. With O(lead), it also inspects both versions and tests the schema in an empty cluster of the
-        new version, without downtime.
+      - V(plan) reports upgrade blockers. With O(lead), it also inspects both versions and tests the schema in an empty cluster running the
+        new version.
       - V(prepare) initializes the new cluster on the primary and runs a checkpoint on every host.
       - V(stop) stops Patroni and PostgreSQL. Patroni must be paused.
       - V(upgrade) runs C(pg_upgrade) on the stopped primary. Errors are returned in RV(problem).
       - V(link) builds the new data directory on a replica.
-      - V(start) starts Patroni on the new data. With O(lead), client connections are blocked.
+      - V(start) starts Patroni with the new data directory. With O(lead), client connections are blocked.
       - V(sort) waits for the new primary, rebuilds indexes whose sort order may have changed, and collects initial statistics.
       - V(open) allows client connections. Rollback is not possible after this step.
       - V(statistics) collects the statistics that C(pg_upgrade) does not preserve.
@@ -52,7 +52,8 @@ options:
       - If omitted, the file must already exist on the replica.
     type: str
   patience:
-    description: Maximum number of seconds for a replica to receive the final WAL in O(step=stop), or to start streaming in O(step=open).
+    description: Maximum number of seconds to wait for a replica to receive the final WAL in O(step=stop), or to start streaming in
+      O(step=open).
     type: float
     default: 10
   lead:
@@ -60,12 +61,13 @@ options:
     type: bool
     default: false
   replica:
-    description: Kind of replica that O(step=open) waits for before allowing writes. Use V(synchronous) with synchronous replication.
+    description: Type of replica that O(step=open) waits for before allowing writes. Use V(synchronous) if synchronous replication is
+      enabled.
     type: str
     choices: [none, streaming, synchronous]
     default: none
   statistics_seconds:
-    description: Maximum number of seconds to spend collecting initial statistics in O(step=sort). Set to V(0) to skip them.
+    description: Maximum number of seconds to spend collecting initial statistics in O(step=sort). Set to V(0) to skip collection.
     type: float
     default: 5
 extends_documentation_fragment:

@@ -19,15 +19,15 @@ description:
     upgrade can be resumed. M(holdfast.persistence._postgresql_upgrade) handles the steps after the cutover.
   - The new cluster, called the copy, runs alongside the old server on the primary host and has standbys on the other hosts. Logical
     replication keeps it in sync. Downtime is limited to the cutover and does not depend on the data size.
-  - This method supports upgrades that C(pg_upgrade) does not, such as to a minor release that predates the running one. The old data
-    is left intact.
+  - This method supports upgrades that C(pg_upgrade) does not, such as an upgrade to a minor release that predates the running one. The old
+    data is left intact.
 options:
   step:
     description:
       - V(plan) reports upgrade blockers. With O(lead), it also inspects both versions and tests the schemas in an empty cluster.
-      - V(make) creates and starts an empty copy on the primary host or, with O(source), a standby on another host.
+      - V(make) creates and starts an empty copy on the primary host. If O(source) is set, it creates a standby on another host instead.
       - V(copy) copies roles, schemas and rows, builds indexes and collects statistics. This can take hours but causes no downtime.
-      - V(prove) compares schemas and tables and tests the deferred DDL, without downtime. It must run before V(switch).
+      - V(prove) compares schemas and tables and tests the deferred DDL. It must run before V(switch).
       - V(switch) pauses clients, applies the remaining changes, stops the old server and starts Patroni as leader on the copy.
         Without O(lead), it stops Patroni as soon as the old primary shuts down.
       - V(tidy) removes the upgrade's replication objects from the old server once it is the primary again.
@@ -71,7 +71,8 @@ options:
     type: float
     default: 60
   replica:
-    description: Kind of replica that O(step=switch) waits for before allowing writes. Use V(synchronous) with synchronous replication.
+    description: Type of replica that O(step=switch) waits for before allowing writes. Use V(synchronous) if synchronous replication is
+      enabled.
     type: str
     choices: [none, streaming, synchronous]
     default: none
@@ -81,7 +82,8 @@ options:
     default: 30
   pools:
     description:
-      - PgBouncer instances to pause. Each needs a resume timer, set by M(holdfast.persistence.pgbouncer_pool) with V(armed).
+      - PgBouncer instances to pause. First set a resume timer on each instance by running M(holdfast.persistence.pgbouncer_pool) with
+        V(state=armed).
     type: dict
     suboptions:
       hosts:
@@ -157,7 +159,8 @@ problems:
   sample: []
 plan:
   description:
-    - Input for the other steps, the number of bytes to copy, and the estimated copy time (C(copying)) and downtime (C(stop)) in seconds.
+    - The plan used by the other steps. Includes the number of bytes to copy, as well as the estimated copy time (C(copying)) and downtime
+      (C(stop)) in seconds.
     - C(restarts) indicates whether the old server must first restart to change C(wal_level). C(keyless) lists tables without a key,
       whose changes are more expensive to replicate.
     - Empty if the new version is not installed yet.

@@ -16,11 +16,12 @@ author:
 description:
   - This module is private to the collection. It can change or be removed in any release.
   - Restores the latest physical backup to an isolated instance on this host, upgrades it with C(pg_upgrade), and removes it.
-  - Estimates the duration of the real upgrade. The host needs restore drills configured by the C(backup) role and enough disk space.
+  - Estimates the duration of the real upgrade. The host must have enough disk space and must be configured for restore drills by the
+    C(backup) role.
   - The result is stored with the restore drill results. An interrupted rehearsal is recorded as failed.
 options:
   step:
-    description: V(rehearse) runs a rehearsal. V(inspect) only reports whether the last one succeeded and is less than a day old.
+    description: V(rehearse) runs a rehearsal. V(inspect) only reports whether the last one succeeded and is less than 24 hours old.
     type: str
     choices: [rehearse, inspect]
     default: rehearse
@@ -43,7 +44,7 @@ options:
         type: str
         default: postgres
       query:
-        description: SQL that returns one boolean.
+        description: SQL query that returns a single boolean value.
         type: str
         required: true
   timeout:

@@ -16,7 +16,7 @@ description:
   - This module is private to the collection. It can change or be removed in any release.
   - Evaluates all rules against the inventory groups, the relevant variables and each host's M(holdfast.persistence._host_probe) result.
   - The result of M(holdfast.persistence._host_probe) must be registered as C(cluster_probe).
-  - Reports all problems in a single failure, each with its location, the actual and expected values, and a remedy.
+  - Reports all problems in a single failure message. Each problem includes its location, the actual and expected values, and a remedy.
   - This action plugin runs on the controller and makes no changes. Run it once per play.
   - Role defaults apply to unset variables.
 attributes:
@@ -51,7 +51,7 @@ options:
     type: bool
     default: true
   leaving_host:
-    description: A host being removed from the groups selected by C(--tags). Only the remaining topology is validated.
+    description: Name of a host that is being removed from the groups selected by C(--tags). Only the remaining topology is validated.
     type: str
     default: ""
 seealso:

@@ -15,24 +15,24 @@ author:
   - The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
-  - C(meta/runtime.yml) routes modules to the action plugin of this name. No task calls it directly.
+  - C(meta/runtime.yml) routes modules to the action plugin with the same name as this module. Tasks do not call it directly.
   - Prints the progress, rate and remaining time every 10 seconds, or the elapsed time if no progress information is available.
 options: {}
 attributes:
   check_mode:
-    description: Depends on the routed module.
+    description: Support depends on the module being run.
     support: partial
   diff_mode:
-    description: Depends on the routed module.
+    description: Support depends on the module being run.
     support: partial
 """
 
 EXAMPLES = r"""
-- name: Move slots, with progress lines
+- name: Migrate slots and display progress
   holdfast.persistence.valkey_cluster:
     nodes: "{{ cluster_plan.valkey.declared_nodes }}"
 
-- name: Wait for a replica, with progress lines
+- name: Wait for a replica and display progress
   holdfast.persistence.patroni_cluster_info:
     url: https://192.0.2.11:8008
     ca_cert: /etc/ssl/holdfast/ca.crt
@@ -43,7 +43,7 @@ EXAMPLES = r"""
 
 RETURN = r"""
 msg:
-  description: The message returned by the routed module.
+  description: The message returned by the underlying module.
   type: str
   returned: failure
   sample: The cluster is not in the expected state.

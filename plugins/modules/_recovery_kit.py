@@ -19,12 +19,12 @@ options:
   action: {description: Operation to perform., type: str, choices: [write, restore], required: true}
   path: {description: "Path of the kit. If empty, V(restore) only checks that no passphrase is missing.", type: path, default: ""}
 attributes:
-  check_mode: {description: Validates the kit and writes nothing., support: full}
+  check_mode: {description: Validates the kit without writing any files., support: full}
   diff_mode: {description: "Does not return a diff, because the kit contains secrets.", support: none}
 """
 
 EXAMPLES = r"""
-- name: Write the kit
+- name: Write the recovery kit
   holdfast.persistence._recovery_kit: {action: write, path: orders.kit}
 
 - name: Restore the passphrases into the secrets directory

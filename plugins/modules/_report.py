@@ -17,9 +17,10 @@ description:
   - This module is private to the collection. It can change or be removed in any release.
   - Combines the results from all hosts and prints them as text or JSON.
     The output is printed directly, so it looks the same with every callback plugin.
-  - With O(view=check), runs the health checks, prints each finding with its remedy, and fails at severity O(fail_on) or higher.
+  - With O(view=check), runs the health checks, prints each finding with its remedy, and fails if any finding has severity O(fail_on) or
+    higher.
   - With O(view=report), runs the health checks and writes the status and findings to a single HTML file.
-  - Runs on the controller, with C(cluster_plan) and the results that each host has registered as C(__status) and C(__status_again).
+  - Runs on the controller and uses C(cluster_plan) and the results that each host has registered as C(__status) and C(__status_again).
 options:
   view:
     description: Whether to show the cluster status, the findings, or an HTML report with both.
@@ -72,7 +73,7 @@ EXAMPLES = r"""
 
 RETURN = r"""
 msg:
-  description: Number of findings per severity. With O(view=check), the findings that caused the failure.
+  description: Number of findings per severity. With O(view=check), lists the findings that caused the failure.
   type: str
   returned: failure, or O(view=report)
   sample: "orders: 1 critical, 2 warning. See the findings and remedies above."

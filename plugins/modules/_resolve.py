@@ -14,7 +14,8 @@ version_added: 0.3.0
 author: The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
-  - Evaluates the inventory once, on the controller, and returns each host's part of the cluster as plain data without secrets.
+  - Evaluates the inventory once, on the controller, and returns each host's part of the cluster configuration as plain data without
+    secrets.
   - The P(holdfast.persistence.cluster#role) role stores each host's plan in C(cluster_plan), from which the other roles render their
     configuration.
   - Values that depend on host facts are included only after M(holdfast.persistence._host_probe) has run on that host.

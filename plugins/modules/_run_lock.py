@@ -53,7 +53,7 @@ EXAMPLES = r"""
   holdfast.persistence._run_lock:
   become: true
 
-- name: Acquire the run lock with a longer expiry
+- name: Acquire the run lock with a longer expiration time
   holdfast.persistence._run_lock:
     seconds: 300
   become: true

@@ -17,9 +17,10 @@ description:
   - This module is private to the collection. It can change or be removed in any release.
   - Reads the secrets and certificates used by a host's services and writes them to the secrets directory on the controller.
     Run it on all hosts.
-  - Hosts store only hashes of application passwords. The hashes are recovered as the secrets, so the passwords remain valid.
-  - The CA private key is not stored on any host. A new CA is created alongside the trusted one, leaving a rotation at the C(begin) step.
-    Use M(holdfast.persistence._tls_rotation) to complete it.
+  - Hosts store only hashes of application passwords. These hashes are saved in place of the passwords, so the existing passwords remain
+    valid.
+  - The CA private key is not stored on any host. A new CA is created alongside the trusted one, which is the C(begin) step of a CA
+    rotation. Use M(holdfast.persistence._tls_rotation) to complete the rotation.
   - Existing files are preserved. The task fails if an existing secret differs from the one on the host.
 options:
   folder:
@@ -83,7 +84,7 @@ EXAMPLES = r"""
 
 RETURN = r"""
 written:
-  description: Names of the files that were recovered, or would be in check mode.
+  description: Names of the recovered files. In check mode, the files that would be recovered.
   returned: success
   type: list
   elements: str

@@ -15,12 +15,13 @@ author:
   - The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
-  - Removes units and paths, installs helper programs, writes files and manages units, in this order and in one module execution.
-  - Replaces handlers. C(/run/holdfast/units) records the file contents that each unit has loaded, so if a run is interrupted between
-    writing a file and restarting the unit, the next run performs the restart. Without a record, a file is considered loaded if it has not
-    changed since the unit started.
+  - Removes units and paths, installs helper programs, writes files and manages units, in that order. All steps run in a single module
+    invocation.
+  - Use this module instead of handlers. C(/run/holdfast/units) records the file contents that each unit has loaded. If a run is interrupted
+    between writing a file and restarting the unit, the next run performs the restart. Without a record, a file is considered loaded if it
+    has not changed since the unit started.
   - Entries in O(files), O(units) and O(programs) can be nested lists. An entry is skipped if its C(only_if) key is false.
-  - A helper program is a file C(roles/ROLE/files/NAME.py) with a function C(main). It is installed in
+  - A helper program is a file C(roles/ROLE/files/NAME.py) that defines a C(main) function. It is installed in
     C(/usr/local/lib/holdfast/programs/NAME) with the code that it imports. The first existing unit among C(NAME.path), C(NAME.timer) and
     C(NAME.service) is enabled and started. A service is restarted when its code, settings or unit change.
 options:
@@ -34,7 +35,8 @@ options:
     default: []
   units:
     description:
-      - Units, each with a C(name), and optionally C(state) (V(started) or V(stopped)), C(enabled) and C(no_block).
+      - The systemd units to manage. Each entry requires C(name) and accepts C(state) (V(started) or V(stopped)), C(enabled) and
+        C(no_block).
       - A unit is restarted if a file in C(restart_on) has changed since it was loaded, and reloaded if a file in C(reload_on) has changed.
       - C(restart_by) is a command that replaces C(systemctl restart). C(guard) is a command that must succeed before a restart, within
         C(guard_timeout) seconds. C(starts) lists the units that this unit activates. Their unit files must also be loaded by systemd.
@@ -44,15 +46,15 @@ options:
     default: []
   programs:
     description:
-      - Helper programs, each with a C(name), and optionally C(state) (V(present) or V(absent)), C(settings) (written to a JSON file that
-        only C(user) can read), C(settings_file), C(sensitive), C(files), and C(command) (the path of a launcher).
+      - Helper programs to manage. Each entry requires C(name) and accepts C(state) (V(present) or V(absent)), C(settings) (written to a
+        JSON file that only C(user) can read), C(settings_file), C(sensitive), C(files), and C(command) (the path of a launcher).
       - Secret references are resolved in the same way as by P(holdfast.persistence._reveal#lookup).
     type: list
     elements: raw
     default: []
   kernel_settings:
     description:
-      - Values for the running kernel, by sysctl name or by absolute path below C(/sys).
+      - Runtime kernel settings, keyed by sysctl name or by absolute path under C(/sys).
       - Settings that cannot be changed, for example in a container, produce a single warning.
     type: dict
     default: {}
@@ -105,12 +107,12 @@ changed_paths:
   returned: success
   sample: [/etc/example.conf]
 units:
-  description: For each unit, its C(state), and the C(actions) that were taken with their C(reasons).
+  description: The C(state) of each unit, the C(actions) taken and the C(reasons) for those actions.
   type: dict
   returned: success
   sample: {example.service: {state: active, actions: [], reasons: []}}
 deferred:
-  description: Units with a deferred action, in the format of O(units).
+  description: Units with a deferred action, in the same format as O(units).
   type: list
   elements: dict
   returned: success

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: _service_apply
-short_description: Apply the helper programs, files and units of a service
+short_description: Deploy the helper programs, files and units of a service
 version_added: 0.3.0
 author:
   - The holdfast.persistence authors (@holdfast)
@@ -20,7 +20,7 @@ description:
     compiled before the link is switched, so a starting service or an interrupted run never sees a partial build.
 options:
   programs:
-    description: The helper programs.
+    description: Helper programs to install or remove.
     type: list
     elements: dict
     default: []
@@ -93,7 +93,7 @@ EXAMPLES = r"""
 
 RETURN = r"""
 replaced:
-  description: The programs that were installed or deleted. M(holdfast.persistence._service) describes the other results.
+  description: The programs that were installed or deleted. See M(holdfast.persistence._service) for the other return values.
   type: list
   elements: str
   returned: always

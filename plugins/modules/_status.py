@@ -15,7 +15,8 @@ author:
   - The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
-  - Gathers local status from every host and cluster-wide status from the first host of each group. Queries fail independently.
+  - Gathers local status from every host and cluster-wide status from the first host of each group. A failed query does not affect the
+    others.
   - The action plugin derives the queries from C(cluster_plan), which is set by the P(holdfast.persistence.cluster#role) role.
     An unreachable host does not fail the task.
   - M(holdfast.persistence._report) displays and evaluates the results.
@@ -25,11 +26,12 @@ options:
     type: bool
     default: false
   retry:
-    description: Whether to rerun only the engine queries, and only on hosts whose first result (registered as C(__status)) contains errors.
+    description: Whether to rerun only the engine queries. They are rerun on hosts whose first result (registered as C(__status)) contains
+      errors.
     type: bool
     default: false
   query:
-    description: Run only this query, such as V(host). The task then returns its result directly, and fails if there is none.
+    description: Run only this query, such as V(host). The task then returns the query result directly and fails if the result is empty.
     type: str
   warn:
     description: Name of a rule whose findings are printed as warnings. Used with O(query).
@@ -56,7 +58,7 @@ EXAMPLES = r"""
   become: true
   register: __status
 
-- name: Retry the queries of unreachable hosts on other hosts
+- name: Retry failed queries on other hosts
   holdfast.persistence._status:
     retry: true
   become: true

@@ -15,7 +15,8 @@ author:
   - The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
-  - Connects to each server and fails if its certificate differs from the file on disk or it rejects the cluster's own certificate.
+  - Connects to each server and fails if its certificate differs from the file on disk or if the server rejects the cluster's own
+    certificate.
   - During a CA rotation, also verifies that servers trust the new CA or no longer trust the old one.
   - Makes no changes and sends no data after the handshake.
 options:

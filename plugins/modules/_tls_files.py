@@ -81,8 +81,8 @@ options:
     default: []
   forms:
     description:
-      - Formats to generate in addition to PEM, as a list per client. Choose from C(der) (C(<name>.der), a PKCS#8 key) and C(pkcs12)
-        (C(<name>.p12), with its password in C(<name>.p12.password)).
+      - Formats to generate in addition to PEM, specified as a list for each client. Choose from C(der) (C(<name>.der), a PKCS#8 key) and
+        C(pkcs12) (C(<name>.p12), with its password in C(<name>.p12.password)).
     type: dict
     default: {}
   days:
@@ -107,7 +107,7 @@ options:
     elements: str
     default: []
   keys_folder:
-    description: Directory to read the CA keys from instead of O(folder). It is never written to.
+    description: Directory to read the CA keys from instead of O(folder). This directory is never modified.
     type: path
     default: ""
 requirements:
@@ -150,12 +150,12 @@ EXAMPLES = r"""
 
 RETURN = r"""
 issued:
-  description: The reason each certificate was issued, or would be in check mode, keyed by service.
+  description: The reason for issuing each certificate, keyed by service. Also returned in check mode.
   type: dict
   returned: always
   sample: {etcd: "expires at 2027-01-31 10:00 UTC"}
 changed_paths:
-  description: Files that were written on the host, or would be in check mode.
+  description: Files that were written on the host. In check mode, the files that would be written.
   type: list
   elements: str
   returned: always

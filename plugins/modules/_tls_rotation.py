@@ -78,7 +78,7 @@ step:
   returned: success
   sample: begin
 steps:
-  description: Changes that were made in the directory, or would be in check mode.
+  description: Changes that were made in the directory. In check mode, the changes that would be made.
   type: list
   elements: str
   returned: success

@@ -180,7 +180,7 @@ instances:
       type: list
       elements: str
     loaded:
-      description: Files reloaded by the running server.
+      description: Files that the running server reloaded.
       type: list
       elements: str
   sample:

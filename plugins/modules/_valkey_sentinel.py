@@ -18,11 +18,11 @@ description:
   - Initializes a new Sentinel with the current primary, as reported by the other Sentinels. Existing state is never changed.
 options:
   name:
-    description: The name under which the Sentinels monitor the primary.
+    description: The name that the Sentinels use to identify the monitored primary.
     type: str
     required: true
   nodes:
-    description: All servers, each as C(address:port). In a new installation, the first becomes the primary.
+    description: All servers, in C(address:port) format. In a new installation, the first server becomes the primary.
     type: list
     elements: str
     required: true
@@ -31,11 +31,12 @@ options:
     type: str
     required: true
   new:
-    description: Whether this is a new installation in which no server has run yet. Only then may a primary start without data.
+    description: Whether this is a new installation in which no server has run yet. A primary can start without data only in a new
+      installation.
     type: bool
     default: false
   directory:
-    description: The parent of the data directories.
+    description: Base directory that contains the data directories.
     type: path
     default: /var/lib/valkey
 extends_documentation_fragment:

@@ -69,7 +69,7 @@ totals:
   returned: when not in check mode
   sample: {journal: 249, snapshots: 12, tags: 249}
 resumed_parts:
-  description: Number of parts reused from an interrupted export.
+  description: Number of archive parts reused from an interrupted export.
   type: int
   returned: when not in check mode
   sample: 0

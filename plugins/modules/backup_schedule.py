@@ -41,7 +41,7 @@ options:
       where:
         description:
           - With V(here), the job always runs on this host.
-          - With V(primary) or V(replica), it runs only while this host is the Patroni primary or the first replica, respectively.
+          - With V(primary) or V(replica), the job runs only while this host is the Patroni primary or the first replica, respectively.
         type: str
         choices: [here, primary, replica]
         default: here
@@ -98,7 +98,7 @@ options:
     default: false
     version_added: 0.3.0
   writable:
-    description: Directory to which O(jobs[].rate) applies. Leave empty if there is none.
+    description: Directory to which O(jobs[].rate) applies. Leave empty if no rate limit is needed.
     type: str
     default: ""
   unit_dir:
@@ -285,7 +285,7 @@ def start(module: AnsibleModule, name: str) -> None:
     unit = f"{jobs.PREFIX}{name}.service"
     code, _out, _err = module.run_command(["timeout", str(FIRST_BACKUP_SECONDS), "systemctl", "start", unit])
     if code == TIMED_OUT:
-        module.warn(f"The first backup is still running as {unit}. status.yml shows its result.")
+        module.warn(f"The first backup is still running as {unit}. Run status.yml to see the result.")
     elif code:
         message = (collect.last_result(contexts.load(), name) or {}).get("message", f"see journalctl --unit={unit}")
         module.fail_json(msg=f"The first backup failed: {message}")

@@ -41,7 +41,7 @@ options:
         type: str
         required: true
       password:
-        description: Password of the user.
+        description: Password for the user.
         type: str
         required: true
   valkey:
@@ -63,7 +63,7 @@ options:
         type: str
         required: true
       password:
-        description: Password of the user.
+        description: Password for the user.
         type: str
         required: true
   ca_cert:
@@ -107,7 +107,7 @@ problems:
   returned: success
   sample: ["orders cannot log in to orderdb at 192.0.2.10:6432: password authentication failed"]
 silent:
-  description: Unreachable endpoints. These are not problems if the same logins succeed elsewhere.
+  description: Unreachable endpoints. These are not reported as problems if the same logins succeed elsewhere.
   type: list
   elements: str
   returned: success

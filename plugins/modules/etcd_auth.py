@@ -176,7 +176,7 @@ def explain(error: EtcdError) -> str:
     if WRONG_PASSWORD in error.message:
         return f"{error}. Set cluster_etcd_root_password to the current password of the etcd root user."
     if "CommonName of client" in error.message:
-        return f"{error}. The client certificate must have no common name in its subject."
+        return f"{error}. The client certificate must not have a common name in its subject."
     return str(error)
 
 

@@ -9,13 +9,13 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: etcd_space
-short_description: Free space in an etcd cluster that has reached its quota
+short_description: Reclaim space in an etcd cluster that has reached its quota
 version_added: 0.2.0
 author:
   - The holdfast.persistence authors (@holdfast)
 description:
-  - If any member's database exceeds 80% of the quota, compacts the history, defragments B(every) member (the leader last), and then
-    disarms the NOSPACE alarm. In any other order, the next write would raise the alarm again.
+  - If any member's database exceeds 80% of the quota, the module compacts the history, defragments B(every) member (the leader last), and
+    then disarms the NOSPACE alarm. In any other order, the next write would raise the alarm again.
   - Verifies that etcd accepts writes by granting and immediately revoking a lease.
   - Makes no changes if there is no alarm and every database has enough space. The module can be safely interrupted and rerun.
 options:

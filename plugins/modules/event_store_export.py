@@ -27,7 +27,8 @@ options:
     type: str
     default: events
   since:
-    description: Export only events with a timestamp at or after this time, which must include a UTC offset. By default, there is no limit.
+    description: Export only events with a timestamp at or after this time. The value must include a UTC offset. By default, there is no
+      limit.
     type: str
     default: ''
   until:
@@ -61,7 +62,7 @@ options:
     type: bool
     default: true
   carry:
-    description: Unrecognized C(mt_*) tables to export in full. The export fails if it finds one that is not listed.
+    description: Unrecognized C(mt_*) tables to export in full. The export fails if it finds an unrecognized table that is not listed here.
     type: list
     elements: str
     default: []

@@ -18,8 +18,8 @@ description:
     are preserved.
   - Existing events are left unchanged, so the import is idempotent and can be rerun after an interruption.
   - The module fails before writing anything if a file checksum is wrong, if the store's stream identity, tenancy or partitioning differs
-    from the archive, or if the earlier events of a partial stream are missing. With V(preserve), it also fails if a projection daemon is
-    active or an application is writing events.
+    from that of the archive, or if the earlier events of a partial stream are missing. With V(preserve), it also fails if a projection
+    daemon is active or an application is writing events.
 extends_documentation_fragment:
   - holdfast.persistence.events
 options:
@@ -46,8 +46,8 @@ options:
     default: false
   documents:
     description:
-      - Whether to import projection documents and the daemon's progress. Applies only if the archive contains documents, the store has
-        no documents, progress or other events, and no stream is skipped.
+      - Whether to import projection documents and the daemon's progress. Applies only if the archive contains documents and no stream is
+        skipped. The store must not already contain documents, progress records or other events.
     type: bool
     default: true
   accept_locks:
@@ -117,7 +117,7 @@ rebuild:
   returned: success
   sample: []
 documents:
-  description: V(carried) if projection documents and daemon progress were imported, otherwise the reason they were not.
+  description: V(carried) if projection documents and daemon progress were imported. Otherwise, the reason they were skipped.
   type: str
   returned: success
   sample: carried

@@ -28,9 +28,11 @@ options:
   purge:
     description:
       - Whether to remove all keys that are not in O(config).
-      - C(pause) and C(standby_cluster) require an explicit null, because removing them enables failover or promotes the cluster.
-      - Logical slots also require an explicit null. C(wal_level) remains V(logical) while any exist.
-      - During a logical replication upgrade with C(upgrade_postgresql.yml), its C(ignore_slots) entry and C(wal_level) are preserved.
+      - C(pause) and C(standby_cluster) are removed only if explicitly set to null, because removing them enables failover or promotes the
+        cluster.
+      - Logical slots are also removed only if explicitly set to null. C(wal_level) remains V(logical) as long as any logical slot exists.
+      - During a logical replication upgrade with C(upgrade_postgresql.yml), the upgrade's C(ignore_slots) entry and C(wal_level) are
+        preserved.
     type: bool
     default: false
   login_unix_socket:

@@ -20,7 +20,7 @@ description:
 options:
   state:
     description:
-      - V(restarted) restarts PostgreSQL (not Patroni) and waits until it is running and, on a replica, replicating.
+      - V(restarted) restarts PostgreSQL (not Patroni) and waits until it is running. On a replica, it also waits for replication to resume.
       - V(reloaded) reloads the Patroni and PostgreSQL configuration. It always reports a change.
       - V(reinitialized) deletes a replica's data and clones it again. It fails on the leader.
       - V(paused) and V(resumed) apply to the entire cluster. Automatic failover is disabled while Patroni is paused.

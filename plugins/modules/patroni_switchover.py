@@ -14,12 +14,12 @@ version_added: 0.2.0
 author:
   - The holdfast.persistence authors (@holdfast)
 description:
-  - Promotes O(candidate), or by default the synchronous standby with the least lag, and waits until it accepts writes. Fails before making
-    changes if the switchover would lose commits or cannot succeed.
+  - Promotes O(candidate) and waits until it accepts writes. By default, the synchronous standby with the least lag is promoted. The module
+    fails before making changes if the switchover would lose commits or is not possible.
   - Clients are disconnected when the old primary stops, unless their pools are paused. Set O(pools) to pause PgBouncer on all load
     balancers immediately before the switchover.
-  - To resume the pools afterward, first run M(holdfast.persistence.pgbouncer_pool) with V(state=armed) on each load balancer. If Patroni
-    rejects the switchover, this module resumes them.
+  - To have the pools resume automatically, first run M(holdfast.persistence.pgbouncer_pool) with V(state=armed) on each load balancer. If
+    Patroni rejects the switchover, this module resumes the pools.
   - Patroni can report a slow switchover as failed, so the module polls the cluster for up to O(wait) seconds to determine the outcome.
 options:
   candidate:
@@ -40,16 +40,16 @@ options:
     default: {}
   prepare:
     description:
-      - If V(true), only validate the cluster, choose a candidate, and run CHECKPOINT to shorten the primary's shutdown. Up to three
-        checkpoints are run, until one takes less than a second. The task must run on the leader, as root or postgres.
+      - If V(true), only validate the cluster, choose a candidate, and run CHECKPOINT to shorten the primary's shutdown. The checkpoint is
+        repeated until it takes less than a second, with a maximum of three attempts. The task must run on the leader, as root or postgres.
     type: bool
     default: false
   socket_dir:
-    description: Directory of PostgreSQL's Unix socket on this host, for O(prepare).
+    description: Directory of PostgreSQL's Unix socket on this host. Used with O(prepare).
     type: path
     default: /var/run/postgresql
   port:
-    description: PostgreSQL's port on this host, for O(prepare).
+    description: PostgreSQL port on this host. Used with O(prepare).
     type: int
     default: 5432
   pools:
@@ -69,7 +69,7 @@ options:
         type: str
         default: pgbouncer_console
       password:
-        description: Password of the console user.
+        description: Password for the console user.
         type: str
         required: true
       pause_timeout:
@@ -119,12 +119,12 @@ previous_leader:
   returned: success
   sample: node1
 leader:
-  description: Name of the new leader, or of the chosen candidate in check mode and with O(prepare).
+  description: Name of the new leader. In check mode or if O(prepare) is set, the name of the selected candidate.
   type: str
   returned: success
   sample: node2
 unfit:
-  description: Ineligible members, each mapped to the reason.
+  description: The reason each ineligible member cannot be promoted, keyed by member name.
   type: dict
   returned: success
   sample: {node3: "is 73400320 bytes behind (maximum 1048576)"}

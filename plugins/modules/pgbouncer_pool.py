@@ -15,11 +15,12 @@ author:
   - The holdfast.persistence authors (@holdfast)
 description:
   - Pausing waits for open transactions, closes the server connections, and queues clients. A transient systemd unit,
-    C(holdfast-pgbouncer-hold.service), resumes the pools after at most O(hold) seconds, even if it is killed or the controller is lost.
-  - With O(follow), the unit updates the local HAProxy as soon as another Patroni member becomes primary, and resumes once HAProxy routes
-    only to that member. A switchover therefore does not depend on the controller while the pools are paused.
-  - V(armed) starts the unit without pausing. The unit waits up to O(arm) seconds for an external pause and then manages it. Use this with
-    M(holdfast.persistence.patroni_switchover), which pauses all load balancers simultaneously.
+    C(holdfast-pgbouncer-hold.service), resumes the pools after at most O(hold) seconds, even if the unit is killed or the controller goes
+    down.
+  - With O(follow), the unit updates the local HAProxy as soon as another Patroni member becomes primary, and resumes the pools once HAProxy
+    routes only to that member. A switchover therefore does not depend on the controller while the pools are paused.
+  - V(armed) starts the unit without pausing the pools. The unit waits up to O(arm) seconds for another process to pause the pools, and then
+    takes care of resuming them. Use this with M(holdfast.persistence.patroni_switchover), which pauses all load balancers simultaneously.
   - Clients of session pools are disconnected once all other transactions have finished. If they reconnect, they are queued.
   - If the pools do not drain within O(pause_timeout), the module cancels the pause and fails, listing the busy pools. It also fails if
     the pools are already paused.
@@ -58,7 +59,7 @@ options:
   renew:
     description:
       - With V(state=resumed), refresh the server parameters cached by paused pools, such as the server version.
-      - With V(state=reconnected), refresh them for all pools in all databases. This disconnects session pool clients.
+      - With V(state=reconnected), refresh the cached parameters for all pools in all databases. This disconnects session pool clients.
       - Otherwise, a pool keeps reporting the parameters from its first server login to new clients.
     type: bool
     default: false
@@ -121,7 +122,7 @@ attributes:
 """
 
 EXAMPLES = r"""
-- name: Pause the pools for up to 15 seconds, until a new primary replaces node1
+- name: Pause the pools until a new primary replaces node1 (at most 15 seconds)
   holdfast.persistence.pgbouncer_pool:
     state: paused
     follow:
@@ -146,7 +147,8 @@ EXAMPLES = r"""
 
 RETURN = r"""
 renewed:
-  description: With V(state=reconnected), the PgBouncer databases that were reconnected, or would be in check mode.
+  description: With V(state=reconnected), the PgBouncer databases that were reconnected. In check mode, the databases that would be
+    reconnected.
   type: list
   elements: str
   returned: success
@@ -173,13 +175,14 @@ after:
   returned: success
   sample: paused
 pause:
-  description: Details of this pause or, with V(state=resumed), the most recent one. Empty if there has been no pause since boot.
+  description: Details of the current pause. With V(state=resumed), details of the most recent pause. Empty if there has been no pause since
+    boot.
   type: dict
   returned: success
   sample: {state: resumed, pause_took: 0.02, seconds: 1.9, reason: new primary, run: 3f8a1f5d6b0c4e7a9d2e8c1b7a6f5e4d}
   contains:
     state:
-      description: V(armed), V(paused), V(resumed), or V(refused) if the pause failed.
+      description: State of the pause. One of V(armed), V(paused), V(resumed) or V(refused) (the pause failed).
       type: str
     pause_took:
       description: Time taken to drain open transactions, in seconds.
@@ -373,7 +376,7 @@ def run(module: AnsibleModule) -> dict[str, Any]:
         if older := predecessors(module.params["socket"]):
             module.fail_json(
                 msg=f"The old PgBouncer process {older[0]} is still draining clients after an update and cannot be paused. "
-                f"Wait for them to reconnect, or run kill -INT {older[0]} to disconnect them as their transactions finish. "
+                f"Wait for the clients to reconnect, or run kill -INT {older[0]} to disconnect them as their transactions finish. "
                 "Nothing was changed."
             )
         changed, after = True, desired == "paused"

@@ -14,7 +14,7 @@ version_added: 0.3.0
 author:
   - The holdfast.persistence authors (@holdfast)
 description:
-  - Creates and updates any number of roles and databases in one module execution. Roles and databases are never dropped.
+  - Creates and updates any number of roles and databases in a single task. Roles and databases are never dropped.
   - Removes undeclared privileges, attributes and settings only from roles and databases marked C(exclusive); see O(confirm_revoke).
   - Revokes C(CONNECT) and C(TEMPORARY) from C(PUBLIC) on the declared databases. Users that had these privileges keep them.
   - Creates the listed extensions and their dependencies, and updates the listed extensions to the packaged version.
@@ -37,8 +37,8 @@ options:
       exclusive: {description: "Whether to remove undeclared attributes, memberships, settings and privileges.", type: bool, default: false}
   databases:
     description:
-      - The databases, each with a C(name), and optionally C(owner), C(users), C(connection_limit), C(extensions), C(schemas) and C(access)
-        as in C(patroni_databases). With C(exclusive), undeclared settings and privileges are removed.
+      - Databases to manage. Each entry requires C(name) and accepts C(owner), C(users), C(connection_limit), C(extensions), C(schemas) and
+        C(access) as in C(patroni_databases). With C(exclusive), undeclared settings and privileges are removed.
     type: list
     elements: dict
     default: []
@@ -202,7 +202,7 @@ class Reconciler:
         existing = {row["datname"]: row for row in session.query(DATABASES)}
         if shadowed := sorted(existing.keys() & params["reserved_names"]):
             raise Refusal(
-                f"PostgreSQL has the databases {', '.join(shadowed)}, but PgBouncer maps these names to other databases",
+                f"The databases {', '.join(shadowed)} exist in PostgreSQL, but PgBouncer maps these names to other databases",
                 "Rename the databases or the pools (pgbouncer_read_only_databases, pgbouncer_databases).",
             )
         query = ROLES.format(attributes=", ".join(objects.ATTRIBUTES.values()))
@@ -297,7 +297,7 @@ def run(module: AnsibleModule, changes: list[str]) -> dict[str, Any]:
                 session.apply(reconciler.consent.record(reconciler.declared))
     if server["replica"] and changes:
         raise Refusal(
-            f"These changes need the primary, which is not part of this run: {'; '.join(changes)}",
+            f"These changes must be made on the primary, which is not part of this run: {'; '.join(changes)}",
             "Add the primary to --limit.",
         )
     if unconfirmed := [one.change.description for one in reconciler.consent.pending]:

@@ -113,7 +113,7 @@ EXAMPLES = r"""
 
 RETURN = r"""
 changed_users:
-  description: Roles whose passwords were changed, or would be changed in check mode.
+  description: Roles whose passwords were changed. In check mode, the roles whose passwords would be changed.
   type: list
   elements: str
   returned: success

@@ -91,7 +91,8 @@ options:
     type: int
     default: 5
   settle:
-    description: Number of seconds between the two samples taken if a replica has unreplayed WAL. Set to V(0) to sample only once.
+    description: Number of seconds between samples. A second sample is taken only if a replica has unreplayed WAL. Set to V(0) to disable
+      it.
     type: float
     default: 1
   lag_bytes_warning:
@@ -174,7 +175,7 @@ EXAMPLES = r"""
   become_user: postgres
   run_once: true
 
-- name: Report findings for two servers not managed by Patroni, without failing
+- name: Check two servers that are not managed by Patroni and only report the findings
   holdfast.persistence.postgresql_replication_check:
     members:
       - {name: first, host: 198.18.7.11}
@@ -217,12 +218,12 @@ findings:
       allowed: active
       remedy: Reconnect the consumer or drop the slot. An inactive slot retains WAL until the disk is full.
 worst:
-  description: The highest severity among RV(findings), empty when there are none.
+  description: The highest severity among RV(findings). Empty if there are no findings.
   returned: always
   type: str
   sample: warning
 primary:
-  description: Name of the writable server. Empty unless there is exactly one.
+  description: Name of the writable server. Empty if no server or more than one server is writable.
   returned: always
   type: str
   sample: node1

@@ -77,7 +77,7 @@ requirements:
   - psycopg (3) or psycopg2 on the host that runs the module
 attributes:
   check_mode:
-    description: Tries the changes in a transaction that is rolled back.
+    description: Tests the changes in a transaction that is rolled back.
     support: full
   diff_mode:
     description: Shows the settings before and after.
@@ -254,7 +254,8 @@ def run(module: AnsibleModule, driver: Any) -> dict[str, Any]:
     if replica and candidates:
         names = "; ".join(f"{default.owner}: {default.name}" for default in candidates)
         raise Refusal(
-            f"These settings need the primary, which is not part of this run: {names}", "Add the primary to --limit"
+            f"These settings must be applied on the primary, which is not part of this run: {names}",
+            "Add the primary to --limit",
         )
     if missing and not module.check_mode:
         raise Refusal(

@@ -15,9 +15,9 @@ author:
   - The holdfast.persistence authors (@holdfast)
 description:
   - Streams one file per shard to this host using the replication protocol. No access to the servers' disks is required.
-  - The backup is consistent across shards. Writes are paused on all primaries while the snapshots start, typically for milliseconds
-    and never longer than O(max_pause), even if the module is interrupted. Reads are not affected. The backup includes every write
-    acknowledged before the pause, and replication offsets are checked to verify that no shard advanced during it.
+  - The backup is consistent across shards. Writes are paused on all primaries while the snapshots start. The pause typically lasts
+    milliseconds and never exceeds O(max_pause), even if the module is interrupted. Reads are not affected. The backup includes every write
+    acknowledged before the pause, and replication offsets are checked to verify that no shard advanced during the pause.
   - The backup is stored in C(valkey/LABEL) under O(backup_dir). Its manifest records the slot map, node IDs, offsets, versions, sizes and
     SHA-256 checksums. The directory is named C(LABEL.partial) until it is complete. The next run removes incomplete backups.
   - The module waits if slots are migrating, a primary is down, or a server is already saving a snapshot or rewriting its AOF.
@@ -36,7 +36,7 @@ options:
     type: str
     required: true
   set:
-    description: Backup set ID, shared by backups of different engines that are taken together.
+    description: Backup set ID, used to group backups that are taken together across engines.
     type: str
     default: ""
   kind:

@@ -47,7 +47,7 @@ options:
         type: str
         default: ""
       weight:
-        description: Relative share of slots that the node owns as a primary. With V(0), it is assigned no slots.
+        description: Relative share of slots that the node owns as a primary. A node with a weight of V(0) is not assigned any slots.
         type: float
         default: 1.0
       role:
@@ -185,7 +185,7 @@ seconds_left:
   type: float
   sample: 0.0
 formed:
-  description: Whether this run created a new cluster from nodes without slots.
+  description: Whether this run created a new cluster from empty nodes.
   returned: always
   type: bool
   sample: false

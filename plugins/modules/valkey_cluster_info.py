@@ -168,7 +168,7 @@ nodes:
       description: Replication lag in bytes. Null if the replica or its primary is unreachable.
       type: int
     key_count:
-      description: Number of keys. Its former name C(keys) is deprecated.
+      description: Number of keys. The former name C(keys) is deprecated.
       version_added: 0.2.0
       type: int
     used_memory:

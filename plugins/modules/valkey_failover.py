@@ -46,7 +46,7 @@ options:
     type: int
     default: 1048576
   wait_timeout:
-    description: Timeout in seconds, applied separately to waiting for the lag to drop to O(max_lag) and to the promotion.
+    description: Maximum number of seconds to wait for the lag to drop to O(max_lag). The same timeout applies separately to the promotion.
     type: float
     default: 60
 extends_documentation_fragment:
@@ -87,7 +87,7 @@ EXAMPLES = r"""
 
 RETURN = r"""
 promoted:
-  description: The C(address:port) of the node that was promoted, or would be in check mode. Empty if no failover was needed.
+  description: The C(address:port) of the promoted node (in check mode, the node that would be promoted). Empty if no failover was needed.
   type: str
   returned: success
   sample: 198.18.0.12:7002

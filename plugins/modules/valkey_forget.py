@@ -14,8 +14,8 @@ version_added: 0.2.0
 author:
   - The holdfast.persistence authors (@holdfast)
 description:
-  - Runs C(CLUSTER FORGET) on all remaining members at the same time. A forgotten node ID is banned for only one minute, after which
-    gossip could otherwise reintroduce it.
+  - Runs C(CLUSTER FORGET) on all remaining members at the same time. A forgotten node ID is banned for only one minute, after which any
+    member that still lists the node could reintroduce it through gossip.
   - Fails if a lost instance still responds as a member, has not been marked as failed, or owns slots.
 options:
   nodes:
@@ -105,7 +105,7 @@ EXAMPLES = r"""
 
 RETURN = r"""
 forgotten:
-  description: The C(address:port) of each node that was removed, or would be in check mode, keyed by node ID.
+  description: The C(address:port) of each removed node, keyed by node ID. In check mode, the nodes that would be removed.
   type: dict
   returned: success
   sample: {272a696ae894ad6f4d1976c45df76bcf5c8ffb72: "198.18.0.13:7001"}

@@ -94,7 +94,7 @@ EXAMPLES = r"""
 
 RETURN = r"""
 met:
-  description: The C(address:port) of each server that was reconnected, or would be in check mode.
+  description: The C(address:port) of each server that was reconnected. In check mode, the servers that would be reconnected.
   type: list
   elements: str
   returned: success

@@ -16,7 +16,8 @@ author:
 description:
   - Queries every declared node and returns any problems found, each with a suggested remedy.
   - Every slot must have exactly one owner and must not be in a migrating or importing state. Every primary must have enough replicas, all
-    connected and within the lag limits. A replica must not share a host with its primary, or a zone if there are multiple zones.
+    connected and within the lag limits. A replica must not share a host with its primary. If there are multiple zones, the two must also be
+    in different zones.
   - A majority of the primaries must survive the loss of any one host or zone.
   - All nodes must agree on the topology and epochs and have the same number of databases. All primaries must have the same
     function libraries.
@@ -84,7 +85,7 @@ options:
     type: int
     default: 30
   fail_on:
-    description: The task fails when a finding is at least this severe.
+    description: Minimum severity that causes the task to fail.
     type: str
     choices: [none, warning, critical]
     default: critical

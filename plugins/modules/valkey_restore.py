@@ -14,11 +14,11 @@ version_added: 0.2.0
 author:
   - The holdfast.persistence authors (@holdfast)
 description:
-  - Restores a backup created by M(holdfast.persistence.valkey_backup) into a running cluster. The number of shards can differ from
+  - Restores a backup created by M(holdfast.persistence.valkey_backup) into a running cluster. The number of shards can differ from that of
     the backup, because each key is sent to the current owner of its slot.
   - The files are loaded into temporary servers on this host that listen only on a private Unix socket. These servers transfer the keys with
     their remaining TTLs. Functions are also restored. Users and settings are not, because they come from the inventory.
-  - After the restore, the module verifies the key count, and the values and expiration times of a random sample of keys.
+  - After the restore, the module verifies the key count. It also checks the values and expiration times of a random sample of keys.
   - The restore can safely be interrupted at any point. Progress is saved alongside the backups, so the next run can resume or roll back.
   - Before changing anything, the module checks SHA-256 checksums, version compatibility, available memory and slot coverage.
 options:

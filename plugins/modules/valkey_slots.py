@@ -17,8 +17,8 @@ description:
   - Migrates slots and their keys between the primaries of a running cluster, moving as few slots as possible.
   - Does not change membership, roles or replicas. Use M(holdfast.persistence.valkey_cluster) for that, but note that it
     reverts the slot distribution to match its declared topology.
-  - First completes any migrations left open by an interrupted run or another tool. Unowned slots are assigned to the node that has
-    their keys, or distributed across the primaries if they are empty.
+  - First completes any migrations left open by an interrupted run or another tool. Unowned slots are assigned to the node that has their
+    keys. Unowned slots without keys are distributed across the primaries.
   - If the module is interrupted, the next run completes the remaining work.
   - Nodes can be specified by node ID, by C(address:port), or by a name defined in O(names).
 options:
@@ -72,7 +72,7 @@ extends_documentation_fragment:
   - holdfast.persistence.valkey.moves
 attributes:
   check_mode:
-    description: Returns the plan and changes nothing.
+    description: Returns the plan without making changes.
     support: full
   diff_mode:
     description: Shows the slots of each node before and after.
@@ -176,7 +176,7 @@ seconds_left:
   type: float
   sample: 0.0
 nodes:
-  description: Primaries after the run.
+  description: State of each primary after the run.
   returned: always
   type: list
   elements: dict

@@ -19,12 +19,12 @@ description:
   - Sentinel chooses the replica with the lowest C(replica-priority) above 0.
 options:
   nodes:
-    description: The primary and all replicas, each as C(address:port).
+    description: The primary and all replicas, in C(address:port) format.
     type: list
     elements: str
     required: true
   sentinel_port:
-    description: The port of the Sentinel that runs on each server's host. It must accept the same user as the servers.
+    description: The port of the Sentinel that runs on each server's host. Each Sentinel must accept the same user as the servers.
     type: int
     default: 26379
   balancers:
@@ -69,12 +69,12 @@ EXAMPLES = r"""
 
 RETURN = r"""
 previous:
-  description: The primary before the task.
+  description: The primary before the switchover.
   type: str
   returned: success
   sample: 198.18.0.11:7001
 promoted:
-  description: The new primary. Empty in check mode, and if no switchover was needed.
+  description: The new primary. Empty in check mode or if no switchover was needed.
   type: str
   returned: success
   sample: 198.18.0.12:7001

@@ -346,7 +346,7 @@ def test_missing_backup_and_missing_wal_are_reported(lab: Lab) -> None:
     pgbackrest(lab, "check")
     lab.backup.check_output(f"find {REPOSITORY}/archive -name '{segment}-*' -delete")
     assert critical_rules(lab) == {"backup_archive_gap"}
-    assert "accept the loss" in lab.play("restore_postgresql", "--check", expect="failure").failures
+    assert "accept the data loss" in lab.play("restore_postgresql", "--check", expect="failure").failures
     lab.backup.check_output(f"rm -r {REPOSITORY}/*")
     pgbackrest(lab, "stanza-create")
     assert "[backup_missing]" in lab.play("check", expect="failure").stdout

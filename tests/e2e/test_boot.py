@@ -37,7 +37,7 @@ def test_missing_mounts_stop_services_and_playbooks(lab: Lab) -> None:
         host = lab.all_hosts[name]
         assert f"AssertPathIsMountPoint={path}" in host.run(f"systemctl status {unit}").stdout
         assert f"{path} is not mounted" in report
-        refused(lab, f"{path} on {name} held the cluster's data", "site")
+        refused(lab, f"{path} on {name} is used for cluster data", "site")
         assert host.file(path).listdir() == []
         host.check_output(f"mount --bind /srv/disk {path}")
     lab.play("site")

@@ -74,7 +74,7 @@ def test_every_extension_survives_every_operation(lab: Lab, tmp_path: Path) -> N
     backups.run(lab, "now", "--engines", "postgresql", "--type", "full")
     clone, options = staging_host(lab)
     incomplete = declare(clone, sorted(CASES.keys() - {"vector"}), tmp_path / "clone.json")
-    assert "has the extension vector" in incomplete.play("clone", expect="failure", **options).failures
+    assert "uses the extension vector" in incomplete.play("clone", expect="failure", **options).failures
     declare(clone, CASES, tmp_path / "clone.json").play("clone", **options)
     assert clone.sql("SELECT active, automatic_maintenance FROM cron.job, partman.part_config", "orderdb") == "f|off"
     record("clone", intact(clone))

@@ -133,7 +133,7 @@ def test_boot_without_the_data_disk(machine: Machine) -> None:
     machine.power_on(data_disk=False)
     journal = "journalctl --boot --unit=patroni"
     assert "Dependency failed" in eventually(lambda: shell.check_output(journal), lambda text: "failed" in text, 120)
-    refused(lab, f"{DATA} on {machine.name} held the cluster's data", "site")
+    refused(lab, f"{DATA} on {machine.name} is used for cluster data", "site")
     assert shell.file(DATA).listdir() == []
     machine.power_off()
     machine.power_on()

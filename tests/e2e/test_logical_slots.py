@@ -52,7 +52,7 @@ def cdc(lab: Lab) -> Lab:
     if lab.sql(SLOTS):
         return lab
     done = lab.play("site", "--tags=tls,patroni")
-    assert "must restart with wal_level logical" in done.stdout + done.stderr
+    assert "must be restarted with wal_level=logical" in done.stdout + done.stderr
     lab.play("update", "--tags=patroni", update_packages=False)
     since = lab.backup.check_output("date +@%s")
     with Ledger.pooled(lab, clients=1, pause=0.2) as ledger:

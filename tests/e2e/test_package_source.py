@@ -32,7 +32,7 @@ def assert_bad_input_is_rejected(lab: Lab, wrong_source: dict[str, str]) -> None
         "undeclared database other",
     ):
         assert text in done.failures, done.failures
-    workload.refused(lab, "signed with the declared key", "site", host_package_source=wrong_source)
+    workload.refused(lab, "signed with the configured key", "site", host_package_source=wrong_source)
 
 
 @pytest.mark.snapshot(BARE)
@@ -51,7 +51,7 @@ def test_another_major_version_is_installed_restored_and_upgraded(lab: Lab, tmp_
         workload.unchanged(lab)
         subprocess.run([sys.executable, "-m", "pytest", "--quiet", "molecule/default/tests"], cwd=ROOT, check=True)
         # The hosts now have package lists that the correct key has verified.
-        workload.refused(lab, "signed with the declared key", "site", host_package_source=wrong_source)
+        workload.refused(lab, "signed with the configured key", "site", host_package_source=wrong_source)
         lab.play("update", "--tags=patroni")
         assert server_version(lab) == 15
         assert lab.hosts["node1"].check_output("ls /usr/lib/postgresql") == "15"

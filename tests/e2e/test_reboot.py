@@ -111,4 +111,4 @@ def test_lock_survives_reboots_and_covers_a_limited_run(lab: Lab) -> None:
     remote = over_ssh(lab)
     power_off(lab.name, ["node1"])
     done = remote.play("destroy", "--check", "--limit", "backup1", confirm_destroy=lab.cluster)
-    assert "node1 is unreachable and does not hold the run lock" in done.stdout
+    assert "node1 is unreachable, so the run lock was not acquired on it" in done.stdout

@@ -347,7 +347,7 @@ class LabCluster:
         done = restore(self.lab, expect="any", restore_action="back")
         if "No restore is in progress" in done.failures:
             return "not started"
-        assert done.returncode == 0 or "open to clients" in done.failures, done.failures
+        assert done.returncode == 0 or "opened to clients" in done.failures, done.failures
         return "too late" if done.returncode else "rolled back"
 
     def observe(self) -> set[restore_model.Rows]:

@@ -75,7 +75,7 @@ def test_in_place_upgrade(lab: Lab, kills: int) -> None:
     workload.data(lab)
     upgrades.fill(lab)
     lab.backup.check_output("holdfast-backup now --engines postgresql")
-    print(*re.findall(r"Clients will wait for about \d+ s", lab.play(PLAYBOOK, upgrade_action="rehearse").stdout))
+    print(*re.findall(r"Clients will be paused for about \d+ s", lab.play(PLAYBOOK, upgrade_action="rehearse").stdout))
     # The new ICU version sorts apostrophes differently. Unless it is rebuilt, the unique index accepts duplicates.
     marks = ("", "'", "\u2019", "-", " ")
     names = [(f"{first}{mark}{last}",) for first in "ADLMOR" for mark in marks for last in SURNAMES.split()]

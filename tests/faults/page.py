@@ -49,13 +49,13 @@ AUTOBASE = {
 HEAD = """# Failover downtime
 
 Downtime is the longest interval without an acknowledged write during an [injected fault](../faults.md). All times are in seconds.
-Hosts, clients and probes share two cores, which inflates the results. To add data, run `make bench BENCH=failover` or `make faults`.
+Hosts, clients and probes share two cores, which inflates the results. To add results, run `make bench BENCH=failover` or `make faults`.
 
 In the fault names, `stopped` means frozen with `SIGSTOP`, and `gone` means killed without a restart. A `cut off` host is fully isolated,
-while a `half cut` host remains reachable by clients. `deaf` and `mute` block traffic from and to the other hosts, respectively.
+while a `half cut` host remains reachable by clients. `deaf` and `mute` hosts drop incoming and outgoing peer traffic, respectively.
 """
-WAYS = """PostgreSQL downtime is for the slower route: PgBouncer on the virtual IP, or HAProxy with a multi-host connection string.
-Valkey downtime is for the worst-affected shard, without `WAIT`. Pool errors are summed over all PgBouncer clients.
+WAYS = """PostgreSQL downtime is measured on the slower route: PgBouncer on the virtual IP, or HAProxy with a multi-host connection string.
+Valkey downtime is measured on the worst-affected shard, without `WAIT`. Pool errors are summed over all PgBouncer clients.
 SQLSTATE 25006 means that a write reached a read-only server. Recovery is the time from the end of the fault until the cluster is healthy.
 """
 BESIDE = """## Comparison with autobase
@@ -74,11 +74,12 @@ The client uses valkey-py with a 2 s timeout and refreshes the topology after ea
 |---|---|---|---|
 """
 PARTS = """
-- Electing a replica takes 8 to 9 s with a node timeout of 5 s. [Client libraries](valkey.md#downtime-by-client-library) can add to this.
+- Electing a replica takes 8 to 9 s with a node timeout of 5 s. [Client libraries](valkey.md#downtime-by-client-library)
+  can add further delay.
 - The lab has one replica per shard, so `WAIT 1` cannot succeed after a failover until the old primary rejoins.
   With `valkey_replicas: 2`, confirmed writes [resume after 9 s](valkey.md#downtime-by-replica-count).
-- Without `WAIT`, the maximums for `deaf`, `mute` and `half cut` were caused by the client repeatedly querying the isolated node.
-  Since 2026-12-27, the client is recreated after `CLUSTERDOWN`, which limited downtime to 4.1 s in 18 such faults.
+- Without `WAIT`, the longest outages for `deaf`, `mute` and `half cut` were caused by the client repeatedly querying the isolated node.
+  On 2026-12-27, the test was changed to recreate the client after `CLUSTERDOWN`. Downtime was then at most 4.1 s in 18 trials.
 - A later `power loss` run on 2026-12-31 was slower than shown here: 22 to 25 s for Valkey and 30 s for PostgreSQL,
   including the time to boot four hosts. Primaries do not wait for an election in this case.
 - The `Valkey primary killed` results predate the [startup delay](../spread.md#restart-after-a-crash).

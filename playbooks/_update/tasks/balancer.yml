@@ -1,7 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
 # Updates __balancer without dropping PgBouncer client connections. All balancers run these tasks in lockstep.
-- name: Update one balancer
+- name: Update one load balancer
   any_errors_fatal: true
   block:
     - name: Check that PgBouncer is responding before the update
@@ -76,5 +76,5 @@
     - name: Fail with recovery instructions
       ansible.builtin.fail:
         msg: >-
-          Stopped at the balancer {{ __balancer }} ({{ ansible_failed_task.name }}): {{ ansible_failed_result.msg | default('failed') }}
-          The remaining balancers were not updated. Repair this balancer, then rerun update.yml to resume.
+          Stopped at load balancer {{ __balancer }} ({{ ansible_failed_task.name }}): {{ ansible_failed_result.msg | default('failed') }}
+          The remaining load balancers were not updated. Repair this host, then rerun update.yml to resume.

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Client connections survive only if the virtual IP returns to the same host, so no other balancer may claim it during the restart. A timer on each host
 # starts keepalived again if the playbook is interrupted.
-- name: Prevent the other balancers from claiming the virtual IP
+- name: Prevent the other load balancers from claiming the virtual IP
   when: inventory_hostname != __balancer and __balancer in __balancer_update.holders
   block:
     - name: Schedule an automatic keepalived start
@@ -32,7 +32,7 @@
       delay: 1
       when: __balancer in __balancer_update.holders
 
-- name: Start keepalived on the other balancers
+- name: Start keepalived on the other load balancers
   when: inventory_hostname != __balancer and __balancer in __balancer_update.holders
   block:
     - name: Start keepalived

@@ -11,7 +11,7 @@
 - name: Roll back the upgrade
   when: "'postgresql' in group_names"
   block:
-    - name: Check that a rollback is possible and loses no writes
+    - name: Check that a rollback is possible without data loss
       ansible.builtin.fail:
         msg: "{{ __upgrade.rollback_problem }}"
       when: __upgrade.rollback_problem | length > 0

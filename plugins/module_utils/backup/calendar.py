@@ -58,7 +58,7 @@ def check(expression: str) -> str:
     """Validate a calendar expression and return it with normalized whitespace. Raises Refusal."""
     words = expression.split()
     if not words or not expression.isascii() or not expression.isprintable():
-        raise Refusal(f"{expression!r} is not a calendar expression, such as 'daily', '03:30' or 'Sun *-*-* 01:00'")
+        raise Refusal(f"{expression!r} is not a calendar expression such as 'daily', '03:30' or 'Sun *-*-* 01:00'")
     normal = " ".join(words)
     try:
         _check_words(list(words))
@@ -93,7 +93,7 @@ def _check_weekdays(word: str) -> None:
             if end not in _DAYS:
                 raise Refusal(f"{end!r} is not a day of the week (Mon to Sun)")
         if len(ends) > 2 or _DAYS[ends[-1]] < _DAYS[ends[0]]:
-            raise Refusal(f"{part!r} is not a range of days in Mon to Sun order, such as Mon..Fri")
+            raise Refusal(f"{part!r} is not an ascending range of weekdays, such as Mon..Fri")
 
 
 def _check_date(word: str) -> None:

@@ -313,7 +313,16 @@ def _evaluate_job(job: Mapping[str, Any], moment: float) -> list[Finding]:
         when = datetime.datetime.fromtimestamp(due, datetime.UTC).isoformat(timespec="minutes")
         found = f"the job has never run, although it was first due at {when}"
         remedy = f"Run `systemctl start holdfast-backup-{job['name']}.service`, because systemd does not retry a missed first run."
-        return [Finding("backup_job_never_ran", "warning", job["name"], found, "a first run on schedule", remedy)]
+        return [
+            Finding(
+                "backup_job_never_ran",
+                "warning",
+                job["name"],
+                found,
+                "the job runs at its first scheduled time",
+                remedy,
+            )
+        ]
     if last and not last.get("ok") and last.get("state") != "running":
         return [
             Finding(

@@ -90,7 +90,7 @@ def lock(name: str, seconds: float, who: str, shared: bool = False) -> Iterator[
         if not locked(descriptor, seconds, shared=shared):
             holder = os.pread(descriptor, 200, 0).decode(errors="replace").strip() or "another job"
             raise Refusal(
-                f"The {name} lock is still held by {holder} after {seconds:.0f} s. Retry when it has finished"
+                f"The {name} lock is still held by {holder} after {seconds:.0f} s. Retry when the lock is released"
             )
         if not shared:
             os.ftruncate(descriptor, 0)

@@ -40,7 +40,7 @@ def run(drills: Mapping[str, Drill], context: Context, job: Job) -> Result:
     engines = job.options.get("engines") or [name for name in drills if context.config.get(SECTIONS[name])]
     if not engines:
         raise Refusal(
-            "There is nothing to restore because this host takes no backups that a drill can verify",
+            "There is nothing to restore because none of this host's backup jobs support restore drills",
             "Check backup_jobs and the backup inventory group",
         )
     seen: list[Seen] = []

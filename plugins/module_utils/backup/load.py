@@ -189,7 +189,7 @@ def _start_jobs(server: Server, dump: Dump, database: str) -> list[str]:
     except Refusal as error:
         raise Refusal(
             f"{database} was restored, but pg_cron and its jobs were not: {error}",
-            "Fix the error and repeat the restore",
+            "Fix the error and rerun the restore",
         ) from error
     return []
 

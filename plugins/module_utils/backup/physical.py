@@ -52,7 +52,7 @@ def run(context: Context, job: Job) -> Result:
             errors.append(f"repository {name}: {error}")
     if errors:
         raise Refusal("; ".join(errors) + (f" (created: {', '.join(labels)})" if labels else ""))
-    note = f"; kept beyond retention until confirm_expire is given: {', '.join(protected)}" if protected else ""
+    note = f"; kept past the retention period until confirm_expire is set: {', '.join(protected)}" if protected else ""
     return Result(f"{job.options['type']} backup {', '.join(labels)}{note}", {"postgresql": labels}, stored)
 
 
@@ -103,7 +103,7 @@ def _backup(context: Context, repository: Mapping[str, Any], kind: str) -> Backu
                 raise
     made = [item for item in inspect(context, number).backups if item.repository == number and item.label not in before]
     if not made:
-        raise Refusal("pgBackRest succeeded, but lists no new backup")
+        raise Refusal("pgBackRest reported success, but no new backup was found")
     return made[-1]
 
 

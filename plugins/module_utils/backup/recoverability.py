@@ -58,9 +58,7 @@ def check(catalog: Catalog, number: int, name: str, reported: int) -> Iterator[F
         if routes[-1][1].gaps:
             yield Finding("backup_archive_gap", "critical", name, found, "no gap after the newest backup", _BACK_UP)
         else:
-            remedy = (
-                "Times between the gap and the next backup cannot be restored. The gap expires with the older backups."
-            )
+            remedy = "Recovery to a point between the gap and the next backup is not possible. Wait for the older backups to expire."
             yield Finding("backup_archive_gap", "info", name, found, "no gap", remedy)
     if reported and (foreign := timelines.foreign(archive, timeline)):
         found = f"another server has archived timeline {', '.join(map(str, foreign))}; the primary is on {timeline}"

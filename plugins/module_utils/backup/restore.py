@@ -123,7 +123,9 @@ def _omissions(desired: DesiredState, unlogged: Sequence[str], source: str) -> l
     """Return a warning if any unlogged tables will be restored empty."""
     tables = ", ".join(table for table in unlogged if not desired.tables or table in desired.tables)
     return (
-        [f"These unlogged tables are restored empty, because {source} does not include their rows: {tables}."]
+        [
+            f"These unlogged tables will be empty after the restore because {source} does not include their rows: {tables}."
+        ]
         if tables
         else []
     )

@@ -70,7 +70,7 @@ def parse_desired(content: Mapping[str, Any]) -> DesiredState:
     if wrong:
         raise Refusal(f"Invalid name {wrong[0]!r} in restore_tables. Use schema.table, such as public.orders")
     if desired.tables and desired.kind != "full":
-        raise Refusal("restore_tables needs a full dump. Set restore_kind=full")
+        raise Refusal("restore_tables requires a full dump. Set restore_kind=full")
     if len(desired.into or desired.database) > _LONGEST - 24:
         raise Refusal(
             f"restore_into {desired.into or desired.database!r} is too long. Use at most {_LONGEST - 24} characters"

@@ -160,7 +160,7 @@ def no_answer(error: Exception) -> Finding:
         "etcd",
         str(error),
         "a response",
-        "Check etcd.service on all members. No member responds without quorum.",
+        "Check etcd.service on all members. Members cannot respond without quorum.",
     )
 
 
@@ -168,7 +168,7 @@ def _evaluate_membership(cluster: Cluster, declared: Sequence[str]) -> Iterable[
     names = sorted(member.label for member in cluster.members)
     if declared and names != sorted(declared):
         remedy = (
-            "If members have formed separate clusters, which share no data, stop those outside this cluster, move their data "
+            "If some members have formed a separate cluster with its own data, stop them, move their data "
             "directories aside and rerun the playbook. Add or remove members of a running cluster one at a time."
         )
         yield Finding("etcd_members", "critical", "etcd", ", ".join(names), ", ".join(sorted(declared)), remedy)
@@ -207,9 +207,7 @@ def _evaluate_quorum(cluster: Cluster) -> Iterable[Finding]:
         remedy = "Recover the failed members. One more failure will cause a loss of quorum."
         yield Finding("etcd_quorum_margin", "warning", "etcd", found, f"at least {cluster.quorum + 1}", remedy)
     if voters % 2 == 0:
-        remedy = (
-            "Add or remove one member. An even-sized cluster tolerates no more failures than the next smaller odd size."
-        )
+        remedy = "Add or remove one member. An even number of members does not improve fault tolerance."
         yield Finding("etcd_even_members", "warning", "etcd", f"{voters} voters", "an odd number", remedy)
 
 

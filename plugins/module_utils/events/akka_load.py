@@ -91,7 +91,7 @@ def _evaluate(journal: Journal, archive: Archive) -> None:
         raise Refusal(
             f"Archive {archive.name} uses the {archive.shape['mapping']} mapping, but the journal uses {journal.mapping}. "
             "Nothing was written",
-            "Specify the archive's mapping, and create the tables by starting an application that uses it.",
+            "Use the same mapping as the archive. To create the tables, start an application with that mapping.",
         )
     lacking = []
     for part in archive.parts:
@@ -247,7 +247,9 @@ def _run(staged: _Stage, check: bool) -> Outcome:
 
 def _require_free(staged: _Stage) -> None:
     if staged.follows:
-        raise Refusal(f"Archive {staged.archive.name} has no ordering values to keep", "Import it with ordering=dense.")
+        raise Refusal(
+            f"Archive {staged.archive.name} has no ordering values to preserve", "Import it with ordering=dense."
+        )
     table = staged.journal.qualified(staged.journal.journal.name)
     taken = staged.session.rows(
         f"SELECT f.ordering FROM {akka.FRESH} f JOIN {table} t USING (ordering) ORDER BY 1 LIMIT {NAMED}"

@@ -145,7 +145,7 @@ def parse(manifest: Manifest, text: str) -> Archive:
     try:
         found = _archive(reported)
     except (KeyError, TypeError, ValueError) as error:
-        raise Refusal(f"{label}: manifest.json does not describe an archive: {error!r}") from error
+        raise Refusal(f"{label}: manifest.json is not a valid archive manifest: {error!r}") from error
     listed = {file.path for file in manifest.files}
     lost = [part.file for part in found.parts if part.file not in listed]
     if lost:

@@ -43,10 +43,10 @@ def reach(options: Mapping[str, Any]) -> Reach:
     found = os.path.join(options["bin_dir"], "psql") if options["bin_dir"] else shutil.which("psql")
     if not found or not os.access(found, os.X_OK):
         raise Refusal(
-            f"psql is missing on this host (bin_dir: {options['bin_dir'] or 'not set'}). Install postgresql-client."
+            f"psql is not installed on this host (bin_dir: {options['bin_dir'] or 'not set'}). Install postgresql-client."
         )
     if shutil.which("zstd") is None:
-        raise Refusal("zstd is missing on this host. Install the zstd package.")
+        raise Refusal("zstd is not installed on this host. Install the zstd package.")
     environment = {"PGSSLMODE": options["ssl_mode"]}
     for name, value in (
         ("PGPASSWORD", options["login_password"]),

@@ -172,7 +172,7 @@ def _in_words(what: str) -> Iterator[None]:
         if error.status_code in (401, 403):
             raise Refusal(
                 f"Access to {what} was denied ({error.status_code} {getattr(error, 'error_code', '') or error.reason})",
-                "Check that the key or signature belongs to this account, has not expired, and grants read and list permissions.",
+                "Check that the key or SAS token belongs to this account, has not expired, and grants read and list permissions.",
             ) from error
         raise Refusal(
             f"Azure returned {error.status_code} {error.reason} for {what}", "Rerun the migration."

@@ -138,7 +138,7 @@ def prove(reach: Reach, archive: Archive, folder: str) -> tuple[list[Check], flo
 
 
 _MARTEN = {
-    "every event has its stream": (
+    "every event belongs to a stream": (
         "SELECT count(*) FROM drill.mt_events e WHERE e.type <> 'tombstone' AND NOT EXISTS "
         "(SELECT 1 FROM drill.mt_streams s WHERE s.id = e.stream_id {same})"
     ),
@@ -146,7 +146,7 @@ _MARTEN = {
         "SELECT count(*) FROM (SELECT 1 FROM drill.mt_events e WHERE e.type <> 'tombstone' GROUP BY e.tenant_id, e.stream_id "
         "HAVING count(DISTINCT version) <> max(version) - min(version) + 1) q"
     ),
-    "streams end with their last event": (
+    "each stream's version matches its last event": (
         "SELECT count(*) FROM drill.mt_streams s WHERE s.version > 0 AND s.version IS DISTINCT FROM "
         "(SELECT max(e.version) FROM drill.mt_events e WHERE e.stream_id = s.id {same})"
     ),

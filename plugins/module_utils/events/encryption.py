@@ -98,7 +98,7 @@ def _running(options: Sequence[str], stdin: IO[Any] | int, work: str) -> Iterato
 
 def _age(*options: str) -> list[str]:
     if shutil.which("age") is None:
-        raise Refusal("age is missing on this host", "Install the age package.")
+        raise Refusal("age is not installed on this host", "Install the age package.")
     return ["setpriv", "--pdeathsig=KILL", "--", "age", *options]
 
 

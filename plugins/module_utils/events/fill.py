@@ -54,7 +54,7 @@ def _require_new_progression(target: Target) -> None:
         raise Refusal(
             f"Schema {target.shape.schema} has no events but has recorded projection progress ({reported}), "
             f"so the projections would skip imported events. Nothing was written. "
-            f"Delete these rows from {PROGRESSION} and the projected documents, then retry the import."
+            f"Delete these rows from {PROGRESSION}, delete the projected documents, then retry the import."
         )
 
 

@@ -257,7 +257,7 @@ def compress(
 def _pipe(stream: IO[Any] | None) -> IO[Any]:
     """Return a subprocess pipe, asserting that it exists."""
     if stream is None:
-        raise AssertionError("the process was started without this pipe")
+        raise AssertionError("the required pipe was not opened for this process")
     return stream
 
 

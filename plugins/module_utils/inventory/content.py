@@ -145,6 +145,6 @@ def _database(database: Mapping[str, Any], system_users: frozenset[str], notes: 
         if schema["owner"] not in (owner, "postgres", "pg_database_owner")
     ]
     if others:
-        text = f"{name} contains schemas not owned by the database owner ({listing(others)}). They will remain, but unmanaged."
+        text = f"{name} contains schemas not owned by the database owner ({listing(others)}). They will be kept but not managed."
         notes.append(Note(AREA, "lost", "patroni_databases", text))
     return found

@@ -273,7 +273,8 @@ def _server_notes(servers: list[tuple[str, Mapping[str, Any]]]) -> list[Note]:
     note(
         "decide",
         "valkey_client_certificates",
-        "Client certificates are required. Unless this variable is true, the role uses passwords over TLS and rejects client certificates.",
+        "The cluster currently requires client certificates. "
+        "Unless this variable is true, the role uses passwords over TLS and rejects client certificates.",
         demanding,
     )
     redis = [name for name, server in where.items() if server["program"] == "redis-server"]
@@ -291,7 +292,7 @@ def _server_notes(servers: list[tuple[str, Mapping[str, Any]]]) -> list[Note]:
     note(
         "decide",
         "valkey_instances",
-        "The data directory is not /var/lib/valkey/PORT, as the role requires. Add new instances, then remove the old ones.",
+        "The role requires a different data directory, /var/lib/valkey/PORT. Add new instances, then remove the old ones.",
         moved,
     )
     blind = [f"{name}: {server['error']}" for name, server in where.items() if server["error"]]
@@ -359,7 +360,7 @@ def _users(
                     AREA,
                     "decide",
                     "valkey_users",
-                    f"{user['name']} currently needs no password. The role will require one.",
+                    f"{user['name']} currently has no password. The role will require one.",
                 )
             )
     return ({"valkey_users": found} if found else {}), notes

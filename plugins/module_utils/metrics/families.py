@@ -17,12 +17,15 @@ HOST = {
         "Number of findings for a check.yml rule, or 0 if the check passes.", ("engine", "rule", "severity")
     ),
     "holdfast_finding_info": Family(
-        "1 for each finding, labeled with the affected member, slot or unit.", ("engine", "rule", "severity", "where")
+        "Set to 1 for each finding and labeled with the affected member, slot or unit.",
+        ("engine", "rule", "severity", "where"),
     ),
-    "holdfast_operation_running": Family("1 while a playbook is modifying the cluster.", ("playbook",)),
+    "holdfast_operation_running": Family("Whether a playbook is modifying the cluster.", ("playbook",)),
     "holdfast_work_seconds": Family("Elapsed time of a long-running operation on this host.", ("operation",)),
     "holdfast_work_done_ratio": Family("Progress of the operation from 0 to 1, if the total is known.", ("operation",)),
-    "holdfast_work_left_seconds": Family("Estimated time remaining at the operation's average rate.", ("operation",)),
+    "holdfast_work_left_seconds": Family(
+        "Estimated time remaining, based on the operation's average rate.", ("operation",)
+    ),
     "holdfast_unit_active": Family("Whether a managed systemd unit is active.", ("unit",)),
     "holdfast_filesystem_avail_bytes": Family(
         "Available space on a file system that node exporter cannot access.",
@@ -61,9 +64,11 @@ HOST = {
     ),
     "holdfast_guard_left": Family("Number of times the guard took this host out of service in the last hour."),
     "holdfast_fencing_silent": Family("Whether this host is voting to fence an unresponsive primary host."),
-    "holdfast_route_up": Family("Whether a server is reachable through this balancer port.", ("port",)),
-    "holdfast_route_seconds": Family("Time to connect and run a query through this balancer port.", ("port",)),
-    "holdfast_route_member": Family("1 for the member reached through this balancer port.", ("port", "member")),
+    "holdfast_route_up": Family("Whether a server is reachable through this load balancer port.", ("port",)),
+    "holdfast_route_seconds": Family("Time to connect and run a query through this load balancer port.", ("port",)),
+    "holdfast_route_member": Family(
+        "Set to 1 for the member reached through this load balancer port.", ("port", "member")
+    ),
     "holdfast_pool_wait_seconds": Family("Wait time of the oldest queued client in the pool.", ("database", "user")),
     "holdfast_pool_clients": Family("Number of active or waiting clients in the pool.", ("database", "user", "state")),
     "holdfast_pool_servers": Family(
@@ -74,7 +79,9 @@ HOST = {
     "holdfast_valkey_cluster_ok": Family("Whether the Valkey server reports the cluster state as ok.", ("port",)),
     "holdfast_valkey_primary": Family("Whether the Valkey server is a primary with slots.", ("port",)),
     "holdfast_valkey_slots": Family("Number of slots assigned to the Valkey server.", ("port",)),
-    "holdfast_valkey_link_up": Family("Whether a replica's link to its primary is up; 1 for a primary.", ("port",)),
+    "holdfast_valkey_link_up": Family(
+        "Whether a replica's link to its primary is up. Always 1 on a primary.", ("port",)
+    ),
     "holdfast_valkey_memory_used_bytes": Family("Memory used for data by the Valkey server.", ("port",)),
     "holdfast_valkey_memory_limit_bytes": Family("Memory limit of the Valkey server, or 0 if unlimited.", ("port",)),
     "holdfast_valkey_persistence_ok": Family(
@@ -92,7 +99,7 @@ BACKUP = {
         "Maximum age of the last successful backup or verification, or 0 for no limit.", ("engine", "what")
     ),
     "holdfast_backup_last_good_timestamp_seconds": Family(
-        "Unix timestamp of the end of the last successful backup, or 0 if there is none.", ("engine",)
+        "Unix timestamp at which the last successful backup finished, or 0 if there is none.", ("engine",)
     ),
     "holdfast_backup_last_proved_timestamp_seconds": Family(
         "Unix timestamp of the last successful restore drill, or 0 if there is none.", ("engine",)

@@ -121,9 +121,9 @@ def _defects(member: Member, leader: Member, desired: DesiredState) -> Iterator[
     if not member.is_healthy:
         yield f"is in state '{member.state}' instead of 'streaming'"
     if _says(member, "nofailover"):
-        yield "has the tag nofailover"
+        yield "has the nofailover tag"
     if member.tags.get("failover_priority") in (0, "0"):
-        yield "has the tag failover_priority 0"
+        yield "has failover_priority set to 0"
     if desired.synchronous and not member.is_synchronous:
         yield "is not a synchronous standby, so it may be missing acknowledged commits"
     if None not in (member.timeline, leader.timeline) and member.timeline != leader.timeline:

@@ -56,7 +56,9 @@ def with_identifier(control: bytes, system_identifier: int) -> bytes:
         if control[offset : offset + 4] == _checksum(control[:offset]) and not any(control[offset + 8 :]):
             fields = struct.pack("=Q", system_identifier) + control[8:offset]
             return fields + _checksum(fields) + control[offset + 4 :]
-    raise Refusal("The restored global/pg_control has no valid checksum", "Clone another backup with restore_label")
+    raise Refusal(
+        "The restored global/pg_control has no valid checksum", "Set restore_label to clone from a different backup"
+    )
 
 
 def _checksum(data: bytes) -> bytes:

@@ -158,7 +158,7 @@ def _dcs() -> Iterator[Keys]:
     try:
         yield keys_of(yaml_load(read_text(PATRONI_CONFIG)), 10)
     except EtcdError as error:
-        remedy = "Restore its quorum, or run reclaim_etcd.yml if it has a NOSPACE alarm, then rerun the playbook"
+        remedy = "Restore etcd quorum, or run reclaim_etcd.yml if a NOSPACE alarm is active. Then rerun the playbook"
         raise Refusal(f"Cannot use etcd: {error}", remedy) from error
 
 
@@ -289,14 +289,14 @@ class Trial:
                 if time.monotonic() > deadline:
                     raise Refusal(
                         f"Recovery did not finish within restore_timeout ({self._settings.timeout} s)",
-                        "Rerun the playbook with a higher value, or roll back with restore_action=back",
+                        "Rerun the playbook with a longer timeout, or roll back with restore_action=back",
                     )
                 note.publish(max(0, recovery.replayed(self._read_log(8192)) - start))
                 time.sleep(2 * POLL_SECONDS)
         # PostgreSQL treats a failed restore_command as the end of the archive.
         if state.request["type"] == "latest" and (reached := recovery.replayed(self._read_log())) < end:
             raise steps.IncompleteRecovery(
-                f"Recovery ended at LSN {repository.format_lsn(reached)}, but the archive reaches {repository.format_lsn(end)}",
+                f"Recovery ended at LSN {repository.format_lsn(reached)}, but the archive contains WAL up to {repository.format_lsn(end)}",
                 f"See {self._log}. Repair the repository and rerun the playbook, or roll back with restore_action=back",
             )
 
@@ -318,7 +318,7 @@ class Trial:
                 )
         if failures:
             raise Refusal(
-                f"The restored data failed restore_probes: {'; '.join(failures)}",
+                f"The restored data failed the checks in restore_probes: {'; '.join(failures)}",
                 "Restore to another target, or roll back with restore_action=back",
             )
 
@@ -369,7 +369,8 @@ def _detach(server: Server, options: Clone) -> None:
         for extension, schema, available in json.loads(query(clone.EXTENSIONS, database)):
             if not available:
                 raise Refusal(
-                    f"The database {database} has the extension {extension}, which is not installed, so the clone was not opened",
+                    f"The database {database} uses the extension {extension}, which is not installed, "
+                    "so the clone was not opened to clients",
                     "Declare it in patroni_databases and rerun clone.yml",
                 )
             if extension in clone.DISABLE_JOBS:
@@ -381,7 +382,7 @@ def _detach(server: Server, options: Clone) -> None:
                 query(f"\\set VERBOSITY terse\n{clone.SESSION}{script['query']}\n;\nCOMMIT", script["database"])
         except Refusal as error:
             raise Refusal(
-                f"clone_sql[{index}] failed, so the clone was not opened: {error}",
+                f"clone_sql[{index}] failed, so the clone was not opened to clients: {error}",
                 "Fix the SQL and rerun clone.yml, or roll back with restore_postgresql.yml -e restore_action=back",
             ) from error
     for database in dict.fromkeys(script["database"] for script in options.sql):
@@ -492,7 +493,7 @@ class LocalHost:
                 shutil.rmtree(f"{self.settings.clone.spool_dir}/archive/{self.settings.stanza}")
         directories = self.directories(state)
         if not state.delta:
-            with Note("Setting the current data aside"):
+            with Note("Moving the current data aside"):
                 directories.set_aside(self._declared)
             return
         reusable = self.load().phase == steps.RESTORING and os.path.exists(f"{self._data}/PG_VERSION")

@@ -59,7 +59,7 @@ class Directories:
             if os.stat(existing).st_uid != self._owner.pw_uid and (existing == path or path not in declared):
                 raise Refusal(
                     f"The restore needs the directory {path}, which is missing or not owned by {self._owner.pw_name}",
-                    f"Create it with that owner: install -d -m 700 -o {self._owner.pw_name} {path}",
+                    f"Create it with the correct owner: install -d -m 700 -o {self._owner.pw_name} {path}",
                 )
             if _entries(os.path.join(path, _LOST)):
                 raise Refusal(f"{path}/{_LOST} is not empty", "Move its contents to another directory")

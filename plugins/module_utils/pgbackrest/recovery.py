@@ -123,10 +123,10 @@ def parse_target(kind: str, value: str) -> Target:
         raise Refusal(f"restore_target {text!r} is not a transaction ID between {_FIRST_XID} and {_LARGEST_XID}")
     if kind == "name" and (len(text.encode()) > _LONGEST_NAME or not text.isprintable()):
         raise Refusal(
-            f"restore_target {text!r} is not a restore point name. Use at most {_LONGEST_NAME} printable characters"
+            f"restore_target {text!r} is not a valid restore point name. Use at most {_LONGEST_NAME} printable characters"
         )
     if kind == "backup" and not _LABEL.match(text):
-        raise Refusal(f"restore_target {text!r} is not a backup label, such as 20260131-120000F")
+        raise Refusal(f"restore_target {text!r} is not a valid backup label. Expected a label such as 20260131-120000F")
     return Target(kind, text)
 
 
@@ -134,7 +134,9 @@ def _time(text: str) -> Target:
     try:
         moment = datetime.datetime.fromisoformat(re.sub(r"[zZ]$", "+00:00", text))
     except ValueError as error:
-        raise Refusal(f"restore_target {text!r} is not a timestamp such as 2026-01-31 12:00:00.5+00:00") from error
+        raise Refusal(
+            f"restore_target {text!r} is not a valid timestamp. Expected a value such as 2026-01-31 12:00:00.5+00:00"
+        ) from error
     if moment.tzinfo is None:
         raise Refusal(f"restore_target {text!r} has no UTC offset. For UTC, write {text}+00:00")
     moment = moment.astimezone(datetime.UTC)
@@ -231,7 +233,7 @@ def _plan(catalog: Catalog, request: Request, backups: Sequence[Backup], members
         raise Refusal(
             f"restore_target {target.value} is outside the archive: on timeline {number}, {cause} "
             f"at LSN {format_lsn(route.end)}, archived {stamp(route.time)}",
-            "Choose an earlier target, or restore_type=latest",
+            "Choose an earlier target, or set restore_type=latest",
         )
 
     def rank(pair: tuple[Backup, Replay]) -> tuple[float, int, int]:
@@ -243,7 +245,9 @@ def _plan(catalog: Catalog, request: Request, backups: Sequence[Backup], members
     warnings = []
     loss = _loss(route, [one for one in members if one.timeline == number and not pending])
     if loss and target.kind == "latest" and not request.timeline:
-        raise ChoiceRequired(loss, f"Repair archiving first, or accept the loss with restore_timeline={number}")
+        raise ChoiceRequired(
+            loss, f"Repair archiving first, or accept the data loss by setting restore_timeline={number}"
+        )
     if loss and target.kind in ("latest", "xid", "name"):
         warnings.append(f"{loss}.")
     if backup.faulty:
@@ -291,7 +295,7 @@ def _timeline(archive: timelines.Archive, request: Request, newest: Backup, memb
         if current and current not in archive:
             raise ChoiceRequired(
                 f"The cluster is on timeline {current}, which is not in the archive, so its latest transactions cannot be restored",
-                f"Repair archiving first, or accept the loss and set restore_timeline to one of {_list(archive, candidates)}",
+                f"Repair archiving first, or accept the data loss by setting restore_timeline to one of {_list(archive, candidates)}",
             )
         candidates = sorted({*candidates, current} - {0})
     if current in candidates and any(member.primary and member.timeline == current for member in members):
@@ -300,7 +304,7 @@ def _timeline(archive: timelines.Archive, request: Request, newest: Backup, memb
         raise Refusal("The archive has no WAL for this cluster", "Check the repository's archive directory")
     if len(candidates) > 1:
         raise ChoiceRequired(
-            f"More than one timeline could be the cluster's history: {_list(archive, candidates, members)}",
+            f"Multiple timelines are candidates for recovery: {_list(archive, candidates, members)}",
             "Choose one with restore_timeline",
         )
     return candidates[0]
@@ -332,7 +336,7 @@ def _no_route(archive: timelines.Archive, number: int, backups: Sequence[Backup]
             f"The archive is missing {name}, so no backup can be recovered to timeline {number}",
             f"If a member still has pg_wal/{name}, add it with `pgbackrest archive-push`. {remedy}",
         )
-    return f"No backup with complete WAL leads to timeline {number}", remedy
+    return f"No backup has the WAL required to reach timeline {number}", remedy
 
 
 def _arguments(request: Request, backup: Backup, timeline: timelines.Timeline) -> tuple[str, ...]:
@@ -377,7 +381,7 @@ def explain_failure(log: str, path: str) -> tuple[str, str]:
     """Return the problem and the remedy for a server that exited during recovery, from the end of its log."""
     remedy = "Restore to another target, or roll back with restore_action=back"
     if "before configured recovery target was reached" in log:
-        remedy = f"If the target precedes the backup, choose an older one with restore_label. {remedy}"
+        remedy = f"If the target precedes the backup, choose an older backup with restore_label. {remedy}"
     errors = [line for line in log.splitlines() if re.search("(FATAL|PANIC|ERROR):", line) and "accepting" not in line]
     return f"PostgreSQL stopped during recovery: {' / '.join((errors or log.splitlines())[-3:])} (see {path})", remedy
 

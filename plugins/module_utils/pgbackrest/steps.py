@@ -137,7 +137,7 @@ def require_finished(hosts: Sequence[Host]) -> None:
     _reject_stranded(state, hosts)
     if state and state.phase != SERVING:
         raise Refusal(
-            f"The restore {state.id} to {describe(state.request)} is not finished (phase: {state.phase})",
+            f"Restore {state.id} to {describe(state.request)} is not finished (phase: {state.phase})",
             "Rerun clone.yml with the same target and clone_sql, or run restore_postgresql.yml with restore_action=back"
             if "source" in state.request
             else "Rerun restore_postgresql.yml with the same target, or with restore_action=back",
@@ -152,7 +152,7 @@ def _stranded(hosts: Sequence[Host]) -> Host | None:
 def _reject_stranded(state: State | None, hosts: Sequence[Host]) -> None:
     if state is None and (host := _stranded(hosts)):
         raise Refusal(
-            f"{host.name} missed the rollback of the restore {host.state.id} and still has the restored data",
+            f"{host.name} missed the rollback of restore {host.state.id} and still has the restored data",
             "Run restore_postgresql.yml with restore_action=back",
         )
 
@@ -197,7 +197,7 @@ def _restore(
         state = None
     if state and state.host not in names:
         raise Refusal(
-            f"The restore {state.id} was started on {state.host}, which is down",
+            f"Restore {state.id} was started on {state.host}, which is down",
             "Start that host, or roll back with restore_action=back and restore again",
         )
     # Until data is touched the cluster may still run and fail over, so an earlier plan is not reused.
@@ -205,7 +205,9 @@ def _restore(
         serial = max(host.state.serial for host in hosts) + 1
         state = State(serial, new_id, _most_advanced(hosts).name, PLANNED, delta)
     if state.delta != delta:
-        raise Refusal(f"The restore {state.id} was started with restore_delta={state.delta}", "Use the same value")
+        raise Refusal(
+            f"Restore {state.id} was started with restore_delta={state.delta}", "Rerun the playbook with the same value"
+        )
     # The source of a clone keeps running, and may have expired the chosen backup or changed its timeline.
     needs_plan = state.request != request or ("source" in request and state.phase == RESTORING)
     joining = [host.name for host in hosts if needs_plan or host.state.id != state.id]
@@ -257,7 +259,7 @@ def _back(state: State | None, hosts: Sequence[Host]) -> Decision:
         raise _too_late(state)
     if state.delta and state.phase != PLANNED:
         raise Refusal(
-            f"The restore {state.id} is a delta restore, which has overwritten the data on {state.host}",
+            f"Restore {state.id} is a delta restore, which has overwritten the data on {state.host}",
             "Rerun the restore with the same or a different target",
         )
     names, best = _names(hosts), _most_advanced(hosts).name
@@ -275,12 +277,12 @@ def _back(state: State | None, hosts: Sequence[Host]) -> Decision:
     return Decision(state, steps)
 
 
-_EARLIER = "To return to the state before a restore, restore to a time just before it was started"
+_EARLIER = "To undo a restore, recover to a point in time just before that restore started"
 
 
 def _too_late(state: State) -> Refusal:
     return Refusal(
-        f"The restore {state.id} cannot be rolled back, because the restored cluster has been open to clients",
+        f"Restore {state.id} cannot be rolled back because the restored cluster has already been opened to clients",
         f"Rerun the restore to finish it. {_EARLIER}",
     )
 
@@ -344,7 +346,7 @@ def perform(step: str, machine: Machine, decided: State) -> bool:
         phase = SERVING if step == "serve" else DONE
         machine.save(replace(state if known else replace(decided, locations={}), phase=phase))
     elif not known:
-        raise Refusal(f"This host has no record of the restore {decided.id}", "Rerun the playbook")
+        raise Refusal(f"This host has no record of restore {decided.id}", "Rerun the playbook")
     else:
         return _advance(step, machine, state)
     return True

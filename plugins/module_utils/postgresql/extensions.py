@@ -105,7 +105,7 @@ def without_update(database: Entry, installed: Sequence[Entry]) -> Iterator[str]
         declared = name in (database.get("extensions") or ())
         if declared and row["has_path"] is False and not CATALOG.get(name, Extension()).stateless:
             yield (
-                f"The extension {name} in {database['name']} stays at version {row['extversion']}, because its package has no"
+                f"The extension {name} in {database['name']} remains at version {row['extversion']}, because its package has no"
                 f" update path to {row['default_version']}."
             )
 

@@ -47,7 +47,8 @@ class Declared:
 
 
 REMEDIES = {
-    "server_reachable": "Check the PostgreSQL and Patroni logs and start the server, or verify the address, password and certificate.",
+    "server_reachable": "Check the PostgreSQL and Patroni logs. Start the server if it is down; "
+    "otherwise, verify the address, password and certificate.",
     "patroni_answers": "Start Patroni on that host (see systemctl status patroni), or check the URL and the certificates.",
     "one_primary": "Check patronictl list and the Patroni logs. Either no member holds the leader lock or etcd is unreachable.",
     "split_brain": "Stop the clients and the server that is not the Patroni leader, then run patronictl reinit for that member.",
@@ -58,23 +59,24 @@ REMEDIES = {
     "pending_restart": "Run patronictl restart --pending on the replicas, then switch over and restart the former primary.",
     "automatic_failover": "Run patronictl resume when maintenance is complete. Automatic failover is disabled until then.",
     "replica_streaming": "Check the PostgreSQL log on the replica. If the replica has diverged, run patronictl reinit.",
-    "same_timeline": "Run patronictl reinit if the replica does not switch timelines within a minute, which means pg_rewind failed.",
+    "same_timeline": "If the replica does not switch timelines within a minute, pg_rewind has failed. In that case, run patronictl reinit.",
     "rewind_rights": "Run site.yml --tags patroni to grant the privileges. Until then, a diverged member must be reinitialized.",
     "lag_bytes": "Check for a slow disk or network, and for long-running queries that delay replay on the replica.",
     "lag_seconds": "Check for long-running queries that delay replay on the replica, then for a slow disk or network.",
     "synchronous_mode": "Run site.yml to restore the declared dynamic configuration, or update the inventory.",
     "synchronous_standbys": "Recover the replicas and check the Patroni log. Do not set synchronous_standby_names manually.",
     "synchronous_commit": "Remove the synchronous_commit override. It allows commits to be acknowledged before they reach a standby.",
-    "commits_can_end": "Recover a listed standby. Patroni removes failed standbys from the list in its next HA cycle.",
+    "commits_can_end": "Recover one of the listed standbys. Patroni removes failed standbys from the list in its next HA cycle.",
     "slot_usable": "Rebuild the slot's consumer. Run patronictl reinit for a cluster member; otherwise, drop and recreate the slot.",
     "slot_active": "Reconnect the consumer or drop the slot. An inactive slot retains WAL until the disk is full.",
     "slot_retained_wal": "Make sure the consumer catches up, or drop the slot. Use max_slot_wal_keep_size to limit retained WAL.",
     "slot_lag": "Check that the consumer is keeping up and confirming its position.",
-    "slot_missing": "Run site.yml and check this member's Patroni log. A failover to it would lose the consumer's position.",
+    "slot_missing": "Run site.yml and check this member's Patroni log. A failover to this member would lose the consumer's position.",
     "slot_undeclared": "Add the slot to patroni_logical_slots so that it survives a failover, or list it with `state: absent` to drop it.",
     "archiving_off": "Configure backups. Point-in-time recovery requires WAL archiving.",
     "archiving": "Run archive_command manually and check the PostgreSQL log. Unarchived WAL accumulates until the disk is full.",
-    "archive_override": "Run ALTER SYSTEM RESET on that member and reload. Otherwise it will not archive to the repository as primary.",
+    "archive_override": "Run ALTER SYSTEM RESET on that member and reload. "
+    "Otherwise, it will not archive WAL to the repository after promotion.",
     "archive_backlog": "Check whether archive_command is slow or failing.",
     "xid_age": "Run VACUUM FREEZE in that database. Check for long-running or prepared transactions and slots holding back xmin.",
     "multixact_age": "Run VACUUM FREEZE in that database. Check for long-running transactions holding row locks.",
@@ -291,11 +293,13 @@ def _names_fit(primary: Server, names: StandbyNames, patroni: PatroniView) -> It
     found = f"synchronous_standby_names = '{primary.synchronous_standby_names}'"
     if mode == "off":
         if names.count:
-            yield _broken("synchronous_standbys", "warning", primary.name, found, "empty, as synchronous_mode is off")
+            yield _broken(
+                "synchronous_standbys", "warning", primary.name, found, "empty, because synchronous_mode is off"
+            )
         return
     if not names.count:
         if replicas:
-            allowed = f"at least one synchronous standby, as synchronous_mode is {mode}"
+            allowed = f"at least one synchronous standby, because synchronous_mode is {mode}"
             yield _broken("synchronous_standbys", "critical", primary.name, found, allowed)
         return
     method = {"on": "first", "quorum": "any"}[mode]
@@ -322,7 +326,7 @@ def _commits_can_end(primary: Server, names: StandbyNames) -> Iterator[Finding]:
     if len(able) < names.count:
         found = f"{len(able)} of '{primary.synchronous_standby_names}' streaming: {', '.join(sorted(able)) or 'none'}"
         yield _broken(
-            "commits_can_end", "critical", primary.name, found, f"at least {names.count}, or every commit hangs"
+            "commits_can_end", "critical", primary.name, found, f"at least {names.count}, so that commits do not hang"
         )
 
 

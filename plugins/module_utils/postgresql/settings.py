@@ -66,7 +66,7 @@ def problems(
             continue
         setting = settings.get(str(name).lower())
         if str(name).lower() in PATRONIS_OWN:
-            yield f"{name} is managed by Patroni and would be ignored, so remove it"
+            yield f"{name} is managed by Patroni and would be ignored. Remove the setting"
         elif setting is None:
             yield from _unknown(str(name), settings, known)
         elif fault := value_fault(setting, value):

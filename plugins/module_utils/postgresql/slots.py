@@ -54,5 +54,7 @@ def recreated(session: Session, member: str, names: Collection[str]) -> Iterator
         born = int("".join(filter(str.isdigit, run("stat", "--format=%.9W", f"{data}/pg_replslot/{name}")[1])))
         if born > known:
             found = "the slot was recreated, so its consumer may have missed changes"
-            remedy = f"Resynchronize the consumer. Then run, as postgres on {member}: touch {marker(data, name)}"
+            remedy = (
+                f"Resynchronize the consumer. Then run this command as postgres on {member}: touch {marker(data, name)}"
+            )
             yield Finding("slot_recreated", "critical", f"{member}, slot {name}", found, "the original slot", remedy)

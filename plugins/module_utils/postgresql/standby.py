@@ -46,5 +46,5 @@ def check_demotion(host: str, upstream: Site, own: Site) -> None:
         raise Refusal(
             f"Nothing was changed. This site and {host} are both primaries, each on its own timeline {own.timeline},"
             " so this site cannot become a standby",
-            "Save the data that only this site has, then rebuild it as a standby with destroy.yml and site.yml",
+            "Save any data that exists only at this site, then rebuild the site as a standby with destroy.yml and site.yml",
         )

@@ -174,7 +174,7 @@ def _one_authority(hosts: Iterable[Model]) -> Iterator[Finding]:
             "members and clients share a CA, so etcd, Patroni and the Valkey cluster bus accept application certificates",
             "separate internal and client CAs",
             "Run rotate_certificates.yml with rotate_certificates_ca=begin, switch and finish to add the second CA "
-            "without downtime. With tls_provider=own, put the client CA in clients-ca.crt.",
+            "without downtime. If tls_provider is own, put the client CA in clients-ca.crt.",
         )
 
 
@@ -200,7 +200,7 @@ def _address(vip: Model) -> Iterator[Finding]:
             vip["address"],
             f"held by {' and '.join(vip['holders']) or 'no host'}",
             "held by one host",
-            "Check keepalived, PgBouncer and HAProxy on the balancers, and verify that VRRP traffic is allowed between them.",
+            "Check keepalived, PgBouncer and HAProxy on the load balancers, and verify that VRRP traffic is allowed between them.",
         )
 
 
@@ -272,7 +272,7 @@ def _asked(model: Model) -> Iterator[Finding]:
             "critical",
             "balancers",
             error,
-            "every balancer can be probed from a PostgreSQL host",
+            "every load balancer can be probed from a PostgreSQL host",
             "Fix the reported error, then rerun check.yml.",
         )
     for line in asked["answers"]:
@@ -293,7 +293,7 @@ def _asked(model: Model) -> Iterator[Finding]:
                 where,
                 f"connections reach {line['member']}" + (", a replica" if line["replica"] else ""),
                 f"connections reach {leader or 'the leader'}",
-                f"Inspect the HAProxy health checks on {line['balancer']}. Clients cannot write through this balancer.",
+                f"Inspect the HAProxy health checks on {line['balancer']}. Clients cannot write through this load balancer.",
             )
 
 

@@ -107,7 +107,8 @@ def _check_majority(view: View) -> None:
     if len(alive) * 2 <= len(view.primaries):
         raise Refusal(
             f"Only {len(alive)} of {len(view.primaries)} primaries are up, but an election requires a majority",
-            "Recover the failed primaries, or use takeover mode to skip the election. See its documentation for the risk of data loss.",
+            "Recover the failed primaries, or use takeover mode to skip the election. "
+            "This mode can lose data, so read its documentation first.",
         )
 
 

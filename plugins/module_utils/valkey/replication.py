@@ -126,7 +126,7 @@ def primary_at_start(group: Group, node: Endpoint, *, complete: bool, empty: boo
         # Sentinel would promote a replica that has not synchronized since its start, however old its data is.
         primary = group.require_primary()
         if any("o_down" in one.flags for one in group.sentinels.values()):
-            raise Refusal(f"The Sentinels still consider the primary {primary} down", RUNBOOK)
+            raise Refusal(f"The Sentinels still consider the primary {primary} to be down", RUNBOOK)
         return primary
     if empty:
         raise Refusal("This primary has lost its data, and starting it would wipe its replicas", RUNBOOK)

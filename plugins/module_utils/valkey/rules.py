@@ -252,7 +252,7 @@ class _Members(_Seen):
         for node, state in self.states.items():
             if state.pace is not None:
                 yield Finding(
-                    "formation_pace", "warning", self._name(node), "a temporary ping interval left by an interrupted cluster formation",
+                    "formation_pace", "warning", self._name(node), "a temporary ping interval left over from interrupted cluster formation",
                     "the default ping interval", CONVERGE,
                 )  # fmt: skip
 

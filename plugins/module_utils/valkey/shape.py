@@ -226,7 +226,7 @@ class _Nodes:
             if state.view.alone and state.server.keys and not state.view.myself.slots:
                 raise Refusal(
                     f"{self._name(node)} is not empty: it contains {state.server.keys} keys",
-                    "Empty it with FLUSHALL, or remove it from the declared nodes.",
+                    "Run FLUSHALL on the node, or remove it from the declared nodes.",
                 )
 
     def groups(self) -> list[set[str]]:
@@ -399,7 +399,7 @@ def owners(states: Iterable[State]) -> dict[str, Ranges]:
     if double:
         raise TwoOwnersError(
             f"Slots {ranges.text(double)} have two owners",
-            "Configuration epochs normally resolve this within seconds. If the conflict persists, check that all nodes can reach each"
+            "Configuration epochs normally resolve this conflict within seconds. If it persists, check that all nodes can reach each"
             " other's cluster bus ports, then rerun the playbook.",
         )
     return owned

@@ -157,7 +157,7 @@ def _join(first: DesiredState, second: DesiredState, clashes: list[Clash]) -> De
     ]
     if both:
         found = f"schema {', '.join(both)} in {first.name} is used by both {first.who} and {second.who}"
-        clashes.append(Clash(found, "Use a separate schema for each."))
+        clashes.append(Clash(found, "Use a separate schema for each of them."))
     return DesiredState(first.variable, _over(first.entry, second.entry), first.who)
 
 

@@ -54,7 +54,7 @@ def problems(
         yield f"etcd has no quorum without {', '.join(lost)} (cluster_hosts_down). See docs/runbooks/etcd-quorum.md"
     excluded = [name for name in select(policy.uses, groups) if name not in (*selected, *down)]
     if excluded and policy.limit == "none":
-        yield f"{playbook}.yml also needs {', '.join(excluded)}. Run it without --limit, and list hosts that are down in cluster_hosts_down"
+        yield f"{playbook}.yml must also run on {', '.join(excluded)}. Run it without --limit, and list offline hosts in cluster_hosts_down"
 
 
 def lock_hosts(groups: Groups, down: Collection[str]) -> list[str]:

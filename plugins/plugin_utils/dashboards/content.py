@@ -84,7 +84,7 @@ POSTGRESQL = Dashboard(
         ),
         panel(
             "Synchronous standbys",
-            "Commits block while fewer standbys are streaming than required.",
+            "Commits block if the number of streaming standbys drops below the required minimum.",
             ('min(holdfast_postgresql_standbys_streaming{cluster="$cluster"})', "streaming"),
             ('max(holdfast_postgresql_standbys_needed{cluster="$cluster"})', "needed"),
         ),
@@ -126,7 +126,7 @@ QUERIES = Dashboard(
     (
         panel(
             "Top statements",
-            "Seconds of execution per second. status.yml with status_queries=true shows the text of each query ID.",
+            "Query execution time per second. Run status.yml with status_queries=true to see the SQL for each query ID.",
             (
                 'rate(holdfast_postgresql_statement_seconds_total{cluster="$cluster"}[$window])',
                 "{host} {database} {user} {queryid}",
@@ -139,7 +139,7 @@ QUERIES = Dashboard(
         ),
         panel(
             "Oldest transaction",
-            "A long transaction holds its locks, and can prevent vacuum from removing dead rows.",
+            "Long-running transactions hold locks and can prevent vacuum from removing dead rows.",
             ('holdfast_postgresql_oldest_transaction_seconds{cluster="$cluster"}', "{host}"),
             unit="seconds",
         ),
@@ -164,7 +164,7 @@ ROUTING = Dashboard(
     (
         panel(
             "Routes",
-            "Server availability through each balancer port.",
+            "Server availability through each load balancer port.",
             ('holdfast_route_up{cluster="$cluster"}', "{host} {port}"),
             kind=BARS,
         ),
@@ -192,7 +192,7 @@ ROUTING = Dashboard(
         ),
         panel(
             "HAProxy sessions",
-            "Current connections on each balancer.",
+            "Current connections on each load balancer.",
             ('sum by (host, proxy) (haproxy_frontend_current_sessions{cluster="$cluster"})', "{host} {proxy}"),
         ),
     ),

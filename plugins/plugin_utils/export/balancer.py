@@ -65,7 +65,7 @@ def plan(hosts: Mapping[str, Host], databases: Iterable[str], defaults: Mapping[
     shared, rest = common(per_host)
     variables.update(shared)
     for name, values in rest.items():
-        text = f"{name} differs from the other balancers in {', '.join(sorted(values))}. Use the same ports and pools on all balancers."
+        text = f"{name} differs from the other load balancers in {', '.join(sorted(values))}. Use the same ports and pools on all of them."
         notes.append(Note(AREA, "decide", "balancer", text))
     return Part(variables, rest, tuple(dict.fromkeys(notes)))
 
@@ -81,7 +81,7 @@ def _pgbouncer(
                     AREA,
                     "decide",
                     "balancer",
-                    "HAProxy runs without PgBouncer. The pgbouncer role will add connection pools.",
+                    "HAProxy is running without PgBouncer. The pgbouncer role will add connection pools.",
                 )
             )
         return {}
@@ -235,7 +235,12 @@ def _haproxy(host: Host, notes: list[Note]) -> tuple[dict[str, Any], dict[int, s
             found["cluster_port_haproxy_health"] = section["binds"][0]["port"]
     if not ports:
         notes.append(
-            Note(AREA, "decide", "haproxy", "No section checks Patroni's REST API, so the role's default ports apply.")
+            Note(
+                AREA,
+                "decide",
+                "haproxy",
+                "No HAProxy section checks Patroni's REST API, so the role's default ports apply.",
+            )
         )
     return found, ports
 

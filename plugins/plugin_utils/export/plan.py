@@ -293,7 +293,7 @@ def _member_notes(name: str, config: Mapping[str, Any]) -> list[Note]:
         note(
             "decide",
             "etcd",
-            f"The cluster state is in {store}, but this collection requires etcd. Add three hosts to the etcd group.",
+            f"The cluster state is stored in {store}, but this collection requires etcd. Add three hosts to the etcd group.",
         )
     if "etcd" in config:
         note(
@@ -340,7 +340,7 @@ def _patroni_notes(patroni: Mapping[str, Host], leader: str) -> list[Note]:
 def _secrets(authentication: Mapping[str, Any], own: bool) -> list[Note]:
     if own:
         text = (
-            "This collection deployed the cluster. Use the original inventory's cluster_secrets_dir, which contains the passwords "
+            "The cluster was deployed with this collection. Use the original inventory's cluster_secrets_dir, which contains the passwords "
             "and the CA. Preflight fails without it."
         )
         return [Note("cluster", "secret", "cluster_secrets_dir", text)]

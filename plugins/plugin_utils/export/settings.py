@@ -227,7 +227,10 @@ def parameters(leader: Host, members: Mapping[str, Host], defaults: Mapping[str,
         ):
             declared[name] = row["value"]
             if file == "postgresql.auto.conf":
-                text = f"{name} was set by ALTER SYSTEM, which overrides the inventory. Run ALTER SYSTEM RESET {name} once it is declared."
+                text = (
+                    f"{name} was set by ALTER SYSTEM, which overrides the inventory. "
+                    f"Run ALTER SYSTEM RESET {name} after adding it to the inventory."
+                )
                 notes.append(Note(AREA, "decide", "patroni_parameters", text))
     connections = declared.pop("max_connections", (live.get("max_connections") or {}).get("value"))
     found = {name: value for name, value in declared.items() if value is not None and name.lower() not in PATRONIS_OWN}

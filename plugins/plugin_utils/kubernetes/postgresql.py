@@ -196,7 +196,8 @@ def _role(tier: Tier, user: Mapping[str, Any]) -> dict[str, Any]:
         positive = word if word in FLAGS else word.removeprefix("NO")
         if positive not in FLAGS:
             raise Refusal(
-                f"patroni_users: {user['name']} has the flag {flag}. On Kubernetes, choose from {', '.join(FLAGS)} or their NO variants."
+                f"patroni_users: {user['name']} has the flag {flag}. "
+                f"On Kubernetes, choose from {', '.join(FLAGS)} or their NO-prefixed forms."
             )
         role[positive.lower()] = word == positive
     if user.get("member_of"):

@@ -303,12 +303,10 @@ def _workload(cluster: Cluster, host: Host) -> str:
 def _workers(cluster: Cluster, workload: str) -> tuning.Tuned:
     """Return the worker count. A replica needs as many as its primary. The count never decreases, so --limit cannot change it."""
     if workload == tuning.LEGACY:
-        return tuning.Tuned(8, "PostgreSQL's default, and those of extensions")
+        return tuning.Tuned(8, "PostgreSQL default plus extension workers")
     observed = filter(None, (cluster.hosts[name].facts for name in cluster.group("postgresql")))
     needed = (max(tuning.worker_processes(facts.cpus), facts.tuning.get("workers", 0)) for facts in observed)
-    return tuning.Tuned(
-        max(needed, default=8), "the cores of the largest member so far, 6 more, and those of extensions"
-    )
+    return tuning.Tuned(max(needed, default=8), "highest core count seen on any member + 6 + extension workers")
 
 
 def _machine(host: Host, facts: Facts) -> tuning.Machine:

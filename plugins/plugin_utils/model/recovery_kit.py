@@ -45,7 +45,7 @@ def digest(kit: Plan) -> str:
 def conflicts(kit: Plan, inventory: Plan) -> Iterator[str]:
     """Yield a message for each mismatch between a kit and the inventory's backups. Messages never include secrets."""
     if kit["cluster_name"] != inventory["cluster_name"]:
-        yield f"It belongs to the cluster {kit['cluster_name']}, but cluster_name is {inventory['cluster_name']}"
+        yield f"The kit belongs to the cluster {kit['cluster_name']}, but cluster_name is {inventory['cluster_name']}"
         return
     for variable in STORES:
         saved = {entry["name"]: entry for entry in kit[variable]}
@@ -54,7 +54,10 @@ def conflicts(kit: Plan, inventory: Plan) -> Iterator[str]:
                 yield f"It has a different {' and '.join(keys)} for {entry['name']} in {variable}"
     for name, value in inventory["secrets"].items():
         if value and kit["secrets"].get(name, value) != value:
-            yield f"Its {name} differs from the file in the secrets directory. If that file was generated after the loss, move it aside"
+            yield (
+                f"The kit's {name} differs from the file in the secrets directory. "
+                "If that file was generated after the original was lost, move it aside"
+            )
 
 
 def check(directory: Path, kit: Plan) -> list[Finding]:

@@ -38,7 +38,7 @@ def read_or_create(
     if not os.path.exists(path):
         if not may_create:
             raise ValueError(
-                f"The file {path} is missing, and only site.yml generates secrets, after inspecting the hosts. "
+                f"The file {path} is missing. Secrets are generated only by site.yml. "
                 "Copy the secrets directory from the original controller, or run site.yml if this is a new cluster."
             )
         if check_mode:

@@ -47,7 +47,7 @@ _PROFILES = {
 
 
 def worker_processes(cpus: int) -> int:
-    """Return max_worker_processes: one for each core, and six for logical replication, but at least PostgreSQL's default."""
+    """Return max_worker_processes: one per core, and six for logical replication, but at least PostgreSQL's default."""
     return max(8, cpus + 6)
 
 
@@ -64,7 +64,7 @@ def parameters(machine: Machine, workload: str) -> dict[str, Tuned]:
         ),
         "maintenance_work_mem": _size(64, memory // 16, 2048, "1/16 of the memory"),
         "work_mem": _size(4, memory // 4 // sorts, profile.work_mem, f"1/4 of the memory for {sorts} concurrent sorts"),
-        "max_parallel_workers": Tuned(_within(2, cpus, 8), "one for each core, 2 to 8"),
+        "max_parallel_workers": Tuned(_within(2, cpus, 8), "one per core, 2 to 8"),
         "max_parallel_workers_per_gather": query,
         "max_parallel_maintenance_workers": query,
     }
@@ -73,7 +73,7 @@ def parameters(machine: Machine, workload: str) -> dict[str, Tuned]:
     vacuums = _within(3, cpus // 4, 12)
     return {
         **found,
-        "max_parallel_workers": Tuned(_within(2, cpus, 1024), "one for each core, at least 2"),
+        "max_parallel_workers": Tuned(_within(2, cpus, 1024), "one per core, at least 2"),
         "autovacuum_max_workers": Tuned(vacuums, f"1/4 of {cpus} cores, 3 to 12"),
         "autovacuum_work_mem": _size(32, memory // 16 // vacuums, 1024, f"1/16 of the memory for {vacuums} workers"),
         **({"jit": Tuned("off", "compiling a short query takes longer than running it")} if workload == "oltp" else {}),
@@ -88,8 +88,10 @@ def parameters(machine: Machine, workload: str) -> dict[str, Tuned]:
 def _ssd(vacuums: int) -> dict[str, Tuned]:
     return {
         "random_page_cost": Tuned(1.1, "on an SSD, random reads cost little more than sequential ones"),
-        "effective_io_concurrency": Tuned(64, "an SSD serves many requests at once"),
-        "autovacuum_vacuum_cost_limit": Tuned(200 * vacuums, "on an SSD, each worker gets PostgreSQL's whole default"),
+        "effective_io_concurrency": Tuned(64, "SSDs handle many concurrent requests"),
+        "autovacuum_vacuum_cost_limit": Tuned(
+            200 * vacuums, "on an SSD, the default limit is multiplied by the number of workers"
+        ),
     }
 
 

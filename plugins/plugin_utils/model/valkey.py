@@ -169,7 +169,10 @@ def plan(cluster: Cluster, host: Host) -> Plan:
 def _replication(cluster: Cluster, host: Host, section: Plan) -> Plan:
     """Return the keys that replication mode adds to or overrides in a Valkey host's section."""
     if len(host.valkey_ports) != 1:
-        raise Refusal(f"{host.name} has {len(host.valkey_ports)} valkey_instances", "Replication mode requires one.")
+        raise Refusal(
+            f"{host.name} has {len(host.valkey_ports)} valkey_instances",
+            "Replication mode requires exactly one instance per host.",
+        )
     node = f"{uri_host(host.address)}:{host.valkey_ports[0]}"
     group = {"name": host["cluster_name"], "node": node, "nodes": sorted(section["endpoints"]), **sentinel_port(host)}
     check = _user("sentinel_check", _own_password("sentinel_check"), "valkey_sentinel_check", "")

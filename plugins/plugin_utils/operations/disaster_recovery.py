@@ -86,7 +86,7 @@ def _problems(run: Run, plan: Result, resumes: bool) -> Iterator[str]:
         yield f"The original cluster must be permanently shut down. To continue, add -e confirm_restore={plan['name']}."
     for name, default in FIXED.items():
         if run.options[name] != default:
-            yield f"{name} does not apply to a disaster recovery. Remove it."
+            yield f"{name} does not apply to disaster recovery. Remove it."
     for engine in ("PostgreSQL", "Valkey"):
         if not resumes and (hosts := _with_data(run, engine.lower())):
             yield (

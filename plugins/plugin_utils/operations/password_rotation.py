@@ -37,7 +37,7 @@ def plan(
     if step == "finish":
         if new:
             raise Refusal(
-                f"Nothing was changed. The new passwords for {', '.join(new)} are not current yet",
+                f"Nothing was changed. The new passwords for {', '.join(new)} are not active yet",
                 "Run the playbook without rotate_passwords_finish first, then update your applications with the new passwords.",
             )
         return [Change("delete", f"{name}.previous") for name in old], "" if old else "No rotation is in progress."

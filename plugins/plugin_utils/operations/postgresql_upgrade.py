@@ -20,7 +20,7 @@ PREFIX = "__upgrade_"
 # In these stages the old primary is stopped, and clients cannot write to the new one yet.
 STOPPED = frozenset({"stopping", "stopped", "ready", "started", "running"})
 NOT_INSTALLED = (
-    "The new version is not installed yet. Without --check it is installed and validated before anything stops."
+    "The new version is not installed yet. A real run installs and validates it before stopping any services."
 )
 
 
@@ -290,9 +290,9 @@ def _announcement(upgrade: Upgrade) -> str:
     if upgrade.method == "in_place":
         plan = upgrade.of(upgrade.primary, "plan").get("plan")
         return sentences(
-            f"The primary {upgrade.primary} will be upgraded in place {versions}, and the replicas rebuilt from their local files.",
+            f"The primary {upgrade.primary} will be upgraded in place {versions}, and the replicas will be rebuilt from their local files.",
             f"Clients will wait for about {round(plan['seconds'])} s, during which {len(plan['moved'])} indexes are rebuilt. With"
-            " -e upgrade_way=logical they wait for about 5 s, after all data has been copied."
+            " -e upgrade_way=logical, clients would wait only about 5 s, once all data has been copied."
             if plan
             else NOT_INSTALLED,
             *(f"Without --check, this run would fail because {problem}." for problem in upgrade.unrehearsed),
@@ -302,12 +302,13 @@ def _announcement(upgrade: Upgrade) -> str:
     return sentences(
         f"The primary {upgrade.primary} will be copied {versions} by logical replication while it remains online.",
         f"Copying {size(plan['bytes'])} takes about {math.ceil(plan['copying'] / 60)} min. Then clients wait for about"
-        f" {round(plan['stop'])} s. A database whose schema changes before that is copied again."
+        f" {round(plan['stop'])} s. If a database's schema changes before the cutover, that database is copied again."
         if plan
         else NOT_INSTALLED,
-        plan.get("restarts") and "PostgreSQL first restarts with the pools paused to set wal_level to logical.",
+        plan.get("restarts")
+        and "To set wal_level to logical, PostgreSQL is first restarted while the pools are paused.",
         plan.get("keyless")
-        and f"Changes to these tables without a key replicate more slowly: {', '.join(plan['keyless'])}.",
+        and f"These tables have no key, so their changes replicate more slowly: {', '.join(plan['keyless'])}.",
         obstacles and f"An in-place upgrade is not possible: {'; '.join(obstacles)}.",
         unpaused,
     )

@@ -50,7 +50,7 @@ def _announcement(run: Run, plan: Result) -> str:
         f"{old} is already the leader: nothing to do." if old == new else f"Switchover from {old} to {new}.",
         old != new
         and not run.balancers
-        and "No balancer is running, so connections to the old leader will be dropped.",
+        and "No load balancer is running, so connections to the old leader will be dropped.",
         "; ".join(f"{name} {reason}" for name, reason in plan.get("unfit", {}).items()),
     )
 
@@ -60,12 +60,12 @@ def _failure(old: str, new: str, balancers: list[str], armed: list[str]) -> str:
         # Patroni may have received the request, and may still complete it.
         return (
             f"The switchover from {old} to {new} was not confirmed, and the pools have resumed."
-            f" See the error on {old} above. status.yml shows the current leader."
+            f" See the error on {old} above. Run status.yml to see the current leader."
         )
     return (
-        f"{old} is still the leader, and the pools have resumed. Only {len(armed)} of {len(balancers)} balancers were ready"
+        f"{old} is still the leader, and the pools have resumed. Only {len(armed)} of {len(balancers)} load balancers were ready"
         f" ({', '.join(balancers)}); see the errors above."
-        " To skip a balancer that is down, list it in cluster_hosts_down."
+        " To skip a load balancer that is down, list it in cluster_hosts_down."
     )
 
 

@@ -79,7 +79,7 @@ def application_tiers(inventory: Inventory) -> Iterator[Problem]:
                 hosts=(),
                 subject="applications",
                 found=f"application {name} uses {need}, but the {_TIERS[need]} group is empty",
-                allowed="hosts for every component that an application uses",
+                allowed="at least one host for each component that an application uses",
                 remedy=f"Add hosts to the {_TIERS[need]} group, or remove {need} from the application.",
             )
 

@@ -69,8 +69,8 @@ def entry_faults(entry: Mapping[str, Any], inventory: Inventory) -> Iterator[tup
         yield (
             "host",
             repr(entry["host"]),
-            "no host, because a disk repository is on the PostgreSQL hosts",
-            "Remove the host key.",
+            "no host setting, because a disk repository is stored on the PostgreSQL hosts",
+            "Remove the host setting.",
         )
     elif "host" in entry and entry["host"] not in members:
         yield (

@@ -51,7 +51,8 @@ def client_names(inventory: Inventory) -> Iterator[Problem]:
                 hosts=tuple(places),
                 subject="tls_clients",
                 found=f"the name {name!r} is {fault}",
-                allowed="a name of letters, digits, hyphens, underscores and dots that is not a host or system user "
+                allowed="a name that contains only letters, digits, hyphens, underscores and dots, "
+                "does not match a hostname or system user, "
                 "and does not start with " + ", ".join(SERVICE_PREFIXES),
                 remedy="Choose a different name for the application.",
             )
@@ -82,6 +83,6 @@ def valkey_bus(inventory: Inventory) -> Iterator[Problem]:
                 hosts=(host.name,),
                 subject="valkey_client_certificates",
                 found="client certificates are required, and any client with a certificate can connect to the cluster bus",
-                allowed="true only with host_firewall, which restricts the bus ports to members",
+                allowed="false, unless host_firewall is enabled to restrict the bus ports to members",
                 remedy="Set host_firewall to true, or set valkey_client_certificates to false to use passwords over verified TLS.",
             )

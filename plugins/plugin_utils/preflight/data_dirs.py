@@ -160,7 +160,8 @@ def wal_folders(inventory: Inventory) -> Iterator[Problem]:
                     host,
                     f"WAL in {item.wal}",
                     requested,
-                    f"Reinitialize the member when convenient, replicas first: patronictl reinit {host.value('cluster_name')} {host.name}.",
+                    "Reinitialize each affected member when convenient, starting with the replicas: "
+                    f"patronictl reinit {host.value('cluster_name')} {host.name}.",
                     warning=True,
                 )
 

@@ -148,7 +148,7 @@ def group_needs(inventory: Inventory) -> Iterator[Problem]:
             hosts=(),
             subject="group balancer",
             found=f"{count(len(inventory.members('balancer')), 'balancer')} and no PostgreSQL host",
-            allowed="at least one PostgreSQL host behind the balancers",
+            allowed="at least one PostgreSQL host behind the load balancers",
             remedy="Add hosts to the postgresql group, or remove all hosts from the balancer group.",
         )
     if len(inventory.members("postgresql")) == 1:

@@ -73,7 +73,7 @@ def releases(inventory: Inventory) -> Iterator[Problem]:
                 hosts=(host.name,),
                 subject="operating system",
                 found=f"{probe.os_name}, on which the collection has not been tested",
-                allowed="Debian, or Ubuntu with host_allow_untested_os",
+                allowed="Debian, or Ubuntu if host_allow_untested_os is enabled",
                 remedy="Test failover and restore on this platform."
                 if accepted
                 else "Set host_allow_untested_os to true.",
@@ -272,11 +272,17 @@ def _watchdog_obstacle(probe: Probe) -> tuple[str, str]:
     if not device.get("present") and probe.container:
         return "is missing in this container", "Use a virtual or physical machine"
     if not device.get("present") and not device.get("softdog"):
-        return "is missing, and softdog cannot provide it", "Load the device's driver, install a kernel with softdog"
+        return (
+            "is missing, and softdog cannot provide it",
+            "Load the watchdog driver or install a kernel that includes softdog",
+        )
     if device.get("holder", "") not in ("", "patroni"):
-        return f"is in use by {device['holder']}", "Release the device (for systemd, RuntimeWatchdogSec=off)"
+        return (
+            f"is in use by {device['holder']}",
+            "Release the device (if systemd is using it, set RuntimeWatchdogSec=off)",
+        )
     if device.get("nowayout"):
-        return "cannot be disarmed, so a switchover would reset the host", "Load its driver with nowayout=0"
+        return "cannot be disarmed, so a switchover would reset the host", "Load the watchdog driver with nowayout=0"
     return "", ""
 
 

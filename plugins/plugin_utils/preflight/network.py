@@ -337,7 +337,7 @@ def _localhost(address: Address) -> Address | None:
 
 @rule("vip_is_host", "vip_network", "vip_not_ip", "vip_without_balancer", reads=("cluster_vip_prefix",))
 def virtual_address(inventory: Inventory) -> Iterator[Problem]:
-    """Reject a virtual IP that is invalid, belongs to a host, or is outside the balancers' network."""
+    """Reject a virtual IP that is invalid, belongs to a host, or is outside the load balancer subnet."""
     for host in inventory.members("balancer") or inventory.stack[:1]:
         text = str(host.value("cluster_vip") or "")
         if text:
@@ -358,8 +358,8 @@ def balancer_peers(inventory: Inventory) -> Iterator[Problem]:
                 rule="vip_peers",
                 hosts=(host.name,),
                 subject="--limit",
-                found=f"a balancer that is not running yet, in a run that excludes {excluded}",
-                allowed="a run that includes all running balancers, because otherwise two hosts can hold the virtual IP",
+                found=f"a load balancer that is not running yet, in a run that excludes {excluded}",
+                allowed="a run that includes all running load balancers, to prevent two hosts from claiming the virtual IP",
                 remedy=f"Add {excluded} to --limit, or remove --limit.",
             )
 
@@ -374,7 +374,7 @@ def _evaluate_vip(text: str, host: Host, inventory: Inventory) -> Iterator[Probl
             "vip_without_balancer",
             host,
             f"{vip}, but the balancer group is empty",
-            "at least one balancer to hold the virtual IP",
+            "at least one load balancer to hold the virtual IP",
         )
         return
     owners = [other.name for other in inventory.stack if parse_address(other.address) == vip]
@@ -387,7 +387,9 @@ def _evaluate_vip(text: str, host: Host, inventory: Inventory) -> Iterator[Probl
     if network is None:
         return
     if vip not in network:
-        yield _vip_problem("vip_network", host, f"{vip} outside {network}", "an address inside the balancers' network")
+        yield _vip_problem(
+            "vip_network", host, f"{vip} outside {network}", "an address inside the load balancer subnet"
+        )
     elif network.num_addresses > 2 and vip in (network.network_address, _broadcast(network)):
         yield _vip_problem("vip_network", host, f"{vip}, reserved in {network}", "a usable host address in the network")
 
@@ -418,5 +420,5 @@ def _vip_problem(rule: str, host: Host, found: str, allowed: str) -> Problem:
         subject="cluster_vip",
         found=found,
         allowed=allowed,
-        remedy="Set cluster_vip to a free address in the balancers' network, or leave it empty to disable the virtual IP.",
+        remedy="Set cluster_vip to a free address in the load balancer subnet, or leave it empty to disable the virtual IP.",
     )

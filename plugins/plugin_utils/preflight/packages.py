@@ -25,7 +25,7 @@ _OPTIONAL = {
 def sources(inventory: Inventory) -> Iterator[Problem]:
     """Reject a package source that is malformed, unreachable, or signed with the wrong key."""
     for host, probe in inventory.probed():
-        found, allowed = probe.source_error, "a source that the host can reach, signed with the declared key"
+        found, allowed = probe.source_error, "a source that the host can reach, signed with the configured key"
         remedy = "Correct the source's url, suite or key."
         try:
             package_source.content(host.value("host_package_source", "distribution"), probe.os_codename)

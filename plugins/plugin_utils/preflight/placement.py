@@ -119,7 +119,7 @@ def valkey_replication(inventory: Inventory) -> Iterator[Problem]:
             hosts=(),
             subject="group valkey",
             found=f"{count(len(hosts), 'host')}, each with a Sentinel",
-            allowed="3 or 5 hosts; 4 tolerate no more failures than 3",
+            allowed="3 or 5 hosts, because 4 hosts tolerate no more failures than 3",
             remedy="Add or remove hosts.",
             warning=len(hosts) == 4,
         )
@@ -148,7 +148,7 @@ def valkey_replication(inventory: Inventory) -> Iterator[Problem]:
                 hosts=(host.name,),
                 subject="valkey_mode",
                 found=f"replication, with {', '.join(settings)}",
-                allowed="no settings for slots or shards",
+                allowed="no slot or shard settings in replication mode",
                 remedy="Remove these settings.",
             )
 

@@ -162,8 +162,11 @@ def render(problems: Iterable[Problem]) -> str:
 
 
 def sentence(problem: Problem) -> str:
-    """Format a problem as a single line, for use in an Ansible warning."""
-    return f"{_heading(problem)} Found: {problem.found}. Expected: {problem.allowed}. Remedy: {problem.remedy}"
+    """Format a problem as sentences on one line, for an Ansible warning."""
+    subject = f" with {problem.subject}" if problem.subject else ""
+    hosts = f" on {', '.join(problem.hosts)}" if problem.hosts else ""
+    found = f"Preflight found a problem{subject}{hosts}: {problem.found}"
+    return f"{found}. Expected {problem.allowed}. {problem.remedy} [{problem.rule}]"
 
 
 def _heading(problem: Problem) -> str:

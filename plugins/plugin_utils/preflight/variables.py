@@ -98,7 +98,7 @@ def unknown_variables(inventory: Inventory) -> Iterator[Problem]:
                     hosts=(host.name,),
                     subject=name,
                     found="an internal variable, which has no effect in the inventory",
-                    allowed="no override of the built-in value",
+                    allowed="no internal variables in the inventory",
                     remedy="Remove the variable.",
                 )
             elif name.startswith(prefixes) if prefixes else False:

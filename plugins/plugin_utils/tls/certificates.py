@@ -139,7 +139,7 @@ def reason_to_issue(
     if since is not None and authority.key is not None and not _issued(authority.signing, certificate):
         return "issued by the CA that is being replaced"
     if since is not None and certificate.not_valid_before_utc + BACKDATE < since:
-        return f"older than the rotation started at {since:%Y-%m-%d %H:%M:%S} UTC"
+        return f"issued before the rotation started at {since:%Y-%m-%d %H:%M:%S} UTC"
     expires = certificate.not_valid_after_utc
     if expires - renew_before <= now and (expires <= now or expires < authority.signing.not_valid_after_utc):
         return f"expires at {expires:%Y-%m-%d %H:%M} UTC"
@@ -191,7 +191,7 @@ def parse_key(pem: bytes, passphrase: bytes | None = None) -> CertificateIssuerP
     except (ValueError, TypeError) as error:
         raise Refusal(f"the file contains no readable private key ({error})") from error
     if not hasattr(key, "sign"):
-        raise Refusal("the private key is for key exchange and cannot sign")
+        raise Refusal("the private key is for key exchange and cannot be used for signing")
     return cast("CertificateIssuerPrivateKeyTypes", key)
 
 

@@ -70,7 +70,7 @@ def _sign(
     key = next((key for key in keys if belongs(authority, key)), None)
     if key is None:
         name = authority.subject.rfc4514_string()
-        remedy = "Provide the key for this run. If it is lost, clear tls_revoked until the CA has been replaced."
+        remedy = "Provide the CA key for this run. If it is lost, clear tls_revoked until the CA has been replaced."
         raise Refusals([f"tls_revoked requires a CRL signed by {name}, but the CA key is not available. {remedy}"])
     builder = (
         x509.CertificateRevocationListBuilder()

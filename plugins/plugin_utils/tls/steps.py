@@ -40,7 +40,7 @@ class State:
         """Parse the state file. Raises ValueError."""
         data = json.loads(text)
         if not isinstance(data, dict) or data.get("step") not in STEPS or data.get("format") != 1:
-            raise ValueError(f"expected format 1 and one of the steps {', '.join(STEPS)}")
+            raise ValueError(f"expected format version 1 and a valid step ({', '.join(STEPS)})")
         return cls(data["step"], datetime.datetime.fromisoformat(data["since"]), bool(data["proven"]))
 
 

@@ -228,7 +228,7 @@ class Store:
         try:
             return issue(desired, authority, self._terms.now, days)
         except Refusal as error:
-            place = f"Restore it to {self._folder} for this run, set tls_keys_folder to its directory"
+            place = f"Restore it to {self._folder} for this run, set tls_keys_folder to the directory that contains it"
             remedy = f"{place}, or set {passphrase.VARIABLE} if it is encrypted"
             raise Refusals([f"{path} must be issued, but {error}. {remedy}."]) from error
 

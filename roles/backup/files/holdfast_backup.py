@@ -134,7 +134,7 @@ def fetch_valkey(host: Context, _options: argparse.Namespace) -> object:
         found, fetched, problems = offsite.fetch_newest(host, "valkey")
     if not (found and found.manifest):
         raise Refusal(
-            "; ".join([f"Found no usable Valkey backup in {host.backup_dir} or backup_offsite", *problems]),
+            "; ".join([f"No usable Valkey backup was found in {host.backup_dir} or backup_offsite", *problems]),
             "Check backup_offsite and its passphrase, or pass -e recovery_valkey=false to start Valkey without data",
         )
     return {"changed": fetched, "label": found.label, "moment": found.manifest.position["moment"], "warnings": problems}

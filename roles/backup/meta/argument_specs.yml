@@ -5,15 +5,16 @@ argument_specs:
     short_description: Schedule backup jobs and maintain the backup catalog
     description:
       - Installs the C(holdfast-backup) command and its systemd timers, which create, verify, prune and upload backups independently of the controller.
-      - Runs on the hosts in the C(backup) group. If that group is empty, it runs on the PostgreSQL hosts, and the current primary takes the physical backups.
+      - Runs on the hosts in the C(backup) group. If that group is empty, the role runs on the PostgreSQL hosts, and the current primary
+        takes the physical backups.
       - The first host in the C(backup) group stores the logical dumps and Valkey backups, and manages their off-site copies.
     author: The holdfast.persistence authors (@holdfast)
     version_added: 0.2.0
     options:
       backup_jobs:
         description:
-          - Backup jobs to schedule, in the format of M(holdfast.persistence.backup_schedule). Each host skips the kinds of job that it cannot run.
-          - Defaults to a full physical backup on Sundays, a differential backup on the other days, a restore drill on Saturdays, and daily jobs that
+          - Backup jobs to schedule, in the format of M(holdfast.persistence.backup_schedule). Each host skips any job types that it cannot run.
+          - By default, a full physical backup runs on Sundays, a differential backup on all other days, and a restore drill on Saturdays. Daily jobs
             dump all databases and roles, back up Valkey and prune old backups. If O(backup_offsite) is set, the default also includes uploads.
           - C(pgbackrest) jobs accept the options C(type) (full, diff, incr) and C(repositories) (names from C(pgbackrest_repositories)).
           - C(logical) jobs accept C(sections) (full, schema, data, globals), C(databases), C(parallel) and C(source) (replica, primary).
@@ -145,10 +146,11 @@ argument_specs:
           encrypt:
             description:
               - Whether to encrypt file names and contents before uploading. Defaults to V(true).
-              - Unencrypted copies are authenticated with a digest keyed with the C(offsite_<name>) secret, so forged copies are rejected.
+              - Unencrypted copies are authenticated with an HMAC that uses the C(offsite_<name>) secret, so forged copies are rejected.
             type: bool
           crypt_password:
-            description: Encryption password. Defaults to the generated secret C(offsite_<name>). Keep a copy in a separate location, and never change it.
+            description: Encryption password. Defaults to the generated secret C(offsite_<name>). Never change this password, and keep a
+              copy in a separate location.
             type: str
             no_log: true
           locked:
@@ -160,7 +162,7 @@ argument_specs:
             description: Maximum upload rate in bytes per second, such as V(5M). Unlimited by default.
             type: str
           verify:
-            description: Whether to verify a copy with the store's checksums or by downloading it in full. Defaults to V(checksum).
+            description: Whether to verify a copy by comparing checksums or by downloading it in full. Defaults to V(checksum).
             type: str
             choices: [checksum, content]
           retention:
@@ -190,6 +192,6 @@ argument_specs:
             type: str
             required: true
       backup_metrics_file:
-        description: Metrics file for the textfile collector of the Prometheus node exporter. An empty string disables it.
+        description: Metrics file for the textfile collector of the Prometheus node exporter. If empty, no file is written.
         type: str
         default: /var/lib/prometheus/node-exporter/holdfast_backup.prom

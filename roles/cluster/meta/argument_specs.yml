@@ -25,7 +25,7 @@ argument_specs:
         type: str
         default: "{{ zone | default('') }}"
       cluster_vip:
-        description: Virtual IP address that keepalived assigns to one of the balancers. An empty string disables it.
+        description: Virtual IP address that keepalived assigns to one of the load balancers. If empty, no virtual IP is configured.
         type: str
         default: ""
       cluster_vip_prefix:
@@ -40,7 +40,7 @@ argument_specs:
         description:
           - Applications that use the cluster. Each application gets its own databases, PostgreSQL and Valkey users, and client certificate. C(endpoints.yml)
             generates the connection settings.
-          - Applications add entries to C(patroni_users), C(patroni_databases), C(pgbouncer_databases), C(valkey_users) and C(tls_clients). Explicit
+          - The corresponding entries are added to C(patroni_users), C(patroni_databases), C(pgbouncer_databases), C(valkey_users) and C(tls_clients). Explicit
             entries in those variables take precedence.
           - Defaults to the inventory variable C(applications), which is the usual way to set it.
         type: list
@@ -55,7 +55,7 @@ argument_specs:
             type: list
             elements: str
           connections:
-            description: Maximum number of pooled PostgreSQL connections for the application, per database and balancer.
+            description: Maximum number of pooled PostgreSQL connections for the application, per database on each load balancer.
             type: int
           valkey:
             description: Whether the application uses Valkey.
@@ -97,11 +97,11 @@ argument_specs:
         type: int
         default: 5002
       cluster_port_haproxy_valkey:
-        description: TCP port on which the balancers route to the Valkey primary in replication mode.
+        description: TCP port on which the load balancers route connections to the Valkey primary in replication mode.
         type: int
         default: 6379
       cluster_port_haproxy_health:
-        description: TCP port of each balancer's HTTP health endpoint. Must be the same on all hosts.
+        description: TCP port of each load balancer's HTTP health endpoint. Must be the same on all hosts.
         type: int
         default: 5008
       cluster_port_haproxy_statistics:
@@ -157,7 +157,7 @@ argument_specs:
         type: int
         default: 9094
       cluster_secrets_dir:
-        description: Directory on the controller for generated secrets and the internal CA, with mode 0700.
+        description: Directory on the controller for generated secrets and the internal CA. Its permissions are set to 0700.
         type: path
         default: "{{ inventory_dir }}/.secrets"
       cluster_etcd_root_password:
@@ -232,8 +232,8 @@ argument_specs:
         no_log: true
       cluster_pgbouncer_user:
         description:
-          - System user that PgBouncer runs as. V(auto) selects V(pgbouncer) on a new balancer and keeps the current user on an existing one.
-          - Changing the user restarts PgBouncer on one balancer at a time, and clients must reconnect.
+          - System user that PgBouncer runs as. V(auto) selects V(pgbouncer) on a new load balancer and keeps the current user on an existing one.
+          - Changing the user restarts PgBouncer on one load balancer at a time, and clients must reconnect.
         type: str
         choices: [auto, pgbouncer, postgres]
         default: auto

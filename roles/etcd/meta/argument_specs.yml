@@ -22,7 +22,7 @@ argument_specs:
       etcd_quota_mebibytes:
         type: int
         default: 2048
-        description: Database size quota, in MiB. When it is reached, etcd rejects writes and raises an alarm.
+        description: Database size quota, in MiB. When the quota is reached, etcd rejects writes and raises an alarm.
       etcd_compaction_retention:
         type: str
         default: 1h

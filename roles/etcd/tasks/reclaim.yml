@@ -1,6 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-- name: reclaim | Compact, defragment all members and disarm the alarm
+- name: reclaim | Compact the keyspace, defragment all members and disarm the alarm
   holdfast.persistence.etcd_space:
     quota_mebibytes: "{{ cluster_plan.etcd.quota_mebibytes }}"
   module_defaults:

@@ -9,7 +9,7 @@
   register: __etcd_left
   run_once: true
 
-- name: replace_check | Verify that etcd is down on the host to replace
+- name: replace_check | Verify that etcd is down on the host being replaced
   ansible.builtin.assert:
     that: __etcd_left.cluster.members | selectattr('name', 'equalto', replace_node_host) | rejectattr('status', 'none') | list | length == 0
     fail_msg: >-

@@ -2,12 +2,12 @@
 # SPDX-License-Identifier: Apache-2.0
 argument_specs:
   main:
-    short_description: Route PostgreSQL connections by role and manage the virtual IP
+    short_description: Route PostgreSQL connections by server role and manage the virtual IP
     description:
       - HAProxy listens on ports 5000 (read-write, to the primary), 5001 (read-only, to replicas), 5002 (synchronous replicas) and 7000 (statistics and
         C(/metrics) over HTTPS, with a client certificate).
       - Health checks query the Patroni REST API over mutual TLS. Client traffic is passed through at the TCP level, so TLS terminates at PostgreSQL.
-      - If C(cluster_vip) is set, keepalived assigns that address to one of the balancers.
+      - If C(cluster_vip) is set, keepalived assigns that address to one of the load balancers.
     author: The holdfast.persistence authors (@holdfast)
     version_added: 0.1.0
     options:
@@ -23,7 +23,7 @@ argument_specs:
         description:
           - Maximum number of connections per PostgreSQL frontend. Additional connections wait in the kernel queue.
           - The global limit covers all frontends combined, so a busy frontend cannot cause the virtual IP health check to fail.
-          - HAProxy needs six times this many file descriptors, plus 1200. If the hard limit is lower, it accepts fewer connections in total.
+          - HAProxy needs six times this many file descriptors, plus 1200. If the hard limit is lower, HAProxy accepts fewer connections in total.
         type: int
         default: 4000
       haproxy_source_max_connections:
@@ -57,7 +57,7 @@ argument_specs:
       haproxy_synchronous_check:
         description:
           - Patroni health check endpoint for port 5002. Use C(/quorum) for quorum commit, which includes all synchronous candidates, or C(/sync) for
-            regular synchronous replication. If empty, it is derived from C(patroni_synchronous_mode).
+            regular synchronous replication. If empty, the endpoint is derived from C(patroni_synchronous_mode).
         type: str
         default: ""
       haproxy_hard_stop_after:
@@ -76,7 +76,7 @@ argument_specs:
         default: 5009
       haproxy_vip_command:
         description:
-          - Command and arguments to run as root when a balancer acquires the virtual IP, for example to reassign a cloud provider's floating IP.
+          - Command and arguments to run as root when a load balancer acquires the virtual IP, for example to reassign a cloud provider's floating IP.
           - The command receives the environment variables C(HOLDFAST_VIP), C(HOLDFAST_HOST) and C(HOLDFAST_ADDRESS). It is retried until it succeeds
             or the virtual IP moves to another host.
         type: list
@@ -87,7 +87,7 @@ argument_specs:
         type: int
         default: 51
       haproxy_vip_preempt:
-        description: Whether the virtual IP fails back to the first balancer in the inventory when that host recovers. Failing back drops all connections.
+        description: Whether the virtual IP fails back to the first load balancer in the inventory when that host recovers. Failing back drops all connections.
         type: bool
         default: false
       haproxy_vip_advert_interval:
@@ -97,7 +97,7 @@ argument_specs:
       haproxy_vip_check_ttl:
         description:
           - Whether keepalived drops advertisements with a TTL below 255, which indicates that they crossed a router.
-          - Defaults to V(true) if the virtual IP is an IPv4 address and all balancers are in its subnet.
-          - Set this to V(false) if traffic within the subnet is routed. Otherwise, every balancer claims the virtual IP.
+          - Defaults to V(true) if the virtual IP is an IPv4 address and all load balancers are in its subnet.
+          - Set this to V(false) if traffic within the subnet is routed. Otherwise, every load balancer claims the virtual IP.
           - Not supported with IPv6, because keepalived then uses the system's hop limit.
         type: bool

@@ -1,6 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-- name: Configure and start HAProxy, and keepalived if there is a virtual IP address
+- name: Configure and start HAProxy (and keepalived if a virtual IP is set)
   holdfast.persistence._service:
     files:
       - {path: /etc/haproxy/hold.lua, src: hold.lua}

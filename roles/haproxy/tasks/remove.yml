@@ -1,6 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-- name: remove | Stop routing and delete the configuration
+- name: remove | Stop the load balancer services and delete the configuration
   holdfast.persistence._service:
     # Stop keepalived first, so that the virtual IP moves to another balancer before HAProxy stops.
     absent_units: [keepalived.service, haproxy.service]

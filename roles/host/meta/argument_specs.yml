@@ -38,9 +38,9 @@ argument_specs:
         type: bool
         default: true
         description:
-          - Whether to prevent package scripts and needrestart from restarting cluster services, which unattended upgrades would do on all hosts
+          - Whether to prevent package scripts and needrestart from restarting cluster services. Otherwise, unattended upgrades can restart them on all hosts
             simultaneously. C(update.yml) restarts services that run outdated binaries, one host at a time.
-          - A C(policy-rc.d) file not managed by the collection is left unchanged. C(check.yml) reports it if it permits these restarts.
+          - A C(policy-rc.d) file not managed by the collection is left unchanged. C(check.yml) reports a problem if that file permits service restarts.
       host_sysctl:
         type: dict
         default:
@@ -55,7 +55,7 @@ argument_specs:
         type: dict
         default:
           vm.overcommit_memory: 1
-        description: Kernel parameters for hosts in the C(valkey) group. Valkey forks to save its data, but copies only a small part of its memory.
+        description: Kernel parameters for hosts in the C(valkey) group. The defaults allow memory overcommit, which Valkey needs to fork for background saves.
       host_sysctl_extra:
         type: dict
         default: {}
@@ -86,7 +86,7 @@ argument_specs:
         default: auto
         description:
           - Whether a dedicated nftables table restricts the internal ports (etcd, Patroni, pgBackRest, Valkey cluster bus) to cluster hosts, and VRRP
-            to the balancers. Other ports are not affected.
+            to the load balancers. Other ports are not affected.
           - Hosts in the C(application) and C(standalone) groups are not cluster hosts. Only the C(valkey) group can access the Valkey cluster bus.
           - V(auto) closes the ports on a fresh installation and keeps them closed. To close them on an existing cluster, set V(closed) explicitly, even if
             O(host_firewall) was previously enabled.

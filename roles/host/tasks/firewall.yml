@@ -1,7 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
 # Established connections are always accepted, so a new connection is needed to verify that the operator can still log in.
-- name: firewall | Start a timer that restores the active rules
+- name: firewall | Start the firewall rollback timer
   ansible.builtin.command:
     argv: ["{{ __host_firewall_back }}", begin]
   changed_when: true
@@ -15,13 +15,13 @@
       {{ [] if cluster_plan.host.has_rules else ['holdfast-firewall-watch.service', 'holdfast-firewall-back.timer', 'holdfast-firewall.service'] }}
     absent_paths: "{{ [] if cluster_plan.host.has_rules else [__host_firewall_kept, __host_firewall_rules] }}"
 
-- name: firewall | Reload rules that were changed in the kernel
+- name: firewall | Reload the firewall rules to correct drift
   ansible.builtin.systemd_service:
     name: holdfast-firewall.service
     state: reloaded
   when: cluster_plan.host.rules_drifted
 
-- name: firewall | Close Ansible's connection
+- name: firewall | Reset the Ansible connection
   ansible.builtin.meta: reset_connection
 
 - name: firewall | Open a new connection and stop the timer

@@ -5,7 +5,7 @@
   ansible.builtin.include_tasks: connection.yml
   when: cluster_plan.host.firewall
 
-- name: Add or remove host_package_source
+- name: Manage the repository defined by host_package_source
   holdfast.persistence._service:
     files:
       - path: /etc/apt/sources.list.d/holdfast.sources

@@ -16,7 +16,7 @@ argument_specs:
           - Defaults to V(true) if the inventory contains a monitoring host.
         type: bool
       monitoring_scrape_interval:
-        description: Scrape interval, in seconds. The alerting rules take it into account.
+        description: Scrape interval, in seconds. The alerting rules are adjusted to this interval.
         type: int
         default: 15
       monitoring_runbooks:
@@ -74,8 +74,8 @@ argument_specs:
         default: {}
       monitoring_watchdog_url:
         description:
-          - URL of a dead man's switch service, which receives the C(Watchdog) alert every five minutes and notifies you if it stops arriving.
-          - Without it, a failure of the monitoring host goes undetected.
+          - URL of a dead man's switch service, which receives the C(Watchdog) alert every five minutes and notifies you if the alert stops arriving.
+          - Without such a service, a failure of the monitoring host goes undetected.
         type: str
         default: ""
       monitoring_export_dir:

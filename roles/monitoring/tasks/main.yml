@@ -1,6 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-- name: Export the host's metrics, or remove the exporters
+- name: Set up or remove the metrics exporters
   ansible.builtin.include_tasks: "{{ 'configure.yml' if cluster_plan.monitoring.enabled else 'remove.yml' }}"
   when: cluster_plan.monitoring.enabled or cluster_plan.monitoring.has_exporters
 

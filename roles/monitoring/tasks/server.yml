@@ -44,7 +44,7 @@
   register: __monitoring_configured
 
 # With two monitoring hosts, one always remains available.
-- name: server | Restart or reload on one host at a time
+- name: server | Restart or reload the monitoring services on one host at a time
   holdfast.persistence._service:
     units: "{{ __monitoring_configured.deferred }}"
   throttle: 1

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Wake the other members when this host's Patroni member becomes the leader, and move etcd's leadership off this host.
+"""Wake the other members when this host's Patroni member becomes the leader, and move etcd leadership off this host.
 
 Losing the etcd leader resets all etcd leases, so failover takes an extra ttl if one host is both the primary and the etcd leader.
 The other members are woken because a member that lost the leader race may not start replicating until its next HA cycle, blocking commits.
@@ -90,7 +90,7 @@ def move(config: Mapping[str, Any], password: str) -> str:
     if own is None:
         return ""
     target = move_away(lambda host: etcd_at(host, store, password), own, store["hosts"])
-    return f"moved etcd's leadership from {own} to {target}" if target else ""
+    return f"moved etcd leadership from {own} to {target}" if target else ""
 
 
 def main() -> int:
@@ -108,7 +108,7 @@ def main() -> int:
         with open(PASSWORD, encoding="utf-8") as stream:
             done = move(config, stream.read().strip())
     except (EtcdError, PatroniError, Refusal, OSError) as error:
-        print(f"cannot move etcd's leadership off this host: {error}", file=sys.stderr)
+        print(f"cannot move etcd leadership off this host: {error}", file=sys.stderr)
         return 1
     if done:
         print(done)

@@ -173,7 +173,7 @@ class Fencing:
         token = keys.grant(int(self._settings["timeout"]) + SPARE_SECONDS)
         if not keys.create(fencing.TOKEN + leader.lease, f"{self._name} is fencing {leader.name}", token):
             keys.revoke(token)
-            self._log(f"{leader.name} is unreachable; another member is fencing it or recently tried to")
+            self._log(f"{leader.name} is unreachable; another member is fencing it or recently attempted to do so")
             return
         if self._leader(keys) == leader:
             self._fence(leader, keys)

@@ -278,7 +278,7 @@ def protect_memory(minimum: int, signalled: set[int]) -> None:
             signalled.add(process)
             with contextlib.suppress(ProcessLookupError):
                 os.kill(process, signal.SIGTERM)
-                print(f"memory is low: terminating PostgreSQL process {process}, which holds {size} MiB", flush=True)
+                print(f"memory is low: terminating PostgreSQL process {process}, which is using {size} MiB", flush=True)
     finally:
         # A terminated session needs time to exit, and a failing check must not spin.
         time.sleep(pause)

@@ -18,9 +18,9 @@ argument_specs:
       patroni_synchronous_mode:
         description:
           - Replication mode. With V(quorum) and V(synchronous), commits wait for replicas, so no acknowledged writes are lost if the primary fails.
-          - V(quorum) needs Patroni 4; older versions fall back to V(synchronous) with a warning.
+          - V(quorum) requires Patroni 4; older versions fall back to V(synchronous) with a warning.
           - V(asynchronous) may lose up to O(patroni_maximum_lag_on_failover) bytes of acknowledged writes.
-          - With V(remote_apply) a commit waits until all synchronous replicas have replayed it, so that it is visible on port 5002.
+          - With V(remote_apply), a commit waits until all synchronous replicas have replayed it, so the changes are immediately visible on port 5002.
         type: str
         choices: [quorum, synchronous, remote_apply, asynchronous]
         default: quorum
@@ -41,7 +41,7 @@ argument_specs:
         type: int
         default: 1048576
       patroni_member_slots_ttl:
-        description: Retention period for the WAL needed by an absent replica. Requires Patroni 4 or later.
+        description: Retention period for the WAL needed by a disconnected replica. Requires Patroni 4 or later.
         type: str
         default: 30min
       patroni_watchdog:
@@ -57,21 +57,22 @@ argument_specs:
         type: path
         default: /dev/watchdog
       patroni_etcd_leader_away:
-        description: Whether to move etcd leadership off the primary's host. Losing both at the same time delays failover by an additional C(ttl).
+        description: Whether to move etcd leadership off the primary's host. Losing the etcd leader and the primary at the same time delays
+          failover by an additional C(ttl).
         type: bool
         default: true
       patroni_follow:
         description:
           - Whether to run an agent on each host that repoints the local replica as soon as another member acquires the leader lock. Without the agent, Patroni
             takes up to two seconds longer, during which synchronous commits are blocked.
-          - On the leader, the agent writes a WAL record whenever a replica connects, because a former primary may be waiting for one.
+          - On the leader, the agent writes a WAL record whenever a replica connects, because a former primary may be waiting for new WAL.
         type: bool
         default: true
       patroni_guard:
         description:
           - Whether to run the guard agent on each host. The guard triggers a failover on faults that Patroni does not detect, namely a postmaster
             that stops accepting connections, or a data or WAL file system that is full, read-only or stalled.
-          - The guard acts only if another member can take over, and on only one host at a time.
+          - The guard acts only if another member can take over. It never acts on more than one host at a time.
         type: bool
         default: true
       patroni_guard_interval:
@@ -83,7 +84,7 @@ argument_specs:
         type: float
         default: 3
       patroni_guard_disk_timeout:
-        description: Timeout for the guard's disk check, a small synchronous write, in seconds.
+        description: Timeout for the guard's disk check (a small synchronous write), in seconds.
         type: float
         default: 5
       patroni_guard_failures:
@@ -96,7 +97,7 @@ argument_specs:
         default: 32
       patroni_guard_minimum_memory:
         description:
-          - The guard terminates the largest PostgreSQL session when the host has less available memory than this, in MiB.
+          - Available memory threshold, in MiB, below which the guard terminates the PostgreSQL session that uses the most memory.
           - The threshold is capped at a tenth of the host's memory. V(0) disables the check.
         type: int
         default: 1024
@@ -106,8 +107,8 @@ argument_specs:
         default: 8
       patroni_guard_rest:
         description:
-          - Number of seconds that all checks must pass before a member stopped by the guard rejoins the cluster.
-          - The delay doubles for each time the member was stopped in the past hour.
+          - Number of seconds for which all checks must pass before a member stopped by the guard rejoins the cluster.
+          - The delay doubles with each stop of the member within the past hour.
         type: float
         default: 30
       patroni_fencing_command:
@@ -116,7 +117,7 @@ argument_specs:
             V({address}) with its address. The command runs as root and must exit with 0 only after confirming that the power is off.
           - If the primary's host stops responding entirely, another member runs the command. On success, the leader lock is released so that a
             replica can be promoted within seconds.
-          - An empty list disables fencing. After a host failure, failover then waits for the leader lock to expire (C(ttl)).
+          - An empty list disables fencing. Without fencing, failover after a host failure must wait for the leader lock to expire (C(ttl)).
         type: list
         elements: str
         default: []
@@ -137,7 +138,8 @@ argument_specs:
         default: {}
         options:
           host:
-            description: Address or host name of the remote primary. With a comma-separated list, the cluster replicates from the host that accepts writes.
+            description: Address or host name of the remote primary. If a comma-separated list is given, the cluster replicates from the
+              host that accepts writes.
             type: str
           port:
             description: Port of the remote primary. Defaults to this cluster's PostgreSQL port.
@@ -248,7 +250,7 @@ argument_specs:
       patroni_application_networks:
         description:
           - Networks, in CIDR notation, that are allowed to connect to all databases with password authentication over TLS.
-          - The balancers are always allowed, because HAProxy and PgBouncer connect from those hosts.
+          - The load balancers are always allowed, because HAProxy and PgBouncer connect from those hosts.
         type: list
         elements: str
         default: []
@@ -264,7 +266,8 @@ argument_specs:
         elements: str
         default: []
       patroni_users:
-        description: PostgreSQL users to manage. Undeclared attributes, memberships and settings are removed. Unlisted users are not modified.
+        description: PostgreSQL users to manage. Any attributes, memberships and settings not declared for a listed user are removed. Other
+          users are not modified.
         type: list
         elements: dict
         default: []
@@ -394,7 +397,7 @@ argument_specs:
             description: Name of a database in O(patroni_databases). Required unless C(state) is V(absent).
             type: str
           plugin:
-            description: The output plugin.
+            description: Logical decoding output plugin.
             type: str
             default: pgoutput
           state:
@@ -442,7 +445,7 @@ argument_specs:
             default: events
           daemons:
             description:
-              - Number of nodes that run an async daemon. Creates a dedicated session pool, C(NAME_daemon), with 5 connections per node on each balancer.
+              - Number of nodes that run an async daemon. Creates a dedicated session pool, C(NAME_daemon), with 5 connections per node on each load balancer.
               - If omitted, the daemons share the C(DATABASE_session) pool, which is sufficient for two nodes.
             type: int
           auto_create:

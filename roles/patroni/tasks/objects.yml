@@ -17,19 +17,19 @@
         databases: "{{ cluster_plan.patroni.auth_databases }}"
         sql: "{{ lookup('ansible.builtin.file', 'pgbouncer.sql') }}"
         state: "{{ lookup('ansible.builtin.file', 'pgbouncer-state.sql') }}"
-      - name: the privileges of rewinder
+      - name: the rewinder user's privileges
         databases: [postgres]
         sql: "{{ lookup('ansible.builtin.file', 'rewinder.sql') }}"
         state: "{{ lookup('ansible.builtin.file', 'pgbouncer-state.sql') }}"
-      - name: the privileges of dumper
+      - name: the dumper user's privileges
         databases: "{{ cluster_plan.patroni.auth_databases if groups.backup | default([]) else [] }}"
         sql: "{{ lookup('ansible.builtin.file', 'dumper.sql') }}"
         state: "{{ lookup('ansible.builtin.file', 'pgbouncer-state.sql') }}"
-      - name: the function renew_pools
+      - name: the renew_pools function
         databases: "{{ cluster_plan.patroni.database_names if cluster_plan.groups.balancer else [] }}"
         sql: "{{ lookup('ansible.builtin.file', 'renew-pools.sql') }}"
         state: "{{ lookup('ansible.builtin.file', 'renew-pools-state.sql') }}"
-      - name: the extension pg_stat_statements
+      - name: the pg_stat_statements extension
         databases: "{{ ['postgres'] if cluster_plan.patroni.query_statistics else [] }}"
         sql: CREATE EXTENSION IF NOT EXISTS pg_stat_statements; ALTER EXTENSION pg_stat_statements UPDATE
         state: SELECT extversion FROM pg_catalog.pg_extension WHERE extname = 'pg_stat_statements'

@@ -21,7 +21,7 @@
   register: __patroni_left
   run_once: true
 
-- name: remove_member_check | Check whether Patroni responds on the host to remove
+- name: remove_member_check | Check whether Patroni responds on the host being removed
   holdfast.persistence._query:
     module: holdfast.persistence.patroni_cluster_info
     options: "{{ cluster_plan.patroni.connection }}"

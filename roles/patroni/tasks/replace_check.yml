@@ -9,7 +9,7 @@
     group/holdfast.persistence.patroni: "{{ cluster_plan.patroni.connection }}"
   run_once: true
 
-- name: replace_check | Check whether Patroni responds on the host to replace
+- name: replace_check | Check whether Patroni responds on the host being replaced
   holdfast.persistence._query:
     module: holdfast.persistence.patroni_cluster_info
     options: "{{ cluster_plan.patroni.connection }}"
@@ -18,7 +18,7 @@
   register: __patroni_lost
   run_once: true
 
-- name: replace_check | Verify that Patroni is down on the host to replace
+- name: replace_check | Verify that Patroni is down on the host being replaced
   ansible.builtin.assert:
     that: __patroni_lost.result | length == 0
     fail_msg: >-

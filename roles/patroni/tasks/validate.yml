@@ -12,7 +12,7 @@
   ansible.builtin.assert:
     that: cluster_plan.patroni.standby_cluster.host is defined
     fail_msg: >-
-      patroni_standby_cluster is missing the host key (found {{ cluster_plan.patroni.standby_cluster.keys() | join(', ') }}). Set host to the other
+      patroni_standby_cluster is missing the host setting (found {{ cluster_plan.patroni.standby_cluster.keys() | join(', ') }}). Set host to the other
       site's primary, or remove the variable from the inventory. Nothing was changed.
     quiet: true
   when: cluster_plan.patroni.standby_cluster | length > 0

@@ -66,7 +66,7 @@ argument_specs:
             description: Whether differential and incremental backups store only the changed blocks of a file. Defaults to V(true).
             type: bool
           bucket:
-            description: Bucket of an V(s3) repository.
+            description: Bucket name for an V(s3) repository.
             type: str
           endpoint:
             description: Host name or address of the object store.
@@ -87,10 +87,10 @@ argument_specs:
             type: str
             choices: [shared, auto, web-id, sas]
           account:
-            description: Account of an V(azure) repository.
+            description: Storage account name for an V(azure) repository.
             type: str
           container:
-            description: Container of an V(azure) repository.
+            description: Container name for an V(azure) repository.
             type: str
           uri_style:
             description: Whether the bucket or account name appears in the host name or in the URL path. Defaults to V(host).
@@ -122,7 +122,7 @@ argument_specs:
         choices: [none, gz, lz4, zst, bz2]
         default: zst
       pgbackrest_compress_level:
-        description: Compression level. The range of valid numbers depends on the algorithm, for example 1 to 19 for C(zst).
+        description: Compression level, as a number. The valid range depends on the algorithm, for example 1 to 19 for C(zst).
         type: int
         default: 3
       pgbackrest_start_fast:

@@ -1,7 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
 # Repositories are deleted only with destroy_repositories.
-- name: remove | Stop pgBackRest's server and delete the configuration
+- name: remove | Stop the pgBackRest server and delete the configuration
   holdfast.persistence._service:
     programs: "{{ cluster_plan.pgbackrest.programs | map('combine', {'state': 'absent'}) }}"
     absent_units: [pgbackrest-server.service]

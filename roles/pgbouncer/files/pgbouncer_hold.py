@@ -240,7 +240,7 @@ def release() -> int:
         pools, before = Pools(json.load(config)), json.load(mark)
     try:
         if pools.resume(before):
-            print("resumed the pools that a hold had left paused")
+            print("resumed the pools left paused by an earlier operation")
     except Refusal as error:
         print(f"the pools could not be resumed: {error}", file=sys.stderr)
         return 1

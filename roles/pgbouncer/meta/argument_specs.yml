@@ -26,7 +26,7 @@ argument_specs:
         elements: str
         default: []
       pgbouncer_stats_users:
-        description: Users who may read statistics over the network with their PostgreSQL password.
+        description: Users allowed to read statistics over the network with their PostgreSQL password.
         type: list
         elements: str
         default: []
@@ -73,8 +73,8 @@ argument_specs:
         description:
           - Databases for which to create a session-pooled alias with the C(_session) suffix. Use it for C(LISTEN), C(SET), session-level advisory
             locks, and drivers that are incompatible with transaction pooling.
-          - Planned operations such as C(switchover.yml) do not wait for these sessions. They are terminated last, and can reconnect when the other
-            clients resume.
+          - Planned operations such as C(switchover.yml) do not wait for these sessions. The sessions are terminated last, and their clients can reconnect
+            once the pools resume.
           - Defaults to all declared databases.
         type: list
         elements: str
@@ -108,7 +108,7 @@ argument_specs:
         default: 1000
       pgbouncer_max_user_client_connections:
         description:
-          - Maximum number of client connections per user on each balancer. 0 means no limit.
+          - Maximum number of client connections per user on each load balancer. 0 means no limit.
           - Defaults to O(pgbouncer_max_client_connections) minus 50, so that a single user cannot lock out all others.
           - Requires PgBouncer 1.24 or later, which Debian 12 does not ship.
         type: int

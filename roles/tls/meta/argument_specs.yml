@@ -24,8 +24,8 @@ argument_specs:
           - Directory on the controller that contains C(ca.crt) and the C(hosts/<host>/<service>.pem) files, each with a private key and certificate.
             The services are C(etcd), C(etcd-client), C(postgresql), C(pgbouncer), C(haproxy), C(valkey), C(pgbackrest), C(backup), C(monitoring) and
             C(exporter), plus the PostgreSQL users C(replicator), C(rewinder) and C(dumper).
-          - C(clients-ca.crt) is the CA for users and applications. Its certificates are not accepted for connections between members.
-          - pgBackRest matches IP addresses against DNS names, so its certificate must also list the host's address as a DNS name.
+          - C(clients-ca.crt) is the CA for users and applications. Certificates issued by this CA are not accepted for connections between members.
+          - pgBackRest checks IP addresses against a certificate's DNS names, so its certificate must also list the host's address as a DNS name.
       tls_keys_folder:
         type: path
         default: ""
@@ -56,7 +56,7 @@ argument_specs:
         elements: str
         default: []
         description:
-          - Serial numbers of certificates to revoke, as printed by C(openssl x509 -noout -serial). Any that are still in use are reissued.
+          - Serial numbers of certificates to revoke, as printed by C(openssl x509 -noout -serial). Revoked certificates that are still in use are reissued.
           - PostgreSQL, etcd and the HAProxy statistics page reject revoked certificates. PgBouncer and the other services accept them until the CA is rotated.
       tls_extra_names:
         type: list

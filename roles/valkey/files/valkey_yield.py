@@ -87,7 +87,7 @@ def wait(successors: Sequence[Node], settings: Mapping[str, str]) -> str:
             return outcome
         if time.monotonic() > deadline:
             errors = "".join(f" ({info['error']})" for info in replicas.values() if "error" in info)
-            return f"No replica was promoted in {patience:g} s{errors}. Starting with the local data."
+            return f"No replica was promoted within {patience:g} s{errors}. Starting with the local data."
         time.sleep(POLL_SECONDS)
 
 
@@ -130,7 +130,7 @@ def protect_nodes_file(directory: str) -> None:
         flags[0] |= FS_SYNC_FL
         fcntl.ioctl(descriptor, FS_IOC_SETFLAGS, flags)
     except OSError as error:
-        print(f"This file system cannot make writes to {path} synchronous: {error.strerror}.", file=sys.stderr)
+        print(f"This file system does not support synchronous writes to {path}: {error.strerror}.", file=sys.stderr)
     finally:
         os.close(descriptor)
 
@@ -199,7 +199,7 @@ def starting(settings: Mapping[str, str]) -> None:
         protect_nodes_file(settings["dir"])
     for path in glob.glob(os.path.join(settings["dir"], "*", "*.incr.aof")):
         if removed := trim_zeros(path):
-            print(f"Removed {removed} zero bytes from the end of {path}.", flush=True)
+            print(f"Removed {removed} null bytes from the end of {path}.", flush=True)
     mark = os.path.join(settings["dir"], MARK)
     whole = yielding.kept_everything(settings, shut_down=os.path.exists(mark))
     nodes = read_text(os.path.join(settings["dir"], NODES))

@@ -8,7 +8,7 @@ argument_specs:
       - With O(valkey_mode=replication), runs one primary with replicas and Sentinel instead.
       - TLS is required for clients, replication and the cluster bus. The C(default) user is disabled.
       - Whenever possible, changes to settings, users, passwords and certificates are applied without a restart or dropped connections. Other changes
-        trigger a rolling restart, one shard at a time and replicas first. Check mode reports the required restarts.
+        trigger a rolling restart, one shard at a time, starting with the replicas. Check mode reports the required restarts.
     author: The holdfast.persistence authors (@holdfast)
     version_added: 0.1.0
     options:
@@ -110,7 +110,7 @@ argument_specs:
         type: str
         default: 50%
       valkey_save:
-        description: RDB save points, each given as a number of seconds and a number of changes. An empty list disables them.
+        description: RDB save points, each given as a number of seconds and a number of changes. An empty list disables automatic snapshots.
         type: list
         elements: str
         default:
@@ -168,7 +168,8 @@ argument_specs:
         default: true
       valkey_respread:
         description:
-          - Whether a timer on the hosts rebalances primaries with planned failovers if the loss of a single host would leave the cluster without a majority of
+          - Whether to rebalance primaries automatically. A systemd timer triggers planned failovers if the loss of a single host would
+            leave the cluster without a majority of
             its primaries. This imbalance can arise after a failover. The timer runs independently of the controller.
         type: bool
         default: true

@@ -16,12 +16,12 @@
       vars:
         __valkey_patience: 60
 
-    - name: restart_instance | Fail over to a replica for the restart
+    - name: restart_instance | Fail over to a replica before the restart
       holdfast.persistence.valkey_failover:
         away_from: "{{ cluster_plan.address | holdfast.persistence.uri_host }}:{{ __valkey_step.port }}"
       when: __valkey_step.hand_over and cluster_plan.valkey.mode == 'cluster'
 
-    - name: restart_instance | Switch over to a replica for the restart
+    - name: restart_instance | Switch over to a replica before the restart
       ansible.builtin.include_tasks: leave.yml
       when: cluster_plan.valkey.mode == 'replication'
 

@@ -9,7 +9,7 @@
 - name: rotate_switch | Switch the replicas to the new password
   ansible.builtin.import_tasks: configure.yml
 
-- name: rotate_switch | Switch the timer to the new password
+- name: rotate_switch | Switch the rebalancing service to the new password
   ansible.builtin.import_tasks: respread.yml
 
 - name: rotate_switch | Verify the new password

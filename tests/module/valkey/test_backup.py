@@ -234,7 +234,7 @@ def test_what_is_not_whole_or_too_new_is_refused(backup: tuple[Path, str, dict[s
         manifest = json.loads(text.read_text())
         manifest["position"]["shards"].pop(0)
         text.write_text(json.dumps(manifest))
-        assert "slots 0-5461 are not in any file" in fail_module(
+        assert "slots 0-5461 are missing from the backup files" in fail_module(
             "valkey_restore", restoring(servers, tmp_path / "lost", label=label)
         )
         assert "There is no backup" in fail_module(

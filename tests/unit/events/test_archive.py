@@ -99,8 +99,8 @@ def edited(change):
             "format version 3, but this release supports only 1, 2. Upgrade the collection",
         ),
         (lambda reported: reported.update(format="tar"), "is not an event archive"),
-        (lambda reported: reported.pop("shape"), "does not describe an archive"),
-        (lambda reported: reported.update(kind="tape"), "does not describe an archive"),
+        (lambda reported: reported.pop("shape"), "is not a valid archive manifest"),
+        (lambda reported: reported.update(kind="tape"), "is not a valid archive manifest"),
         (
             lambda reported: reported["parts"][0].update(file="elsewhere.zst"),
             "elsewhere.zst is missing from the manifest's file list",

@@ -399,7 +399,7 @@ def test_a_store_that_is_not_etcd_is_told_of() -> None:
         host.facts["etcd"] = False
     found = plan(hosts, plain(definitions.defaults()), plain(definitions.constants()))
     assert "etcd" not in found.groups
-    assert "The cluster state is in consul" in texts(found, "decide")
+    assert "The cluster state is stored in consul" in texts(found, "decide")
 
 
 @pytest.mark.parametrize(

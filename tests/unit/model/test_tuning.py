@@ -71,7 +71,7 @@ def test_examples(machine: Machine, workload: str, expected: list[float | None])
     ("facts", "requested", "workload", "workers"),
     [
         pytest.param((BARE, BARE), "auto", "oltp", 38, id="new cluster"),
-        pytest.param((BARE, replace(BARE, cpus=64)), "auto", "oltp", 70, id="largest member"),
+        pytest.param((BARE, replace(BARE, cpus=64)), "auto", "oltp", 70, id="highest core count"),
         pytest.param((UNTUNED, UNTUNED), "auto", "legacy", 8, id="existing cluster"),
         pytest.param((BARE, UNTUNED), "auto", "legacy", 8, id="new member of an existing cluster"),
         pytest.param((BARE,), "auto", "legacy", 8, id="other members unknown"),

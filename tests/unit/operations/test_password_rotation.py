@@ -41,7 +41,7 @@ def test_interrupted_rotation_is_completed_by_the_next_run(selected: set[str], i
 
 
 def test_old_passwords_stay_until_the_new_ones_are_current() -> None:
-    with pytest.raises(Refusal, match="orders are not current yet"):
+    with pytest.raises(Refusal, match="orders are not active yet"):
         plan("finish", NAMES, NAMES, {"admin", "admin.previous", "orders", "orders.next"})
 
 

@@ -57,7 +57,7 @@ def move(program: ModuleType, etcd: Etcd, config: dict | None = None) -> str:
 
 def test_it_moves_to_another_member(program: ModuleType) -> None:
     etcd = Etcd(leader=HOSTS[0])
-    assert move(program, etcd) == "moved etcd's leadership from 192.0.2.11:2379 to 192.0.2.12:2379"
+    assert move(program, etcd) == "moved etcd leadership from 192.0.2.11:2379 to 192.0.2.12:2379"
     assert etcd.moves == [(HOSTS[0], HOSTS[1])]
 
 

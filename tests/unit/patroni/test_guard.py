@@ -115,7 +115,7 @@ def test_it_leaves_where_another_can_take_over() -> None:
         (Cluster((LEADER, replace(FIT, state="stopped"))), (), "", "node2 is in state 'stopped'"),
         (Cluster((LEADER, replace(FIT, role="replica"))), (), "", "node2 is not a synchronous standby"),
         (Cluster((LEADER, replace(FIT, lag=1 << 30))), (), "", "node2 is 1073741824 bytes behind"),
-        (Cluster((LEADER, replace(FIT, tags={"nofailover": True}))), (), "", "node2 has the tag nofailover"),
+        (Cluster((LEADER, replace(FIT, tags={"nofailover": True}))), (), "", "node2 has the nofailover tag"),
     ],
 )
 def test_it_stays_and_says_why(cluster: Cluster, sick: tuple[str, ...], token: str, reason: str) -> None:

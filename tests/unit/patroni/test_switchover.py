@@ -57,7 +57,7 @@ def test_the_leader_as_candidate_changes_nothing_even_in_maintenance() -> None:
         (Member("node2", "quorum_standby", "streaming", timeline=3, lag=0, tags={"nofailover": True}), "nofailover"),
         (
             Member("node2", "quorum_standby", "streaming", timeline=3, lag=0, tags={"failover_priority": 0}),
-            "priority 0",
+            "priority set to 0",
         ),
     ],
 )

@@ -113,7 +113,7 @@ def test_gap_before_a_fork_is_reported():
     ("found", "members"), [(branched({1: 110}), ()), (FAILOVER, [Member("db1", SYSTEM, 2, position=6 * SEGMENT_BYTES)])]
 )
 def test_latest_loses_transactions_only_on_request(found, members):
-    with pytest.raises(ChoiceRequired, match="accept the loss with restore_timeline=2"):
+    with pytest.raises(ChoiceRequired, match="accept the data loss by setting restore_timeline=2"):
         plan(found, members=members)
     assert "cannot be restored" in plan(found, members=members, timeline=2).warnings[0]
 

@@ -13,15 +13,15 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.refusal impor
     [
         ("latest", "x", "cannot be used with"),
         ("time", "", "requires restore_target"),
-        ("time", "yesterday", "is not a time"),
+        ("time", "yesterday", "is not a valid timestamp"),
         ("time", "2026-01-31 12:00:00", "no UTC offset"),
         ("lsn", "12", "not an LSN"),
         ("xid", "2", "not a transaction ID"),
         ("xid", "-5", "not a transaction ID"),
         ("xid", "4294967296", "not a transaction ID"),
         ("xid", "٣٤٥", "not a transaction ID"),
-        ("name", "x" * 64, "not a restore point"),
-        ("backup", "latest", "not a backup label"),
+        ("name", "x" * 64, "not a valid restore point"),
+        ("backup", "latest", "not a valid backup label"),
         ("moon", "1", "Choose from"),
     ],
 )

@@ -155,7 +155,7 @@ def test_a_run_without_a_look_at_the_hosts_makes_no_secret(tmp_path: Path, evalu
     folder = tmp_path / "secrets"
     result = evaluate("{{ lookup('holdfast.persistence.secret', 'one', dir=folder) }}", folder=str(folder))
     assert result["failed"]
-    assert f"The file {folder}/one is missing, and only site.yml generates secrets" in result["msg"]
+    assert f"The file {folder}/one is missing. Secrets are generated only by site.yml" in result["msg"]
     assert "Copy the secrets directory" in result["msg"]
     assert not folder.exists()
 

@@ -56,7 +56,7 @@ def test_a_good_server_has_no_problems() -> None:
         ({"databases": [{"name": "a", "open": False, "limit": -1}]}, "", "a do not allow connections"),
         ({"databases": [{"name": "a", "open": True, "limit": -2}]}, "", "partially dropped"),
         ({"version": 16, "slots": [SLOT]}, "slots", "cannot be migrated from PostgreSQL 16"),
-        ({"slots": [{**SLOT, "lost": True}]}, "", "have lost their WAL"),
+        ({"slots": [{**SLOT, "lost": True}]}, "", "have been invalidated"),
         ({"slots": [{**SLOT, "active": False}]}, "", "are inactive"),
         ({"set": ["old_snapshot_threshold"]}, "", "does not support the settings old_snapshot_threshold"),
         (
@@ -177,7 +177,7 @@ def test_logical_upgrade_can_roll_back_after_writes_if_the_loss_is_accepted(stat
     if steps.reached(state, steps.OPEN):
         with pytest.raises(Refusal, match="accept: writes"):
             steps.refuse_back(copy)
-        with pytest.raises(Refusal, match="restore the last backup"):
+        with pytest.raises(Refusal, match="restore the last pre-upgrade backup"):
             steps.refuse_back(state, [steps.WRITES])
 
 

@@ -69,10 +69,10 @@ def test_lines_for_applications(line):
         ("hostssl all replicator 192.0.2.0/24 reject", "system users (replicator)"),
         ("hostssl all postgres,orderuser 192.0.2.0/24 scram-sha-256", "system users (postgres)"),
         ("hostssl all pgbouncer 0.0.0.0/0 reject", "system users (pgbouncer)"),
-        ("local all all reject", "local connections for all users"),
+        ("local all all reject", "local connection rules that match all users"),
         ("host all all 0.0.0.0/0 reject", "would lock out all clients"),
         ("host all all all reject", "would lock out all clients"),
-        ("hostssl all all 192.0.2.0/24 trust", "trust for all users"),
+        ("hostssl all all 192.0.2.0/24 trust", "trust authentication for all users"),
     ],
 )
 def test_lines_that_lock_out_or_cannot_be_read(sample, line, fault):

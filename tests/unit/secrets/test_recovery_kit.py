@@ -67,11 +67,13 @@ def test_kit_of_other_backups_is_neither_used_nor_replaced(
     with pytest.raises(Refusal, match=problem) as raised:
         action.restore(kit, tmp_path, LOST | change)
     assert "secret t" not in str(raised.value)
-    with pytest.raises(Refusal, match="was not replaced"):
+    with pytest.raises(Refusal, match="was not overwritten"):
         action.write(kit, tmp_path, KIT | change)
 
 
-@pytest.mark.parametrize(("passphrase", "problem"), [("", "at least 20"), (PASSPHRASE.upper(), "not its passphrase")])
+@pytest.mark.parametrize(
+    ("passphrase", "problem"), [("", "at least 20"), (PASSPHRASE.upper(), "contains the wrong passphrase")]
+)
 def test_wrong_passphrase(
     kit: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, passphrase: str, problem: str
 ) -> None:

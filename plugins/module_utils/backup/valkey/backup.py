@@ -164,9 +164,9 @@ def uncovered(owned: Iterable[Ranges]) -> str:
         for slot in ranges.expand(slots):
             (twice if slot in seen else seen).add(slot)
     missing = ranges.to_ranges(set(range(ranges.SLOT_COUNT)) - seen)
-    found = [f"slots {ranges.text(missing)} are not in any file"] if missing else []
+    found = [f"slots {ranges.text(missing)} are missing from the backup files"] if missing else []
     if twice:
-        found.append(f"slots {ranges.text(ranges.to_ranges(twice))} are in two files")
+        found.append(f"slots {ranges.text(ranges.to_ranges(twice))} appear in more than one file")
     return "; ".join(found)
 
 

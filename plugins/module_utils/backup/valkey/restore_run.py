@@ -298,7 +298,7 @@ class Restoring:
         if lost:
             raise Refusal(
                 f"{lost} restored keys without a TTL are missing from the cluster",
-                "Find out what is deleting keys, then flush the cluster and repeat the restore",
+                "Find out what is deleting keys, then flush the cluster and rerun the restore",
             )
 
     def begun(self) -> State:
@@ -421,7 +421,7 @@ class _Crew:
                 source.stop()
                 raise Refusal(
                     f"{len(wrong)} of {compared} keys from {shard.file} differ in the cluster, including {wrong[0]}",
-                    "Find out what is writing to the cluster, then flush the cluster and repeat the restore",
+                    "Find out what is writing to the cluster, then flush the cluster and rerun the restore",
                 )
         source.stop()
         self._keep(shard.name, replace(part, compared=compared), now=True)

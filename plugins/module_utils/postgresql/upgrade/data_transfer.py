@@ -129,5 +129,5 @@ def _below(folder: str, path: str) -> str:
     """Join a path to a directory. Raises Refusal if the result is outside the directory."""
     found = os.path.normpath(os.path.join(folder, path))
     if not found.startswith(f"{folder}/"):
-        raise Refusal(f"The archive from the primary refers to {path}, which is outside of the data directory")
+        raise Refusal(f"The archive from the primary refers to {path}, which is outside the data directory")
     return found

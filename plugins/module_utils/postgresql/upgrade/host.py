@@ -125,7 +125,7 @@ class Host:
             return [f"{old} contains no data. Run site.yml first"]
         found = []
         if not noted and os.path.exists(new) and os.listdir(new):
-            found.append(f"{new} contains other data. Move it aside")
+            found.append(f"{new} contains unrelated data. Move it aside")
         wal = wal_place.target(old)
         if wal and not wal_place.is_own_wal(wal, self.places.wal_dir):
             found.append(f"pg_wal in {old} points to {wal}. Set patroni_wal_dir to match")

@@ -104,7 +104,7 @@ def _slots(slots: Sequence[Mapping[str, Any]], version: int) -> Iterator[tuple[s
         return
     lost = [slot["name"] for slot in slots if slot["lost"]]
     if lost:
-        yield "", f"the logical replication slots {_list(lost)} have lost their WAL. Drop them"
+        yield "", f"the logical replication slots {_list(lost)} have been invalidated by WAL removal. Drop them"
     idle = [slot["name"] for slot in slots if not slot["active"] and not slot["lost"]]
     if idle:
         yield (
@@ -121,7 +121,7 @@ def of_extensions(
     if (installed := versions.get("timescaledb")) and f"timescaledb-{installed}" not in libraries:
         yield (
             "",
-            f"{database} has TimescaleDB {installed}, which is not installed for PostgreSQL {version}, and pg_upgrade needs the same "
+            f"{database} has TimescaleDB {installed}, which is not installed for PostgreSQL {version}. pg_upgrade needs the same "
             "TimescaleDB version on both sides. Install a version that supports both, or move the data to ordinary tables and drop "
             "the extension",
         )
@@ -163,7 +163,7 @@ def rehearsed(errors: str, version: int) -> Iterator[tuple[str, str]]:
     if unknown:
         yield (
             "",
-            f"the installed PostgreSQL {version} minor release predates the running server's and cannot read its tables "
+            f"the installed PostgreSQL {version} minor release predates the running server's release and cannot read that server's tables "
             f"({unknown[0]}). Install a newer minor release of {version} and rerun the playbook, or use upgrade_way: logical",
         )
     elif srids := [text for text in found if text.startswith("Cannot find SRID")]:

@@ -101,10 +101,10 @@ def refuse_back(state: Mapping[str, Any], accepted: Collection[str] = ()) -> Non
     if not reached(state, OPEN) or (is_copy(state) and WRITES in accepted):
         return
     raise Refusal(
-        f"PostgreSQL {state['new']} is already accepting writes, which a rollback would lose",
+        f"PostgreSQL {state['new']} is already accepting writes, which would be lost in a rollback",
         "To roll back anyway, accept the data loss (accept: writes)"
         if is_copy(state)
-        else "To return to the old version, restore the last backup taken before the upgrade on hosts running that version",
+        else "To return to the old version, set up hosts with that version and restore the last pre-upgrade backup on them",
     )
 
 

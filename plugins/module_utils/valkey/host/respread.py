@@ -85,7 +85,7 @@ def unhealthy(view: View, places: Places) -> str:
     if any(node.failed or node.suspected for node in view.nodes):
         return "a node is down"
     if present.difference(known):
-        return "a declared instance is not a member"
+        return "a declared instance is not a cluster member"
     if set(known).difference(present):
         return "a member is undeclared or being removed"
     if view.unassigned:

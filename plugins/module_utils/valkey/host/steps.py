@@ -246,19 +246,21 @@ def _check_limits(port: int, changes: Mapping[str, str], server: Running) -> Non
     if new and used >= FULL * new and not evicts and (lowered or evicted):
         reject(
             "maxmemory" if lowered else "maxmemory-policy",
-            f"writes would fail, because the server already uses {used} bytes",
+            f"writes would fail because the server already uses {used} bytes",
             "Choose a higher maxmemory, or first delete keys or add a shard",
         )
     clients, (old, new) = actual("connected_clients") + actual("cluster_connections"), limits("maxclients")
     if 0 < new < old and new <= clients:
         reject(
-            "maxclients", f"no client could connect, because {clients} connections are open", "Close connections first"
+            "maxclients",
+            f"new connections would be rejected because {clients} connections are already open",
+            "Close connections first",
         )
     replicas, (old, new) = actual("connected_slaves"), limits("min-replicas-to-write")
     if new > max(old, replicas) and server.info.get("role") == "master" and server.filled:
         reject(
             "min-replicas-to-write",
-            f"writes would fail, because {replicas} replicas are connected",
+            f"writes would fail because only {replicas} replicas are connected",
             "Add replicas first",
         )
 
@@ -270,7 +272,7 @@ def _check_databases(desired: DesiredState, server: Running) -> None:
     if number <= last:
         raise Refusal(
             f"valkey {desired.port}: {setting} {number} is too low, because database {last} contains keys",
-            f"Nothing was changed. Set it to {last + 1} or more in valkey_settings, or empty databases {number} and above.",
+            f"Nothing was changed. Set it to {last + 1} or more in valkey_settings, or flush databases {number} and above.",
         )
 
 

@@ -170,7 +170,9 @@ class _Source:
         fresh = [job.name for job in self._jobs() if job.name not in self._seen]
         if not fresh:
             raise ReplyError(
-                self._client.endpoint, batch.command, "the server accepted the command but lists no such job"
+                self._client.endpoint,
+                batch.command,
+                "the server accepted the command but does not list the migration job",
             )
         self._seen.update(fresh)
         self.given[fresh[0]] = (batch, sum(keys[:number]))

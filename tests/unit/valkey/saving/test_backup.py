@@ -91,8 +91,8 @@ def test_each_slot_is_in_exactly_one_file(bounds, data):
     owned = [(ranges.SlotRange(first, end - 1),) for first, end in pairwise(edges)]
     assert backup.uncovered(owned) == ""
     index = data.draw(st.integers(0, len(owned) - 1))
-    assert "are not in any file" in backup.uncovered(owned[:index] + owned[index + 1 :])
-    assert "are in two files" in backup.uncovered([*owned, owned[index]])
+    assert "are missing from the backup files" in backup.uncovered(owned[:index] + owned[index + 1 :])
+    assert "appear in more than one file" in backup.uncovered([*owned, owned[index]])
 
 
 def test_headers_and_ends():

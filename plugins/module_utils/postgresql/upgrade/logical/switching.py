@@ -104,7 +104,8 @@ class Switch:
                 values = workers.map(lambda name: self._old.ask(queries.SEQUENCES, name), proved.last)
                 if names := [name for name, does in zip(proved.last, changed, strict=True) if does == "t"]:
                     raise Refusal(
-                        f"Roles or the schema of {', '.join(names)} changed after verification", "Rerun the playbook"
+                        f"Either the roles or the schema of {', '.join(names)} changed after verification",
+                        "Rerun the playbook",
                     )
                 found = dict(zip(proved.last, values, strict=True))
             if not self._traces.wait_received(proved.follows, CATCH_SECONDS):
