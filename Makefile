@@ -27,10 +27,10 @@ TEST_PACKAGES = . tools/lib.sh && install_packages zstd=zstd age=age rclone=rclo
 MKDOCS = PYTHONPATH=.link NO_MKDOCS_2_WARNING=1 mkdocs
 BENCHMARKS = $(basename $(notdir $(shell grep --files-with-matches '^if __name__' tests/bench/*.py)))
 
-.PHONY: help bootstrap lock lab lab-hosts site status lab-down docs lint .lint-code .lint-ansible unit test e2e e2e-full faults bench clean
+.PHONY: help bootstrap lock lab lab-hosts lab-connection site status lab-down docs lint .lint-code .lint-ansible unit test e2e e2e-full faults bench clean
 
 help: ## List the commands
-	@grep --extended-regexp '^[a-z0-9-]+:.*##' Makefile | sed --regexp-extended 's/:.*## /\t/' | expand --tabs=12
+	@grep --extended-regexp '^[a-z0-9-]+:.*##' Makefile | sed --regexp-extended 's/:.*## /\t/' | expand --tabs=16
 
 bootstrap: ## Create .venv and the collection link
 	@tools/bootstrap
@@ -45,6 +45,9 @@ lab: ## Deploy the whole stack on this machine and show its status (VALKEY_MODE=
 lab-hosts: bootstrap ## Start the lab's hosts without deploying anything
 	@tools/engine
 	@$(ANSIBLE_PLAYBOOK) molecule/default/create.yml
+
+lab-connection: bootstrap ## Regenerate .lab/connection.env after the lab's credentials have changed
+	@$(ANSIBLE_PLAYBOOK) molecule/default/connection.yml
 
 site: bootstrap ## Run site.yml against the lab
 	@$(ANSIBLE_PLAYBOOK) playbooks/site.yml

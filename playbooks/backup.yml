@@ -59,12 +59,12 @@
         msg: "Would back up {{ __backup_now_engines | join(', ') }}."
       when: ansible_check_mode and __backup_now_engines | length > 0
 
-    - name: Fail if no backup was taken
+    - name: Verify that a backup was taken
       ansible.builtin.assert:
         that: ansible_play_hosts | map('extract', hostvars, '__program_result') | select('changed') | length > 0
         fail_msg: >-
-          Nothing was backed up because the backup must run on the primary, which is not among {{ ansible_play_hosts | join(', ') }}. Find the primary with
-          status.yml, then rerun the playbook.
+          Nothing was backed up because the backup must run on the primary, which is not one of the hosts {{ ansible_play_hosts | join(', ') }}.
+          Find the primary with status.yml, then rerun the playbook.
         quiet: true
       run_once: true
       # A failed host has already reported its error.

@@ -17,3 +17,9 @@
         action: write
         path: "{{ __options.recovery_kit }}"
       run_once: true
+
+    - name: Show the location of the kit
+      ansible.builtin.debug:
+        msg: The recovery kit is in {{ __options.recovery_kit }}. Store it off site, separately from its passphrase.
+      run_once: true
+      when: not ansible_check_mode

@@ -32,7 +32,7 @@
     holdfast.persistence._pgbackrest_restore: >-
       {{ cluster_plan.patroni.restore_options | combine({'timeout': __options.restore_timeout, 'restore': __restore_state | default({})}) }}
   tasks:
-    - name: Record that the restore is finished
+    - name: Mark the restore as complete
       holdfast.persistence._pgbackrest_restore:
         step: finish
       when: "'finish' in __restore_steps"
@@ -53,8 +53,21 @@
       ansible.builtin.debug:
         msg: >-
           Valkey was not changed, so its data is newer than the restored database. Flush it if it is a cache (restore_flush_valkey=true
-          does so before the database opens), or restore it to the same time with restore_valkey.yml.
+          does so before the database accepts connections), or restore an earlier backup with restore_valkey.yml.
       run_once: true
       when:
-        - __options.restore_action == 'restore' and __options.restore_type != 'latest'
+        - __options.restore_action == 'restore' and __options.restore_type != 'latest' and not ansible_check_mode
         - groups['valkey'] | default([]) | length > 0 and not __options.restore_flush_valkey
+
+    - name: Show the result
+      ansible.builtin.debug:
+        msg: >-
+          PostgreSQL was restored to {{ __restore_served.recovery_point }}.
+          After you have verified the data, rerun the playbook with -e restore_action=cleanup to delete any previous data directories.
+      when: __options.restore_action == 'restore' and __restore_served.recovery_point | default('') is truthy
+
+    - name: Show how to apply the plan
+      ansible.builtin.debug:
+        msg: This was a preview, and no data was changed. To apply the plan, replace --check with -e confirm_restore={{ cluster_plan.name }}.
+      run_once: true
+      when: ansible_check_mode

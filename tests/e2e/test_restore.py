@@ -106,9 +106,10 @@ def test_point_in_time_recovery(lab: Lab) -> None:
     timeline = lab.wait_for_replicas()
     with Ledger.pooled(lab, clients=1) as ledger:
         variables = create_target(lab)
-        assert "from backup" in lab.play("restore_postgresql", "--check", **variables).stdout
+        preview = lab.play("restore_postgresql", "--check", **variables).stdout
+        assert "from backup" in preview and "This was a preview" in preview
         assert_rows(lab, "before", "after")
-        restore(lab, **variables)
+        assert "PostgreSQL was restored to LSN" in restore(lab, **variables).stdout
     assert_rows(lab, "before")
     assert lab.wait_for_replicas() > timeline
     # The application writes again, and of its earlier writes it has lost only those after the target.
@@ -347,7 +348,7 @@ class LabCluster:
         done = restore(self.lab, expect="any", restore_action="back")
         if "No restore is in progress" in done.failures:
             return "not started"
-        assert done.returncode == 0 or "opened to clients" in done.failures, done.failures
+        assert done.returncode == 0 or "is already accepting connections" in done.failures, done.failures
         return "too late" if done.returncode else "rolled back"
 
     def observe(self) -> set[restore_model.Rows]:

@@ -44,7 +44,8 @@ SHORT_REPLAY_BYTES = 128 << 20
 UNKNOWN_POSITION = 2**63
 RECOVERY_POINT = "recovery-point"
 _REPLAYED = (
-    "SELECT 'LSN ' || pg_last_wal_replay_lsn() || coalesce(', last commit at ' || pg_last_xact_replay_timestamp(), '')"
+    "SELECT 'LSN ' || pg_last_wal_replay_lsn() || "
+    "coalesce(', last commit at ' || pg_last_xact_replay_timestamp(), ', with no commits after the start of the backup')"
 )
 _AS_USER = ("setpriv", f"--reuid={USER}", f"--regid={USER}", "--init-groups", "--pdeathsig=KILL", "--")
 _ARCHIVING = re.compile(r"^\s*(archive_(?:mode|command|library))\b.*\n?", re.MULTILINE | re.IGNORECASE)
@@ -370,7 +371,7 @@ def _detach(server: Server, options: Clone) -> None:
             if not available:
                 raise Refusal(
                     f"The database {database} uses the extension {extension}, which is not installed, "
-                    "so the clone was not opened to clients",
+                    "so the clone does not accept connections",
                     "Declare it in patroni_databases and rerun clone.yml",
                 )
             if extension in clone.DISABLE_JOBS:
@@ -382,7 +383,7 @@ def _detach(server: Server, options: Clone) -> None:
                 query(f"\\set VERBOSITY terse\n{clone.SESSION}{script['query']}\n;\nCOMMIT", script["database"])
         except Refusal as error:
             raise Refusal(
-                f"clone_sql[{index}] failed, so the clone was not opened to clients: {error}",
+                f"clone_sql[{index}] failed, so the clone does not accept connections: {error}",
                 "Fix the SQL and rerun clone.yml, or roll back with restore_postgresql.yml -e restore_action=back",
             ) from error
     for database in dict.fromkeys(script["database"] for script in options.sql):

@@ -65,7 +65,9 @@ def _head(model: Model) -> list[str]:
     address = ""
     if vip["address"]:
         address = f", virtual IP {vip['address']} on {' and '.join(vip['holders']) or 'NO HOST'}"
-    return [f"{model['cluster']}: {len(model['hosts'])} hosts, timing {model['timing']}{address}  ({model['time']})"]
+    return [
+        f"{model['cluster']}: {len(model['hosts'])} hosts, timing profile {model['timing']}{address}  ({model['time']})"
+    ]
 
 
 def _work(hosts: Sequence[Model]) -> list[str]:
@@ -137,7 +139,7 @@ def _note(member: Model, copied: Model | None) -> str:
 def _promotion(line: Model) -> str:
     when = line["timestamp"].partition(".")[0].replace("T", " ")
     leader = f", new leader {line['new_leader']}" if line["new_leader"] else ""
-    return f"timeline {line['timeline']} ended {when}".rstrip() + leader
+    return f"timeline {line['timeline']} ended {when or '(time not recorded)'}{leader}"
 
 
 def _settings(asked: Model | None) -> list[str]:
@@ -214,7 +216,7 @@ def _behind(asked: Model, balancer: str) -> str:
     for line in asked["answers"]:
         if line["balancer"] == balancer and line["port"] in ("read_write", "pools"):
             found = "NO RESPONSE" if line["error"] else line["member"] + (" (REPLICA)" if line["replica"] else "")
-            cells.append(f"{found}{' via PgBouncer' if line['port'] == 'pools' else ''}")
+            cells.append(f"{found}{' via PgBouncer' if line['port'] == 'pools' else ' via HAProxy'}")
     return ", ".join(cells)
 
 

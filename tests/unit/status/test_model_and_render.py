@@ -141,7 +141,7 @@ def golden(text):
 
 def test_a_healthy_cluster():
     assert screen(terminal.render(build())) == golden("""
-        lab: 2 hosts, timing fast, virtual IP 198.18.7.100 on node1  (2026-11-23 00:20:00 UTC)
+        lab: 2 hosts, timing profile fast, virtual IP 198.18.7.100 on node1  (2026-11-23 00:20:00 UTC)
 
         HOSTS
           host   address       services  certificates
@@ -201,7 +201,7 @@ def trouble():
 
 def test_a_cluster_in_trouble():
     assert screen(terminal.render(build(trouble()))) == golden("""
-        lab: 2 hosts, timing fast, virtual IP 198.18.7.100 on node1  (2026-11-23 00:20:00 UTC)
+        lab: 2 hosts, timing profile fast, virtual IP 198.18.7.100 on node1  (2026-11-23 00:20:00 UTC)
 
         HOSTS
           host   address      services        certificates
@@ -407,7 +407,7 @@ def test_server_behind_a_balancer_is_shown_and_checked():
     assert broken(seen) == []
     text = screen(terminal.render(seen))
     assert "  max_connections 200, work_mem 4MB\n" in text
-    assert "node1     node1       node2      node2        node1, node1 via PgBouncer\n" in text
+    assert "node1     node1       node2      node2        node1 via HAProxy, node1 via PgBouncer\n" in text
 
 
 @pytest.mark.parametrize(
