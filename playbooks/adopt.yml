@@ -159,7 +159,7 @@
   module_defaults:
     holdfast.persistence._postgresql_standalone: *standalone
   tasks:
-    - name: Switch to the cluster
+    - name: Cut over to the new cluster
       when: not ansible_check_mode and not __adopt.__adopt_done
       block:
         - name: Find the leader
@@ -171,7 +171,7 @@
           register: __adopt_cluster
           when: inventory_hostname == groups['postgresql'][0]
 
-        - name: Stop the standalone server once all WAL is sent
+        - name: Stop the standalone server after all WAL has been sent
           holdfast.persistence._postgresql_standalone:
             state: stopped
           register: __adopt_end
@@ -192,7 +192,7 @@
               when: inventory_hostname == __adopt.__adopt_cluster.leader
           rescue:
             # If Patroni may have received the promotion request, the old server must stay down.
-            - name: Start the standalone server again
+            - name: Restart the standalone server
               holdfast.persistence._postgresql_standalone:
                 state: started
               when: "'standalone' in group_names and __adopt_promotion is not changed and __adopt_promotion.module_stderr is not defined"

@@ -18,7 +18,7 @@
     - name: Require the journal database name
       ansible.builtin.assert:
         that: __options.akka_azure_migrate_database | length > 0
-        fail_msg: akka_azure_migrate_database is missing. Set it to the journal database. Nothing was read.
+        fail_msg: akka_azure_migrate_database is missing. Set it to the name of the journal database. Nothing was read.
         quiet: true
 
     - name: Query the existing journal in PostgreSQL

@@ -17,7 +17,7 @@
     - name: Require the journal database name
       ansible.builtin.assert:
         that: __options.akka_export_database | length > 0
-        fail_msg: akka_export_database is missing. Set it to the journal database. Nothing was written.
+        fail_msg: akka_export_database is missing. Set it to the name of the journal database. Nothing was written.
         quiet: true
 
     - name: Require an archive name

@@ -23,7 +23,7 @@
     - name: Require the journal database name
       ansible.builtin.assert:
         that: __options.akka_import_database | length > 0
-        fail_msg: akka_import_database is missing. Set it to the journal database. Nothing was written.
+        fail_msg: akka_import_database is missing. Set it to the name of the journal database. Nothing was written.
         quiet: true
 
     - name: Set up archive encryption

@@ -59,7 +59,7 @@
         step: inspect
       register: __clone_inspected
 
-    - name: Read the source repository
+    - name: Inspect the source repository
       holdfast.persistence._pgbackrest_restore:
         step: preview
         sources: "{{ __clone_sources }}"
@@ -70,7 +70,7 @@
 
     - *validate
 
-    - name: Show the backup
+    - name: Show the backup details
       ansible.builtin.debug:
         msg: "{{ __clone_previewed.summary }}"
       changed_when: ansible_check_mode

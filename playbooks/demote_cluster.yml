@@ -25,7 +25,7 @@
     - name: Find the Patroni leader
       ansible.builtin.import_tasks: _common/tasks/find_leader.yml
 
-    - name: Require a reachable leader, an upstream server and confirmation
+    - name: Check the prerequisites for demotion
       ansible.builtin.assert:
         that:
           - __asked_patroni.result.leader | default('') in ansible_play_hosts
@@ -39,7 +39,7 @@
         quiet: true
       run_once: true
 
-    - name: Check the other site, wait for replication, and demote
+    - name: Check the other site, wait for replication, and demote the cluster
       holdfast.persistence._patroni_standby:
         state: standby
         upstream: "{{ {'port': cluster_plan.ports.postgresql} | combine(cluster_plan.patroni.standby_cluster) }}"

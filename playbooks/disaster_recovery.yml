@@ -48,7 +48,7 @@
   any_errors_fatal: true
   vars: *decision
   tasks:
-    - name: Read the repositories
+    - name: Inspect the backup repositories
       holdfast.persistence._pgbackrest_restore:
         step: preview
         sources: "{{ lookup('holdfast.persistence._reveal', cluster_plan.pgbackrest.repositories | selectattr('own')) | to_json }}"
@@ -65,7 +65,7 @@
       run_once: true
       when: __recovery.problems | length > 0
 
-    - name: Show the backup
+    - name: Show the backup details
       ansible.builtin.debug:
         msg: "{{ __recovery_previewed.summary }}"
       when: __recovery_previewed.summary is defined
@@ -109,7 +109,7 @@
       register: __recovery_fetched
       when: "'fetch' in __recovery.steps and cluster_plan.backup.stores_files"
 
-- name: Record that the recovery has begun
+- name: Mark the recovery as started
   ansible.builtin.import_playbook: _disaster_recovery/record.yml
 
 # Clients can then connect as soon as the primary starts, while the replicas are still being copied.
@@ -120,7 +120,7 @@
   ansible.builtin.import_playbook: _restore_postgresql/restore.yml
   when: "'postgresql' in lookup('holdfast.persistence._decide', 'disaster_recovery').steps"
 
-- name: Record that PostgreSQL is restored
+- name: Mark PostgreSQL as restored
   ansible.builtin.import_playbook: _disaster_recovery/record.yml
 
 - name: Apply the inventory to the restored cluster
@@ -157,7 +157,7 @@
       register: __recovery_valkey
       when: "'valkey' in __recovery.steps and cluster_plan.backup.stores_files"
 
-- name: Record that Valkey is restored
+- name: Mark Valkey as restored
   ansible.builtin.import_playbook: _disaster_recovery/record.yml
 
 - name: Back up the restored cluster
@@ -186,7 +186,7 @@
       run_once: true
       when: __recovery.hosts | difference(ansible_play_hosts) | length > 0
 
-    - name: Record that the PostgreSQL restore is finished
+    - name: Mark the PostgreSQL restore as complete
       holdfast.persistence._pgbackrest_restore:
         step: finish
         restore: "{{ __recovery.record.postgresql.restore }}"

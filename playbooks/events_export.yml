@@ -18,7 +18,7 @@
     - name: Require the event store database name
       ansible.builtin.assert:
         that: __options.events_export_database | length > 0
-        fail_msg: events_export_database is missing. Set it to the event store database. Nothing was written.
+        fail_msg: events_export_database is missing. Set it to the name of the event store database. Nothing was written.
         quiet: true
 
     - name: Require an archive name

@@ -25,7 +25,7 @@
     - name: Find the Patroni leader
       ansible.builtin.import_tasks: _common/tasks/find_leader.yml
 
-    - name: Require a reachable leader and confirmation
+    - name: Check the prerequisites for promotion
       ansible.builtin.assert:
         that:
           - __asked_patroni.result.leader | default('') in ansible_play_hosts
@@ -38,7 +38,7 @@
         quiet: true
       run_once: true
 
-    - name: Check the other site, wait for replication, and promote
+    - name: Check the other site, wait for replication, and promote the cluster
       holdfast.persistence._patroni_standby:
         state: primary
         beside_primary: "{{ __options.promote_beside_primary }}"

@@ -44,7 +44,7 @@
 - name: Add the new addresses to the firewall and the certificates
   ansible.builtin.import_playbook: _site/host.yml
 
-- name: Move etcd, Patroni and Valkey to the new addresses
+- name: Reconfigure etcd, Patroni and Valkey with the new addresses
   ansible.builtin.import_playbook: _renumber/members.yml
 
 - name: Reconfigure the remaining services and verify the cluster

@@ -16,7 +16,7 @@
       ansible.builtin.assert:
         that: (__options.report_file | expanduser | dirname or '.') is ansible.builtin.directory
         fail_msg: >-
-          Nothing was read. report_file is {{ __options.report_file }}, but its directory does not exist on the controller. Create the
+          No report was generated. report_file is {{ __options.report_file }}, but its directory does not exist on the controller. Create the
           directory, or choose another file.
         quiet: true
       run_once: true

@@ -18,11 +18,11 @@
   become: true
   any_errors_fatal: true
   tasks:
-    - name: Require all hosts for a CA rotation
+    - name: Require all hosts to be online for a CA rotation
       ansible.builtin.assert:
         that: not (__options.rotate_certificates_ca and cluster_plan.hosts_down | intersect(cluster_plan.managed_hosts))
         fail_msg: >-
-          Nothing was changed. A CA rotation restarts etcd, and could lock out {{ cluster_plan.hosts_down | join(', ') }} (cluster_hosts_down).
+          Nothing was changed. A CA rotation restarts etcd and could lock out {{ cluster_plan.hosts_down | join(', ') }} (cluster_hosts_down).
           Start or replace the host first.
         quiet: true
       run_once: true
@@ -156,14 +156,15 @@
         - name: Explain how to complete the rotation
           ansible.builtin.debug:
             msg: >-
-              The running hosts have new certificates. To complete the rotation, rerun the playbook when {{ cluster_plan.hosts_down | join(', ') }} is back
+              New certificates were installed on all reachable hosts.
+              To complete the rotation, rerun the playbook when {{ cluster_plan.hosts_down | join(', ') }} is back
               online.
           run_once: true
 
         - name: End the play
           ansible.builtin.meta: end_play
 
-    - name: Record that the step is done
+    - name: Mark the step as complete
       ansible.builtin.include_role:
         name: holdfast.persistence.tls
         tasks_from: proven.yml

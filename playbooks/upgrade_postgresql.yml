@@ -92,14 +92,14 @@
     - name: Upgrade the remaining replicas
       when: "'finish' in __upgrade.steps"
       block:
-        - name: Start the other replicas on the new data
+        - name: Start the other replicas with the upgraded data
           holdfast.persistence._postgresql_upgrade:
             step: start
 
-        - name: Wait until each replica is streaming
+        - name: Wait for all replicas to start streaming
           ansible.builtin.include_tasks: _common/tasks/start_member.yml
 
-- name: Report the old version to clients after a rollback
+- name: Restore the advertised server version after a rollback
   hosts: postgresql:balancer
   gather_facts: false
   strategy: ansible.builtin.linear
@@ -200,7 +200,7 @@
           register: __upgrade_statistics
           when: "'analyze' in __upgrade.steps"
 
-        - name: Record that the upgrade is done
+        - name: Record that the upgrade is complete
           holdfast.persistence._postgresql_upgrade:
             step: done
 

@@ -7,7 +7,7 @@
   become: true
   any_errors_fatal: true
   tasks:
-    - name: Reboot the next host, and wait until the cluster is healthy
+    - name: Reboot the next host and wait until the cluster is healthy
       ansible.builtin.include_tasks: tasks/host.yml
       loop: "{{ __hosts_to_reboot }}"
       loop_control:

@@ -31,7 +31,7 @@
   tags: [valkey]
   any_errors_fatal: true
   tasks:
-    - name: Move the primary to another host, and check the remaining servers
+    - name: Switch over to another host and check the remaining servers
       ansible.builtin.include_role:
         name: holdfast.persistence.valkey
         tasks_from: "{{ __step }}"

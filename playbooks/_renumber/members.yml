@@ -1,7 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
 # These services store peer addresses in their own state, so updating the configuration is not enough.
-- name: Move etcd to the new addresses
+- name: Reconfigure etcd with the new addresses
   hosts: etcd
   gather_facts: false
   strategy: ansible.builtin.linear
@@ -17,7 +17,7 @@
 - name: Check that etcd accepts writes
   ansible.builtin.import_playbook: ../_common/check_etcd_alarms.yml
 
-- name: Move Patroni to the new addresses
+- name: Reconfigure Patroni with the new addresses
   hosts: postgresql
   gather_facts: false
   strategy: ansible.builtin.linear
@@ -29,7 +29,7 @@
         name: holdfast.persistence.patroni
         tasks_from: renumber.yml
 
-- name: Move Valkey to the new addresses
+- name: Reconfigure Valkey with the new addresses
   hosts: valkey
   gather_facts: false
   strategy: ansible.builtin.linear
@@ -41,7 +41,7 @@
         name: holdfast.persistence.valkey
         tasks_from: renumber.yml
 
-- name: Move pgBackRest to the new addresses
+- name: Reconfigure pgBackRest with the new addresses
   hosts: postgresql:backup
   gather_facts: false
   strategy: ansible.builtin.linear

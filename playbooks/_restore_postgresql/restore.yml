@@ -94,7 +94,7 @@
         step: validate
       when: "'validate' in __restore_steps"
 
-    - name: Record the plan, and stop Patroni on the replicas
+    - name: Record the plan and stop Patroni on the replicas
       holdfast.persistence._pgbackrest_restore:
         step: "{{ __restore_steps | select('in', ['begin', 'stop_replica']) }}"
       when: "'begin' in __restore_steps or 'stop_replica' in __restore_steps"
@@ -138,7 +138,7 @@
           when: "'start_primary' in __restore_steps"
           block:
             # Clients are waiting, and a module would first start Python and reload systemd.
-            - name: Start Patroni on the restored data
+            - name: Start Patroni with the restored data directory
               ansible.builtin.raw: systemctl start --no-block patroni.service
               changed_when: true
               when: __restore_steps is contains 'restore'
@@ -147,7 +147,7 @@
               ansible.builtin.include_tasks: ../_common/tasks/start_member.yml
 
         # A replica that crashed can replay its old WAL beyond the recovery target before Patroni notices that it has diverged.
-        - name: Record the members that site.yml must clone again
+        - name: Record the members to be recloned by site.yml
           ansible.builtin.file:
             path: "{{ cluster_plan.secrets_dir }}/missed-restore/{{ item }}"
             state: directory

@@ -58,7 +58,7 @@
     - name: Explain how to complete the rotation
       ansible.builtin.debug:
         msg: >-
-          WARNING: The new passwords are prepared, but the old ones are still in use. To complete the rotation, rerun the playbook when
+          WARNING: New passwords have been generated, but the old ones are still in use. To complete the rotation, rerun the playbook when
           {{ cluster_plan.hosts_down | join(', ') }} is back online.
       run_once: true
       tags: [always]

@@ -45,7 +45,7 @@
         msg: "{{ __switchover.announcement }}"
       when: "'announce' in __switchover.steps"
 
-    - name: Reserve advisory locks on the new leader until the previous holders stop
+    - name: Reserve advisory locks on the new leader during the grace period
       holdfast.persistence._postgresql_lock_delay:
         locks: "{{ __switchover.locks }}"
         seconds: "{{ __options.switchover_lock_delay }}"
@@ -117,7 +117,7 @@
       run_once: true
       when: "'fail' in __switchover.steps"
 
-    - name: Wait until every member replicates from the new leader
+    - name: Wait until all members are replicating from the new leader
       holdfast.persistence.patroni_cluster_info:
         wait: 10
         expect:

@@ -25,7 +25,7 @@
         upgrades: "{{ __options.update_packages }}"
       register: __balancer_status
 
-    - name: Find the virtual IP holder
+    - name: Find the host that has the virtual IP
       holdfast.persistence._status:
         query: host
       register: __balancer_host

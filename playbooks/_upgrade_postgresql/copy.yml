@@ -49,7 +49,7 @@
   vars:
     __upgrade: "{{ lookup('holdfast.persistence._decide', 'postgresql_upgrade') }}"
   tasks:
-    - name: Build the logical copy
+    - name: Create the logical copy
       when: "'copy' in __upgrade.steps"
       block:
         - name: Stage the Patroni configuration for the new version

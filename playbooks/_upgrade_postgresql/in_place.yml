@@ -109,7 +109,7 @@
         - name: Stop if no replica could be built from local files
           ansible.builtin.fail:
             msg: >-
-              No replica has data files matching the primary's, so every replica must be recloned. Rerun the playbook, or allow writes without a replica
+              All replicas must be recloned because their data files differ from those on the primary. Rerun the playbook, or allow writes without a replica
               (-e upgrade_alone=true).
           when: "'reject_no_replica' in __upgrade.steps"
 

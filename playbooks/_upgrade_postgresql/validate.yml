@@ -35,7 +35,7 @@
         step: inspect
       register: __upgrade_before
 
-    - name: Require an interrupted rollback to be completed
+    - name: Fail if a previous rollback is incomplete
       ansible.builtin.fail:
         msg: Nothing was changed. A rollback was interrupted. Complete it with -e upgrade_action=back -e upgrade_accept=writes.
       run_once: true

@@ -53,7 +53,7 @@ argument_specs:
         type: str
         default: ""
       akka_azure_migrate_offsets:
-        description: Saved offsets of tag queries to convert for the new journal, keyed by a name of your choice. The new offsets are returned in the result.
+        description: Stored tag query offsets to convert for the new journal, keyed by a name of your choice. The new offsets are returned in the result.
         type: dict
         default: {}
       akka_azure_migrate_dir:

@@ -24,7 +24,7 @@ argument_specs:
       confirm_expire:
         description: >-
           Set to the cluster name to allow protected backups to expire.
-          These are the last backup of an earlier cluster and the last backup without page checksum errors.
+          The last backup of a previous cluster and the last backup without page checksum errors are protected.
         type: str
         default: ""
 # Variable names used by earlier releases.

@@ -62,7 +62,7 @@ argument_specs:
         elements: str
         default: []
       events_export_parallel:
-        description: Number of parts to read in parallel. If 0, one reader is used for an active database on the primary, and two are used otherwise.
+        description: Number of parts to read in parallel. If set to 0, the export uses two readers, or only one when reading an active database on the primary.
         type: int
         default: 0
       events_export_rate:

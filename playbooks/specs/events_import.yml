@@ -38,7 +38,7 @@ argument_specs:
         type: bool
         default: true
       events_import_accept_locks:
-        description: Advisory lock keys to ignore because they do not belong to a projection daemon.
+        description: Advisory lock keys to ignore when checking for a running projection daemon.
         type: list
         elements: str
         default: []

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 argument_specs:
   main:
-    short_description: Move the cluster to new addresses
+    short_description: Change the IP addresses of the cluster hosts
     description:
       - Reconfigures the cluster after cluster_address has changed for one or more hosts.
       - The hosts must already have their new addresses. Rerun the playbook to resume after an interruption.

@@ -8,7 +8,7 @@ argument_specs:
         select one engine.
     options:
       rotate_passwords_users:
-        description: Users in patroni_users to rotate passwords for. Defaults to all users. Internal service passwords are always rotated.
+        description: Users in patroni_users whose passwords should be rotated. Defaults to all users. Internal service passwords are always rotated.
         type: list
         elements: str
       rotate_passwords_finish:

@@ -37,7 +37,7 @@ argument_specs:
         type: int
         default: 5
       switchover_hold:
-        description: Maximum number of seconds the pools stay paused before resuming automatically.
+        description: Number of seconds after which paused pools are resumed automatically.
         type: int
         default: 15
 renamed: {switchover_ignored_balancers: cluster_hosts_down}

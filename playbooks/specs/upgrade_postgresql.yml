@@ -48,7 +48,7 @@ argument_specs:
           database: {description: Database to run the query in., type: str, required: true}
           query: {description: SQL query to run., type: str, required: true}
       upgrade_hold:
-        description: Maximum number of seconds the pools stay paused before resuming automatically.
+        description: Number of seconds after which paused pools are resumed automatically.
         type: int
         default: 110
       upgrade_pause_timeout:

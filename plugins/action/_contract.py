@@ -106,7 +106,7 @@ class ActionModule(ActionBase):
         if down:
             steps = policies.postponed(groups, down) if policy.limit == "running" else []
             left_out = "; ".join([f"{', '.join(down)} (cluster_hosts_down)", *steps])
-            DISPLAY.warning(f"Skipping {left_out}. Run site.yml when a skipped host is back online.")
+            DISPLAY.warning(f"Skipping {left_out}. Run site.yml once the skipped hosts are back online.")
         used = [name for name in policies.select(policy.uses, groups) if name not in (*down, *lost)]
         return {
             **result,

@@ -67,7 +67,9 @@ class ActionModule(RemoteAction):
             return result
         if result["problems"]:
             problems = "; ".join(result["problems"])
-            raise AnsibleActionFail(f"Nothing was written. {problems}. If an application is new, run site.yml first.")
+            raise AnsibleActionFail(
+                f"Nothing was written. {problems}. If you added an application, run site.yml first."
+            )
         changed = write(contents, self._task.check_mode)
         folders = {os.path.basename(folder): folder for folder in contents}
         silent = [
@@ -196,7 +198,7 @@ class Tier:
         if missing:
             raise Refusal(
                 f"Cannot find {', '.join(missing)} for {application.name} at {base}",
-                "Run site.yml to issue the certificates, or provide the files yourself if tls_provider is own.",
+                "Run site.yml to issue the certificates, or provide the files yourself if tls_provider is set to 'own'.",
             )
         found |= {name: read_if_there(base + ending) for name, ending in OTHER_FORMS.items()}
         return {name: content for name, content in found.items() if content is not None}
@@ -228,7 +230,7 @@ def refuse_others(contents):
         first = read_if_there(os.path.join(folder, FIRST)) or b""
         if there and settings.NOTE.encode() not in first:
             raise Refusal(
-                f"{folder} contains {', '.join(there)}, which endpoints.yml did not write",
+                f"{folder} contains {', '.join(there)}, which endpoints.yml did not generate",
                 "Choose a different endpoints_dir, or move these files.",
             )
 

@@ -36,7 +36,7 @@ PROBE = "(said=$(LC_ALL=C timeout 5 bash -c {} 2>&1) || case $said in *refused*)
 PORTS = {"postgresql": "postgresql", "balancer": "pgbouncer", "etcd": "etcd_client"}
 # Seen with ansible-core 2.19.14 and sudo-rs 0.2.5 and 0.2.15.
 SUDO_RS = (
-    "If the host has sudo-rs, as Ubuntu 26.04 does, use ansible-core 2.22 or later, or allow sudo without a password"
+    "If the host uses sudo-rs (the default on Ubuntu 26.04), use ansible-core 2.22 or later or enable passwordless sudo"
 )
 
 

@@ -163,7 +163,7 @@ def provide(inventory, tier, check_mode):
     folder = host["tls_folder"]
     if host["tls_provider"] == "own":
         raise Refusal(
-            "tls_provider is own, but certificates for Kubernetes can only be issued by the cluster CA",
+            "tls_provider is set to 'own', but certificates for Kubernetes can only be issued by the cluster CA",
             "Use your own PKI to create the Secrets described in docs/kubernetes.md.",
         )
     name = tier.name

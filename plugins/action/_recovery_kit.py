@@ -78,7 +78,7 @@ def write(path, directory, inventory):
     # The old kit may contain the only copy of a backup passphrase.
     if old and (list(recovery_kit.conflicts(old, inventory)) or old["secrets"].keys() - inventory["secrets"].keys()):
         raise Refusal(
-            f"{path} is a recovery kit for different backups and was not overwritten",
+            f"{path} is a recovery kit for a different set of backups and was not overwritten",
             "Set recovery_kit to a different file",
         )
     text = read_text(path) if old == inventory else vault().encrypt(json.dumps(inventory, indent=2)).decode()

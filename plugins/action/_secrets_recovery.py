@@ -34,7 +34,7 @@ def keep(folder: str, found: dict[str, str], check_mode: bool) -> list[str]:
     if other:
         raise Refusal(
             f"{folder} and this host have different values for {', '.join(other)}, possibly after an interrupted password rotation",
-            "Write the valid value to the file, or delete the file to use this host's value. Then rerun with --limit for this host.",
+            "Write the correct value to the file, or delete the file to use this host's value. Then rerun with --limit for this host.",
         )
     return written
 

@@ -34,7 +34,7 @@ def collect(params: dict, check_mode: bool, now: datetime.datetime, new_authorit
     if params["provider"] == "own":
         if params["revoked"]:
             remedy = "Clear tls_revoked and supply your own CRLs through ssl_crl_file in patroni_host_parameters."
-            raise Refusals([f"tls_revoked requires the CA keys, but tls_provider is own. {remedy}"])
+            raise Refusals([f"tls_revoked requires the CA keys, but tls_provider is set to 'own'. {remedy}"])
         return foreign(params["folder"], params["host"], desired_items, now)
     if not check_mode and not new_authority and not os.path.exists(os.path.join(params["folder"], "ca.crt")):
         raise Refusals(

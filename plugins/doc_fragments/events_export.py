@@ -18,7 +18,7 @@ options:
     default: ''
   parallel:
     description: Number of parts to read in parallel.
-      If V(0), one reader is used for an active database on the primary, and two are used otherwise.
+      V(0) selects one reader for an active database on the primary and two readers in all other cases.
     type: int
     default: 0
   rate:

@@ -35,7 +35,7 @@ EXAMPLES = r"""
 
 RETURN = r"""
 _value:
-  description: The problem and its remedy, or an empty string.
+  description: A message that describes the problem and how to fix it, or an empty string if there is no problem.
   type: str
 """
 

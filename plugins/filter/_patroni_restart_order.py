@@ -29,7 +29,7 @@ options:
 
 EXAMPLES = r"""
 # cluster and node1_status are the registered results of patroni_cluster_info and _package_status.
-- name: Show the order
+- name: Show the restart order
   ansible.builtin.debug:
     msg: "{{ cluster.members | holdfast.persistence._patroni_restart_order({'node1': node1_status}) }}"
 """

@@ -36,7 +36,7 @@ EXAMPLES = r"""
 
 RETURN = r"""
 _value:
-  description: Addresses by host name, in the order given.
+  description: Addresses keyed by host name, in input order.
   type: dict
 """
 

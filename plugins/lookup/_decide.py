@@ -13,9 +13,8 @@ version_added: 0.3.0
 author: The holdfast.persistence authors (@holdfast)
 description:
   - This lookup is private to the collection. It can change or be removed in any release.
-  - Passes the results that the playbook has registered on all hosts to the operation's planner,
-    and returns its decision for the current host.
-  - A play variable that uses this lookup is evaluated for each task, so the decision always includes the latest results.
+  - Runs the operation's planner on the registered results from all hosts, and returns the next steps for the current host.
+  - A play variable that uses this lookup is evaluated for each task, so its value always reflects the latest results.
 options:
   _terms:
     description: Name of the operation.

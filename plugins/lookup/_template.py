@@ -22,7 +22,7 @@ options:
 """
 
 EXAMPLES = r"""
-- name: Show Valkey's configuration
+- name: Show the Valkey configuration
   ansible.builtin.debug:
     msg: "{{ lookup('holdfast.persistence._template', 'valkey.conf.j2') }}"
 """

@@ -18,7 +18,7 @@ description:
   - Reads events from Azure Table Storage and snapshots from Azure Blob Storage, unwraps their envelopes, and writes an archive that
     M(holdfast.persistence.akka_import) can load into Akka.Persistence.Sql tables.
   - Data listed in O(known) is skipped. You can run the module repeatedly while actors are writing. Run it a final time after they stop.
-  - If an archive is incomplete or has not been imported yet, the next run adds to it. Delete the archive directory after importing it.
+  - If an archive is incomplete or has not been imported yet, the next run appends to it. Delete the archive directory after importing it.
   - The C(akka_azure_migrate) playbook automates the entire migration.
 options:
   connection_string:
@@ -104,7 +104,7 @@ EXAMPLES = r"""
 
 RETURN = r"""
 label:
-  description: Label of the archive.
+  description: Archive label.
   type: str
   returned: when not in check mode
   sample: 20261130T021500Z-azure
@@ -138,7 +138,7 @@ foreign_snapshots:
   sample: {account-2: account-20}
 half_written:
   description:
-    - Persistence IDs whose event tags Azure rejected because the ID contains C(/). The plugin reported these writes as failed, but the
+    - Persistence IDs whose tags were rejected by Azure because the ID contains C(/). The plugin reported these writes as failed, but the
       events are in the journal and are migrated.
   type: list
   elements: str

@@ -15,7 +15,7 @@ author:
   - The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
-  - Finds the release's source in C(/etc/apt/sources.list) and C(/etc/apt/sources.list.d). Then adds a source with the same mirror and key
+  - Finds the release's source in C(/etc/apt/sources.list) and C(/etc/apt/sources.list.d), then adds a source with the same mirror and key
     for the backports suite or O(suite).
   - No source is added if the suite is already configured.
   - Debian backports have a low priority and are used only for packages that are unavailable elsewhere. Any other
@@ -36,11 +36,11 @@ options:
     elements: str
     default: []
   preferences:
-    description: Path of the apt preferences file that pins O(packages). It is written before the source file.
+    description: Path to the apt preferences file that pins O(packages). It is written before the source file.
     type: path
     default: /etc/apt/preferences.d/holdfast-backports
   path:
-    description: Path of the source file.
+    description: Path to the source file.
     type: path
     default: /etc/apt/sources.list.d/holdfast-backports.sources
 attributes:
@@ -66,7 +66,7 @@ EXAMPLES = r"""
 
 RETURN = r"""
 path:
-  description: Path of the source file. Empty if another file already provides the suite.
+  description: Path to the source file. Empty if another file already provides the suite.
   type: str
   returned: always
   sample: /etc/apt/sources.list.d/holdfast-backports.sources

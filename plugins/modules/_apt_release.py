@@ -15,7 +15,7 @@ author:
   - The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
-  - Replaces the suites of one release with those of another in C(/etc/apt/sources.list) and C(/etc/apt/sources.list.d).
+  - Updates the suite names to the target release in C(/etc/apt/sources.list) and C(/etc/apt/sources.list.d).
   - Mirrors, components, keys and disabled sources are left unchanged.
   - Does not update the package lists or upgrade any packages.
 options:

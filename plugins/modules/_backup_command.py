@@ -15,7 +15,7 @@ author:
   - The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
-  - Prints the progress of the command, and returns its JSON output.
+  - Displays the command's progress and returns its JSON output.
   - The task reports a change unless C(changed) is false or C(skipped) is true in the output.
 options:
   arguments:

@@ -23,22 +23,22 @@ options:
   services:
     description:
       - Services to inspect. V(postgresql) covers Patroni, PostgreSQL and etcd. V(balancer) covers PgBouncer, HAProxy and keepalived.
-      - Other services are treated as absent. Use this to ignore an unrelated HAProxy instance, for example.
+      - Services that are not listed are treated as absent. For example, use this option to ignore an unrelated HAProxy instance.
     type: list
     elements: str
     choices: [postgresql, balancer, valkey]
     default: [postgresql, balancer, valkey]
   patroni_config:
-    description: Path of the Patroni configuration. Defaults to the one used by the running process.
+    description: Path to the Patroni configuration file. Defaults to the file used by the running process.
     type: path
   pgbouncer_config:
-    description: Path of the PgBouncer configuration. Defaults to the one used by the running process.
+    description: Path to the PgBouncer configuration file. Defaults to the file used by the running process.
     type: path
   haproxy_config:
-    description: Path of the HAProxy configuration. Defaults to the one used by the running process.
+    description: Path to the HAProxy configuration file. Defaults to the file used by the running process.
     type: path
   keepalived_config:
-    description: Path of the keepalived configuration. Defaults to the standard location if keepalived is running.
+    description: Path to the keepalived configuration file. Defaults to the standard location if keepalived is running.
     type: path
   valkey_config_dirs:
     description: Directories to search for Valkey and Redis configuration files. Files are matched to servers by port.
@@ -117,7 +117,7 @@ postgresql:
     users: []
     databases: [{name: orderdb, owner: orderuser, extensions: [], schemas: [], settings: {values: [], hidden: []}}]
 postgresql_error:
-  description: Error from querying PostgreSQL. Empty on success or if the host does not run Patroni.
+  description: Error that occurred while querying PostgreSQL. Empty on success or if the host does not run Patroni.
   type: str
   returned: always
   sample: "psql failed: connection refused"
@@ -132,13 +132,14 @@ backup:
   returned: always
   sample: false
 pgbouncer:
-  description: The V(settings) and V(databases) in the PgBouncer configuration, and the names of omitted secrets. Empty if PgBouncer is not
+  description: PgBouncer configuration, with the keys V(settings) and V(databases). Secrets are listed by name only. Empty if PgBouncer is
+    not
     running.
   type: dict
   returned: always
   sample: {settings: {pool_mode: transaction}, databases: {orderdb: {host: 127.0.0.1, port: "5000"}}, hidden: []}
 haproxy:
-  description: The V(maxconn) value and V(sections) in the HAProxy configuration. Empty if HAProxy is not running.
+  description: HAProxy configuration, with the keys V(maxconn) and V(sections). Empty if HAProxy is not running.
   type: dict
   returned: always
   sample:
@@ -332,7 +333,7 @@ def patroni_process(host: Host) -> tuple[str, dict[str, str]]:
             if not path:
                 raise Refusal(
                     "Patroni is configured only through environment variables",
-                    "Set patroni_config to a file that contains its configuration",
+                    "Set patroni_config to the path of the Patroni configuration file",
                 )
             return os.path.join(link(f"/proc/{process.pid}/cwd") or "/", path), environment
     return given or "", {}

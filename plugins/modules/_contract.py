@@ -19,7 +19,7 @@ description:
     a known variable, invalid option values, and role variables of the wrong type.
   - Also fails if the playbook would do nothing because C(--tags) matches none of its tags or its target groups are empty.
   - Accepts user-defined variables, variables that begin with C(ansible_), and those listed in C(preflight_extra_variables).
-  - If the C(help) variable is true, prints the playbook's options and fails.
+  - If the C(help) variable is true, the task prints the playbook's options and then fails.
   - This action plugin runs on the controller and makes no changes. Run it once per play.
 attributes:
   check_mode:
@@ -56,7 +56,7 @@ options:
   returned: success
   sample: {switchover_candidate: node2, switchover_hold: 15}
 down:
-  description: Hosts that are known to be down and are skipped.
+  description: Hosts that are skipped because they are known to be down.
   type: list
   elements: str
   returned: success

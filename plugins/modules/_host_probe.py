@@ -18,7 +18,7 @@ description:
     single task.
   - Works on an unconfigured host and makes no changes.
   - An action plugin adds O(ignore:clock), the lower and upper bounds of the host's clock offset from the controller.
-  - Requires root to identify listening processes and read data directories.
+  - Requires root privileges to identify listening processes and read data directories.
 attributes:
   check_mode:
     description: Makes no changes, so it runs normally in check mode.
@@ -33,7 +33,7 @@ options:
     elements: path
     default: [/var/lib/etcd, /var/lib/postgresql, /var/lib/valkey, /var/lib/pgbackrest, /var/lib/prometheus]
   postgresql_root:
-    description: Base directory containing the PostgreSQL data directories as C(<version>/<name>).
+    description: Base directory for PostgreSQL data, with one C(<version>/<name>) subdirectory per cluster.
     type: path
     default: /var/lib/postgresql
   postgresql_data_dirs:
@@ -118,7 +118,7 @@ candidates:
   returned: with RV(unavailable)
   sample: {patroni: 4.0.7-3}
 source_error:
-  description: The apt error for C(host_package_source).
+  description: Error that apt reported for C(host_package_source).
   type: str
   returned: if the source cannot be reached or verified
   sample: The repository is not signed.
@@ -194,14 +194,14 @@ listeners:
   returned: always
   sample: [{port: 22, address: 0.0.0.0, process: sshd, directory: /}]
 filesystems:
-  description: File systems of O(paths), each with V(path), V(mount), V(free_mib), V(size_mib) and V(read_only).
+  description: File systems that contain O(paths), each with V(path), V(mount), V(free_mib), V(size_mib) and V(read_only).
   type: list
   elements: dict
   returned: always
   sample: [{path: /var/lib/etcd, mount: /, free_mib: 81920, size_mib: 102400, read_only: false}]
 postgresql_dirs:
   description:
-    - Existing or potential PostgreSQL data directories, each with the keys V(path), V(version), V(system_identifier), V(empty), V(real)
+    - Existing or candidate PostgreSQL data directories, each with the keys V(path), V(version), V(system_identifier), V(empty), V(real)
       (resolved path), V(mount) (true for a mount point) and V(wal) (location of C(pg_wal)).
   type: list
   elements: dict
@@ -252,7 +252,7 @@ unreached:
   returned: always
   sample: [{host: node2, address: 192.0.2.12, port: 9100, reason: timed out}]
 recovery:
-  description: The record of an unfinished disaster recovery, or an empty dictionary.
+  description: Saved state of the disaster recovery in progress. Empty if there is none.
   type: dict
   returned: always
   sample: {request: {type: latest}}
@@ -273,7 +273,7 @@ postgresql_version:
   returned: always
   sample: "17"
 postgresql_programs:
-  description: Installed PostgreSQL server major versions.
+  description: Major versions of the installed PostgreSQL servers.
   type: list
   elements: str
   returned: always
@@ -289,7 +289,8 @@ managed:
     package_source: {description: The apt source added by the C(host) role., type: str}
     dpkg_interrupted: {description: Whether a package installation was interrupted., type: bool}
     users: {description: The collection's system users that exist on the host., type: list, elements: str}
-    files: {description: Files that indicate a previous run of the C(host) and C(monitoring) roles., type: list, elements: str}
+    files: {description: Files whose presence indicates that the C(host) and C(monitoring) roles have already run., type: list, elements:
+      str}
     pgbouncer_user: {description: Owner of the PgBouncer private key file., type: str}
     closed_ports: {description: Whether the internal ports remain closed even if C(host_firewall) is disabled., type: bool}
     rules_drifted: {description: Whether the active firewall rules differ from the rules file., type: bool}

@@ -16,7 +16,7 @@ description:
   - This module is private to the collection. It can change or be removed in any release.
   - Generates a CloudNativePG Cluster, a Valkey StatefulSet and their Secrets from the inventory.
   - This action plugin runs on the controller and does not connect to the hosts or to Kubernetes.
-  - Fails before writing any files if CloudNativePG would reject the configuration or Kubernetes could not run it.
+  - Fails before writing any files if CloudNativePG would reject the configuration or if it cannot be deployed on Kubernetes.
 options:
   options:
     description: Dictionary of C(kubernetes.yml) playbook options.
@@ -62,7 +62,7 @@ folder:
   returned: success
   sample: /srv/inventories/orders/.secrets/kubernetes
 changed_paths:
-  description: Files that were written, or would be in check mode.
+  description: Files that were written. In check mode, the files that would be written.
   type: list
   elements: str
   returned: success

@@ -15,15 +15,15 @@ author:
   - The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
-  - C(meta/runtime.yml) routes modules to the action plugin of this name. No task calls it directly.
+  - C(meta/runtime.yml) routes other modules through the C(_module) action plugin. Do not call this module directly.
   - If pipelining is enabled, modules that run as root cache their bytecode in C(/run/holdfast-bytecode), even in check mode.
 options: {}
 attributes:
   check_mode:
-    description: Depends on the routed module.
+    description: Support depends on the module being run.
     support: partial
   diff_mode:
-    description: Depends on the routed module.
+    description: Support depends on the module being run.
     support: partial
 """
 
@@ -31,13 +31,13 @@ EXAMPLES = r"""
 - name: Read the backup catalog
   holdfast.persistence.backup_info:
 
-- name: Read the backup catalog again using cached bytecode
+- name: Reread the backup catalog using cached bytecode
   holdfast.persistence.backup_info:
 """
 
 RETURN = r"""
 msg:
-  description: The message returned by the routed module.
+  description: The message returned by the underlying module.
   type: str
   returned: failure
   sample: The cluster is not in the expected state.

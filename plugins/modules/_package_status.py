@@ -83,7 +83,7 @@ outdated:
   returned: success
   sample: [etcd.service]
 reasons:
-  description: One line for each available upgrade or reason to restart.
+  description: Available upgrades and reasons for a restart, one per line.
   type: list
   elements: str
   returned: success

@@ -23,7 +23,8 @@ options:
     choices: [patroni, valkey]
     required: true
   step:
-    description: V(begin) validates and generates the new passwords, V(switch) makes them current, and V(finish) deletes the old ones.
+    description: V(begin) validates any supplied passwords and generates the rest, V(switch) makes them current, and V(finish) deletes the
+      old ones.
     type: str
     choices: [begin, switch, finish]
     required: true

@@ -84,12 +84,13 @@ EXAMPLES = r"""
 
 RETURN = r"""
 state:
-  description: V(running) if Patroni is running, V(empty) if the directory is empty or missing, or V(ours) if it has this cluster's data.
+  description: V(running) if Patroni is running, V(empty) if the directory is empty or missing, or V(ours) if it contains this cluster's
+    data.
   type: str
   returned: success
   sample: ours
 bootstrap_interrupted:
-  description: Whether Patroni started a bootstrap that it cannot finish. In that case, RV(state) is V(empty).
+  description: Whether a Patroni bootstrap was interrupted and cannot be resumed. In that case, RV(state) is V(empty).
   type: bool
   returned: success
   sample: false

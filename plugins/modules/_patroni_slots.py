@@ -16,7 +16,7 @@ author:
 description:
   - This module is private to the collection. It can change or be removed in any release.
   - Patroni would restart all replicas simultaneously to copy a new slot, so this module first copies the slot to one replica at a time.
-  - The slots must be in Patroni's C(ignore_slots).
+  - The slots must be listed in Patroni's C(ignore_slots) setting.
 extends_documentation_fragment:
   - holdfast.persistence.patroni
 options:
@@ -29,7 +29,7 @@ options:
     choices: [create, copy, publish]
     required: true
   slots:
-    description: The slots, each with C(name), C(database), C(plugin) and C(state).
+    description: Logical slots to manage, each with C(name), C(database), C(plugin) and C(state).
     type: list
     elements: dict
     required: true
@@ -56,7 +56,7 @@ options:
     default: 120
 attributes:
   check_mode:
-    description: Reports the changes.
+    description: Reports the changes that would be made.
     support: full
   diff_mode:
     description: Lists the changes.
@@ -207,7 +207,7 @@ class Member:
 
     def _copy_from(self, primary, missing):
         names = [name for name in missing if name in slots.existing(primary)]
-        if not names or not self._change(f"restart PostgreSQL with the slots {', '.join(names)}"):
+        if not names or not self._change(f"restart PostgreSQL to load slots {', '.join(names)}"):
             return
         if not self._logical:
             raise Refusal(
@@ -230,7 +230,7 @@ class Member:
         while not replica.tags.get("replicatefrom") and not primary.inspect(sql, replica.name):
             if time.monotonic() > deadline:
                 raise Refusal(
-                    f"{replica.name} is not streaming, so no other replica will be restarted",
+                    f"{replica.name} is not streaming, so the remaining replicas will not be restarted",
                     "Repair that replica, then rerun site.yml.",
                 )
             # PostgreSQL has no function that waits for a replica.

@@ -15,7 +15,7 @@ author:
   - The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
-  - Runs on the leader. It checks the other site, waits for replication, and changes C(standby_cluster) in Patroni's configuration.
+  - Runs on the leader. The module checks the other site, waits for replication, and changes C(standby_cluster) in Patroni's configuration.
   - On failure, the module still reports a change if the configuration may have been updated.
 options:
   state:
@@ -30,7 +30,7 @@ options:
     description: Password of the C(rewinder) user at the other site.
     type: str
   beside_primary:
-    description: Whether to promote even if the other site is still a primary.
+    description: Whether to promote even if the other site still has a running primary.
     type: bool
     default: false
   checkpoint:
@@ -51,7 +51,7 @@ attributes:
     description: Checks the other site without making changes.
     support: full
   diff_mode:
-    description: Shows the role of the cluster.
+    description: Shows the cluster role (primary or standby).
     support: full
 """
 
@@ -178,21 +178,23 @@ class RoleChange:
         self._apply(upstream, lambda: parse_cluster(self._client.get("/cluster")).is_standby)
         verb = "Would demote" if self._module.check_mode else "Demoted"
         hint = (
-            " Neither site accepts writes until you run promote_cluster.yml at the other site." if other.replica else ""
+            " Neither site will accept writes until you run promote_cluster.yml at the other site."
+            if other.replica
+            else ""
         )
         return f"{verb} {leader} to replicate from {upstream['host']}.{hint}"
 
     def _await_replay(self, server: Mapping[str, Any], operator: str, position: str) -> None:
         query = f"SELECT pg_last_wal_replay_lsn() {operator} %s::pg_lsn"
         if not self._module.check_mode:
-            problem = f"Nothing was changed. The standby has not replayed the WAL up to {position}"
+            problem = f"Nothing was changed. The standby has not yet replayed WAL up to {position}"
             wait_until(lambda: row(server, query, position)[0], self._params["wait"], problem)
 
     def _apply(self, upstream: Mapping[str, Any] | None, is_done: Callable[[], object]) -> None:
         self.changed = True
         if not self._module.check_mode:
             self._client.patch("/config", {"standby_cluster": upstream})
-            wait_until(is_done, ROLE_CHANGE_SECONDS, f"The cluster has not become a {self._params['state']}")
+            wait_until(is_done, ROLE_CHANGE_SECONDS, f"The cluster did not transition to {self._params['state']}")
 
 
 def main() -> None:

@@ -16,18 +16,19 @@ author:
 description:
   - This module is private to the collection. It can change or be removed in any release.
   - Implements the steps of C(restore_postgresql.yml). Use that playbook instead of this module.
-  - Every step can be interrupted and repeated. If a step from an interrupted run is still active on the host, the module waits for it.
+  - Every step can be safely rerun after an interruption. If a step from an interrupted run is still active on the host, the module waits
+    for it.
 options:
   step:
     description:
       - The steps to run, in order.
-      - V(inspect) reports the host's data directory and the progress of a restore.
+      - V(inspect) reports the state of the data directory and the progress of a restore.
       - V(plan) returns this host's remaining steps. On the restore host, it also chooses the backup and the timeline.
       - V(preview) chooses the backup from O(sources). It also works on hosts that have not been deployed yet.
       - V(guard) fails if starting Patroni would put a restore, the archive or existing backups at risk.
       - V(validate) checks directories and disk space. V(begin) records the plan.
       - V(stop_replica) and V(stop_primary) stop and disable Patroni.
-      - V(restore) moves the current data aside and copies the backup. V(set_aside) prepares a replica to be cloned.
+      - V(restore) moves the current data aside and restores the backup. V(set_aside) prepares a replica to be cloned.
       - V(verify) recovers to the target in isolation, runs O(probes) and sets the passwords of O(users).
       - V(reset_dcs) removes the cluster from etcd. V(roll_back) moves the original data back into place.
       - V(serve) records that all members are running. V(finish) completes the restore.
@@ -42,11 +43,11 @@ options:
     type: str
     required: true
   stanza:
-    description: Name of the stanza and of the Patroni cluster.
+    description: Stanza name, which is also the Patroni cluster name.
     type: str
     required: true
   data_dir:
-    description: PostgreSQL's data directory.
+    description: The PostgreSQL data directory.
     type: path
     required: true
   wal_dir:
@@ -78,7 +79,7 @@ options:
     type: int
     default: 1
   sources:
-    description: Repositories to read instead of the configured ones, as a JSON list. Used by V(preview) and with O(clone).
+    description: Repositories to read instead of the configured ones, as a JSON list. Used by the V(preview) step and when O(clone) is set.
     type: str
   clone:
     description: >-
@@ -86,7 +87,7 @@ options:
       (pgBackRest spool directory).
     type: str
   process_max:
-    description: Number of processes that read O(sources).
+    description: Number of parallel processes used to read O(sources).
     type: int
     default: 2
   shared_buffers:
@@ -142,7 +143,7 @@ options:
         type: int
         default: 0
   delta:
-    description: Whether the current data is overwritten instead of kept.
+    description: Whether to overwrite the current data instead of preserving it.
     type: bool
     default: false
   new_cluster:
@@ -154,7 +155,7 @@ options:
     type: dict
     default: {}
   probes:
-    description: Queries that must each return true after recovery.
+    description: Queries to run after recovery. Each must return true.
     type: list
     elements: dict
     default: []
@@ -223,7 +224,7 @@ EXAMPLES = r"""
 
 RETURN = r"""
 recovery_point:
-  description: Position at which recovery ended.
+  description: WAL position at which recovery ended.
   type: str
   returned: for V(serve), on the restore host
   sample: LSN 0/9000000, last commit at 2026-01-31 12:00:00+00
@@ -249,7 +250,7 @@ summary:
   returned: O(step=plan), and O(step=preview) if a suitable backup exists
   sample: Restoring node1 to latest from backup 20261126-041243F on timeline 1.
 problem:
-  description: Reason why no backup in O(sources) can be restored. Another host may have access to a usable repository.
+  description: Reason that no backup in O(sources) can be restored. Another host may have access to a usable repository.
   type: str
   returned: O(step=preview) if no suitable backup exists
   sample: The repositories contain no backup of this cluster
@@ -332,14 +333,14 @@ def plan(module: AnsibleModule, local: LocalHost) -> dict[str, Any]:
         kept = (
             "This restore cannot be rolled back."
             if state.delta
-            else f"The current data is kept as *.before-{state.id}."
+            else f"The current data will be preserved as *.before-{state.id}."
         )
         summary = (
-            f"Finishing restore {state.id}. The cluster is already open to clients."
+            f"Finishing restore {state.id}. The cluster is already accepting connections."
             if "restore" not in decision.steps
             else (
                 f"Restoring {state.host} to {steps.describe(state.request)} from backup {state.plan['backup']} on timeline "
-                f"{state.plan['timeline']}. The other hosts are cloned from it. {kept}"
+                f"{state.plan['timeline']}. The other hosts will then be cloned from this host. {kept}"
             )
         )
     return {"steps": decision.steps_of(params["name"]), "restore": asdict(state), "summary": summary}
@@ -376,7 +377,7 @@ def members_of(module: AnsibleModule, local: LocalHost, hosts: list[Host]) -> li
     own = next(host for host in hosts if host.name == params["name"])
     if params["absent"] and own.configured and (leader := local.leader()) in params["absent"]:
         raise Refusal(
-            f"{leader} is in cluster_hosts_down, but holds the leader lock",
+            f"{leader} is listed in cluster_hosts_down but still holds the leader lock",
             "Power it off and wait for the lock to expire, or remove it from cluster_hosts_down",
         )
     members = []
@@ -455,7 +456,7 @@ def run(module: AnsibleModule, local: LocalHost) -> dict[str, Any]:
     if os.path.isdir(settings.state_dir) and not locked(os.open(settings.state_dir, os.O_RDONLY), settings.timeout):
         raise Refusal(
             f"Another restore step is still running after {settings.timeout} s",
-            f"Find its process with `fuser -v {settings.state_dir}`",
+            f"Identify the process with `fuser -v {settings.state_dir}`",
         )
     results = [run_step(module, local, step) for step in params["step"]]
     return {**results[-1], "changed": any(result.get("changed") for result in results)}

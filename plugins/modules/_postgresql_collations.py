@@ -40,7 +40,7 @@ EXAMPLES = r"""
 
 RETURN = r"""
 changes:
-  description: Changes made, or pending changes in check mode.
+  description: Changes that were made. In check mode, the changes that would be made.
   type: list
   elements: str
   returned: success

@@ -20,7 +20,8 @@ description:
   - Run this module as root on the standby that is about to be promoted. The server releases the locks automatically.
 options:
   locks:
-    description: Locks by database, as returned by M(holdfast.persistence.patroni_switchover). Each lock is a list of one or two keys.
+    description: Advisory locks grouped by database, as returned by M(holdfast.persistence.patroni_switchover). Each lock is a list of one
+      or two keys.
     type: dict
     required: true
   seconds:
@@ -46,7 +47,7 @@ attributes:
     description: Does not acquire any locks.
     support: full
   diff_mode:
-    description: Shows the locks.
+    description: Shows the advisory locks that are acquired.
     support: full
 """
 
@@ -60,7 +61,7 @@ EXAMPLES = r"""
   delegate_to: node1
   register: prepared
 
-- name: Hold the locks currently held by clients on the primary
+- name: Acquire the same locks that clients hold on the primary
   holdfast.persistence._postgresql_lock_delay:
     locks: "{{ prepared.locks }}"
 

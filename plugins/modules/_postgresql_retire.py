@@ -3,21 +3,22 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Lock or remove PostgreSQL users and terminate their sessions."""
+"""Disable or drop PostgreSQL users and terminate their sessions."""
 
 from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: _postgresql_retire
-short_description: Lock or remove PostgreSQL users and terminate their sessions
+short_description: Disable or drop PostgreSQL users and terminate their sessions
 version_added: 0.3.0
 author: The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
-  - PostgreSQL checks a role only at login, so existing sessions stay open after C(NOLOGIN) and even after C(DROP ROLE).
+  - PostgreSQL checks a role's login privilege only at connection time, so existing sessions stay open after C(NOLOGIN) and even after
+    C(DROP ROLE).
   - Run this module on the primary first, and then on every replica.
 options:
-  locked: {description: Users to prevent from logging in., type: list, elements: str, default: []}
+  locked: {description: Users for which login is disabled., type: list, elements: str, default: []}
   retired: {description: Users to lock out. Their passwords are also removed., type: list, elements: str, default: []}
   absent: {description: Users to drop. The module fails if any of them owns objects., type: list, elements: str, default: []}
   pools:
@@ -53,7 +54,7 @@ EXAMPLES = r"""
 
 RETURN = r"""
 changes:
-  description: Changes made, or pending changes in check mode.
+  description: Changes that were made. In check mode, the changes that would be made.
   type: list
   elements: str
   returned: success
@@ -121,8 +122,8 @@ def drop(module: AnsibleModule, session: Session, user: str, changes: list[str])
     found = session.inspect(DEPENDENCIES, user)
     if owned := [f"{row['owned']} in {row['database']}" for row in found if row["owned"]]:
         raise Refusal(
-            f"The user {user} is locked, but cannot be removed because it owns objects: {', '.join(owned)}",
-            f"Run REASSIGN OWNED BY {identifier(user)} TO another user in these databases, then rerun site.yml.",
+            f"The user {user} has been disabled, but cannot be dropped because it owns objects: {', '.join(owned)}",
+            f"Run REASSIGN OWNED BY {identifier(user)} TO <new_owner> in these databases, then rerun site.yml.",
         )
     for row in found:
         with connect(module.params, row["database"], changes, module.check_mode) as inside:
@@ -154,7 +155,7 @@ def run(module: AnsibleModule, changes: list[str]) -> None:
         if unlocked:
             raise Refusal(
                 f"{', '.join(unlocked)} can still log in to this replica after {REPLAY_SECONDS} s",
-                "Once the replica has caught up, rerun site.yml with the primary included.",
+                "Once the replica has caught up, rerun site.yml and include the primary in the run.",
             )
         for name in sorted(roles.keys() & params["absent"]):
             drop(module, session, name, changes)

@@ -24,7 +24,8 @@ options:
     type: dict
     required: true
   extension_prefixes:
-    description: Setting prefixes for extensions that are not loaded yet. Extensions in C(shared_preload_libraries) need not be listed.
+    description: Parameter name prefixes for extensions that are not loaded yet. Extensions in C(shared_preload_libraries) need not be
+      listed.
     type: list
     elements: str
     default: []
@@ -72,7 +73,7 @@ EXAMPLES = r"""
 
 RETURN = r"""
 checked:
-  description: Whether the settings were checked against a running server. It is not an error if no server is running yet.
+  description: Whether the settings were checked against a running server. The module does not fail if no server is running yet.
   type: bool
   returned: always
   sample: true
@@ -135,7 +136,7 @@ def slots_in_use(params: dict[str, Any]) -> Iterator[str]:
         for name in (one for one in slots.existing(session) if not one.startswith(TRANSIENT_SLOTS)):
             yield (
                 f"wal_level would be {level}, so the logical slot {name} would prevent PostgreSQL from starting. "
-                "Add the slot to patroni_logical_slots, with `state: absent` if you want to drop it"
+                "Add the slot to patroni_logical_slots. To drop it, set `state: absent`"
             )
 
 

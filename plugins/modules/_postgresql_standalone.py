@@ -15,7 +15,7 @@ author:
   - The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
-  - Used by C(adopt.yml) to manage a server with the Debian layout, C(/etc/postgresql/VERSION/NAME).
+  - Used by C(adopt.yml) to manage a server that uses the Debian directory layout (C(/etc/postgresql/VERSION/NAME)).
   - Adds a drop-in file to C(conf.d), prepends a block to C(pg_hba.conf), creates the C(replicator) user, and updates C(start.conf) at
     cutover. The data directory is never modified directly.
   - The module is idempotent and can be rerun after an interruption.
@@ -23,7 +23,7 @@ options:
   state:
     description:
       - V(checked) inspects the server and fails if it cannot be adopted.
-      - V(followable) allows the cluster hosts to replicate from the server, without a restart.
+      - V(followable) allows the cluster hosts to replicate from the server. No restart is needed.
       - V(stopped) runs a checkpoint, then stops and disables the server to prevent further writes.
       - V(started) re-enables and starts the server.
     type: str
@@ -54,7 +54,7 @@ options:
         type: str
         default: ""
   accept:
-    description: Known risks to accept instead of failing.
+    description: Known risks that you accept. These risks do not cause the check to fail.
     type: list
     elements: str
     choices: [altered, certificate, collation, md5, slots, unlogged]

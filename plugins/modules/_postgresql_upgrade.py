@@ -22,13 +22,14 @@ options:
   step:
     description:
       - V(inspect) reports the upgrade state of this host.
-      - V(plan) reports upgrade blockers. With O(lead), it also inspects both versions and tests the schema in an empty cluster running the
+      - V(plan) reports upgrade blockers. If O(lead) is set, it also inspects both versions and tests the schema in an empty cluster running
+        the
         new version.
       - V(prepare) initializes the new cluster on the primary and runs a checkpoint on every host.
       - V(stop) stops Patroni and PostgreSQL. Patroni must be paused.
       - V(upgrade) runs C(pg_upgrade) on the stopped primary. Errors are returned in RV(problem).
       - V(link) builds the new data directory on a replica.
-      - V(start) starts Patroni with the new data directory. With O(lead), client connections are blocked.
+      - V(start) starts Patroni with the new data directory. If O(lead) is set, client connections are blocked.
       - V(sort) waits for the new primary, rebuilds indexes whose sort order may have changed, and collects initial statistics.
       - V(open) allows client connections. Rollback is not possible after this step.
       - V(statistics) collects the statistics that C(pg_upgrade) does not preserve.
@@ -48,7 +49,7 @@ options:
     default: ""
   catalogs:
     description:
-      - Base64-encoded C(catalogs.tar.gz) created by O(step=upgrade) on the primary. Used by O(step=link).
+      - Base64-encoded C(catalogs.tar.gz) archive created by O(step=upgrade) on the primary. Used by O(step=link).
       - If omitted, the file must already exist on the replica.
     type: str
   patience:
@@ -97,7 +98,7 @@ EXAMPLES = r"""
 
 RETURN = r"""
 state:
-  description: Upgrade state of this host, including the current stage (C(reached)). Empty if there is no upgrade.
+  description: Upgrade state of this host, including the current stage (C(reached)). Empty if no upgrade has been started.
   type: dict
   returned: success
   sample: {old: "15", new: "17", reached: ready, primary: true, position: 0/31D5D98, late: false, shares: true}

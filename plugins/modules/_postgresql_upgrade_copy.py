@@ -24,11 +24,11 @@ description:
 options:
   step:
     description:
-      - V(plan) reports upgrade blockers. With O(lead), it also inspects both versions and tests the schemas in an empty cluster.
+      - V(plan) reports upgrade blockers. If O(lead) is set, it also inspects both versions and tests the schemas in an empty cluster.
       - V(make) creates and starts an empty copy on the primary host. If O(source) is set, it creates a standby on another host instead.
       - V(copy) copies roles, schemas and rows, builds indexes and collects statistics. This can take hours but causes no downtime.
       - V(prove) compares schemas and tables and tests the deferred DDL. It must run before V(switch).
-      - V(switch) pauses clients, applies the remaining changes, stops the old server and starts Patroni as leader on the copy.
+      - V(switch) pauses client traffic, applies the remaining changes, stops the old server and starts Patroni as leader on the copy.
         Without O(lead), it stops Patroni as soon as the old primary shuts down.
       - V(tidy) removes the upgrade's replication objects from the old server once it is the primary again.
     type: str
@@ -67,7 +67,8 @@ options:
         type: str
         required: true
   compare_seconds:
-    description: Maximum number of seconds to spend comparing tables in O(step=prove), smallest first. Set to V(0) to skip the comparison.
+    description: Maximum number of seconds to spend comparing tables in O(step=prove). The smallest tables are compared first. Set to V(0)
+      to skip the comparison.
     type: float
     default: 60
   replica:
@@ -77,12 +78,12 @@ options:
     choices: [none, streaming, synchronous]
     default: none
   patience:
-    description: Maximum number of seconds that O(step=switch) waits for the old primary to stop. Ignored with O(lead).
+    description: Maximum number of seconds that O(step=switch) waits for the old primary to stop. Ignored if O(lead) is set.
     type: float
     default: 30
   pools:
     description:
-      - PgBouncer instances to pause. First set a resume timer on each instance by running M(holdfast.persistence.pgbouncer_pool) with
+      - PgBouncer instances to pause. Beforehand, set a resume timer on each instance by running M(holdfast.persistence.pgbouncer_pool) with
         V(state=armed).
     type: dict
     suboptions:
@@ -137,7 +138,7 @@ EXAMPLES = r"""
 
 RETURN = r"""
 state:
-  description: Upgrade state of this host, including the current stage (C(reached)). Empty if there is no upgrade.
+  description: Upgrade state of this host, including the current stage (C(reached)). Empty if no upgrade has been started.
   type: dict
   returned: success
   sample: {old: "17", new: "18", way: logical, reached: prepared, primary: true, system: "7722041301211106877"}
@@ -162,7 +163,7 @@ plan:
     - The plan used by the other steps. Includes the number of bytes to copy, as well as the estimated copy time (C(copying)) and downtime
       (C(stop)) in seconds.
     - C(restarts) indicates whether the old server must first restart to change C(wal_level). C(keyless) lists tables without a key,
-      whose changes are more expensive to replicate.
+      which are more expensive to replicate.
     - Empty if the new version is not installed yet.
   type: dict
   returned: O(step=plan) with O(lead)
@@ -188,7 +189,7 @@ seconds:
   sample: 3.9
 opened:
   description:
-    - Whether the new version accepts client writes. If false, no replica started streaming in time, and
+    - Whether the upgraded cluster accepts writes. If false, no replica started streaming in time, and
       M(holdfast.persistence._postgresql_upgrade) must be used to allow connections.
   type: bool
   returned: O(step=switch) with O(lead)

@@ -9,14 +9,14 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: _postgresql_upgrade_rehearsal
-short_description: Rehearse a PostgreSQL major upgrade on the latest backup
+short_description: Rehearse a PostgreSQL major upgrade using the latest backup
 version_added: 0.3.0
 author:
   - The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
-  - Restores the latest physical backup to an isolated instance on this host, upgrades it with C(pg_upgrade), and removes it.
-  - Estimates the duration of the real upgrade. The host must have enough disk space and must be configured for restore drills by the
+  - Restores the latest physical backup to an isolated instance on this host, upgrades it with C(pg_upgrade), and then deletes the instance.
+  - Estimates the duration of the actual upgrade. The host must have enough disk space and must be configured for restore drills by the
     C(backup) role.
   - The result is stored with the restore drill results. An interrupted rehearsal is recorded as failed.
 options:
@@ -34,7 +34,7 @@ options:
     type: path
     required: true
   probes:
-    description: Queries that must each return C(t) after the upgrade.
+    description: Queries to run after the upgrade. Each must return C(t).
     type: list
     elements: dict
     default: []
@@ -61,13 +61,13 @@ attributes:
 """
 
 EXAMPLES = r"""
-- name: Rehearse the upgrade to PostgreSQL 17 on the latest backup
+- name: Rehearse the upgrade to PostgreSQL 17 using the latest backup
   holdfast.persistence._postgresql_upgrade_rehearsal:
     version: 17
     bin_dir: /usr/lib/postgresql/17/bin
   register: rehearsal
 
-- name: Rehearse the upgrade and verify that the orders table has rows
+- name: Rehearse the upgrade and verify that the orders table is not empty
   holdfast.persistence._postgresql_upgrade_rehearsal:
     version: 17
     bin_dir: /usr/lib/postgresql/17/bin
@@ -77,12 +77,12 @@ EXAMPLES = r"""
 
 RETURN = r"""
 problem:
-  description: Reason the rehearsal requirement is not met. Empty if the last rehearsal succeeded and is recent enough.
+  description: Reason that a new rehearsal is required. Empty if the last rehearsal succeeded and is recent enough.
   type: str
   returned: with O(step=inspect), and in check mode
   sample: the upgrade to PostgreSQL 17 was not rehearsed
 backup:
-  description: Label of the backup.
+  description: Backup label.
   type: str
   returned: after a rehearsal
   sample: 20261126-041243F

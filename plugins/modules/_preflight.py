@@ -18,7 +18,7 @@ description:
   - The result of M(holdfast.persistence._host_probe) must be registered as C(cluster_probe).
   - Reports all problems in a single failure message. Each problem includes its location, the actual and expected values, and a remedy.
   - This action plugin runs on the controller and makes no changes. Run it once per play.
-  - Role defaults apply to unset variables.
+  - Variables that are not set use the role defaults.
 attributes:
   check_mode:
     description: Makes no changes, so it runs normally in check mode.
@@ -33,7 +33,7 @@ options:
     elements: str
     default: []
   extra_groups:
-    description: Names of inventory groups that are unrelated to this collection.
+    description: Names of inventory groups that are not used by this collection.
     type: list
     elements: str
     default: []
@@ -109,7 +109,7 @@ problems:
       type: list
       elements: str
     subject:
-      description: The variable, group, path or port.
+      description: The affected variable, group, path or port.
       type: str
     found:
       description: The actual value or state. Secrets are never shown.

@@ -15,7 +15,7 @@ author:
   - The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
-  - C(meta/runtime.yml) routes modules to the action plugin with the same name as this module. Tasks do not call it directly.
+  - C(meta/runtime.yml) routes other modules through the C(_progress) action plugin. Do not call this module directly.
   - Prints the progress, rate and remaining time every 10 seconds, or the elapsed time if no progress information is available.
 options: {}
 attributes:

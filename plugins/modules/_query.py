@@ -15,8 +15,8 @@ author:
   - The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
-  - Runs a read-only module with each candidate's options until one attempt succeeds.
-  - Does not fail if all attempts fail. The errors are returned in RV(errors) for use in status reports and health checks.
+  - Runs a read-only module against each candidate in turn and returns the first successful result.
+  - The task succeeds even if no candidate responds. The errors are returned in RV(errors) for use in status reports and health checks.
   - An unreachable host does not cause a failure and remains in the play.
 options:
   module:
@@ -61,12 +61,12 @@ EXAMPLES = r"""
 
 RETURN = r"""
 answered_by:
-  description: Colon-separated option values of the successful candidate. Empty if all candidates failed.
+  description: Option values used in the successful attempt, separated by colons. Empty if every attempt failed.
   type: str
   returned: always
   sample: https://198.18.7.12:8008
 result:
-  description: The module's result. Empty if all candidates failed.
+  description: The module's result. Empty if every attempt failed.
   type: dict
   returned: always
   sample: {scope: orders, leader: node1, timeline: 1, paused: false, pending_restart: [], unmet: []}

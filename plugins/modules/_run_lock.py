@@ -15,7 +15,7 @@ author: The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
   - Creates a lock file on the host. While the lock is held, other runs fail with an error that identifies the holder.
-  - The action plugin starts a small process on the controller that renews the lock and releases it when ansible-playbook exits for any
+  - The action plugin starts a background process on the controller that renews the lock and releases it when ansible-playbook exits for any
     reason. If the controller goes down, the lock expires after one minute.
   - In check mode, the lock is neither acquired nor checked.
 options:

@@ -19,7 +19,7 @@ description:
     Run it on all hosts.
   - Hosts store only hashes of application passwords. These hashes are saved in place of the passwords, so the existing passwords remain
     valid.
-  - The CA private key is not stored on any host. A new CA is created alongside the trusted one, which is the C(begin) step of a CA
+  - The CA private key is not stored on any host. The module therefore creates a new CA alongside the existing one, starting a CA
     rotation. Use M(holdfast.persistence._tls_rotation) to complete the rotation.
   - Existing files are preserved. The task fails if an existing secret differs from the one on the host.
 options:
@@ -36,7 +36,7 @@ options:
     type: path
     default: /etc/ssl/holdfast
   organization:
-    description: Organization in the subject of the new CA certificate.
+    description: Organization name in the subject of the new CA certificate.
     type: str
     required: true
   ca_days:

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: _service
-short_description: Manage the files, helper programs and units of a service in one task
+short_description: Manage a service's files, helper programs and systemd units in one task
 version_added: 0.3.0
 author:
   - The holdfast.persistence authors (@holdfast)
@@ -18,11 +18,12 @@ description:
   - Removes units and paths, installs helper programs, writes files and manages units, in that order. All steps run in a single module
     invocation.
   - Use this module instead of handlers. C(/run/holdfast/units) records the file contents that each unit has loaded. If a run is interrupted
-    between writing a file and restarting the unit, the next run performs the restart. Without a record, a file is considered loaded if it
+    between writing a file and restarting the unit, the next run performs the restart. If no record exists, a file is considered loaded if
+    it
     has not changed since the unit started.
   - Entries in O(files), O(units) and O(programs) can be nested lists. An entry is skipped if its C(only_if) key is false.
   - A helper program is a file C(roles/ROLE/files/NAME.py) that defines a C(main) function. It is installed in
-    C(/usr/local/lib/holdfast/programs/NAME) with the code that it imports. The first existing unit among C(NAME.path), C(NAME.timer) and
+    C(/usr/local/lib/holdfast/programs/NAME) along with its imported modules. The first existing unit among C(NAME.path), C(NAME.timer) and
     C(NAME.service) is enabled and started. A service is restarted when its code, settings or unit change.
 options:
   files:
@@ -38,9 +39,10 @@ options:
       - The systemd units to manage. Each entry requires C(name) and accepts C(state) (V(started) or V(stopped)), C(enabled) and
         C(no_block).
       - A unit is restarted if a file in C(restart_on) has changed since it was loaded, and reloaded if a file in C(reload_on) has changed.
-      - C(restart_by) is a command that replaces C(systemctl restart). C(guard) is a command that must succeed before a restart, within
+      - C(restart_by) is a command that replaces C(systemctl restart). C(guard) is a command that runs before a restart and must succeed
+        within
         C(guard_timeout) seconds. C(starts) lists the units that this unit activates. Their unit files must also be loaded by systemd.
-      - A unit that needs an action listed in C(defer), such as C(restart), is left unchanged and returned in RV(deferred).
+      - Actions listed in C(defer), such as C(restart), are skipped, and the affected units are returned in RV(deferred).
     type: list
     elements: raw
     default: []
@@ -75,7 +77,7 @@ attributes:
     description: Reports what would be installed, written, restarted and deleted. Nothing is deferred.
     support: full
   diff_mode:
-    description: Shows the lines that change, except in sensitive files.
+    description: Shows the changed lines, except in sensitive files.
     support: full
 """
 
@@ -112,13 +114,13 @@ units:
   returned: success
   sample: {example.service: {state: active, actions: [], reasons: []}}
 deferred:
-  description: Units with a deferred action, in the same format as O(units).
+  description: Units whose actions were deferred, in the same format as O(units).
   type: list
   elements: dict
   returned: success
   sample: [{name: example.service, restart_on: [/etc/example.conf]}]
 called:
-  description: Legacy helpers that are still started by a differently named unit. They can be deleted once no unit references them.
+  description: Legacy helper programs that are still used by another unit. They can be deleted once no unit references them.
   type: list
   elements: str
   returned: success

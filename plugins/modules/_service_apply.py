@@ -9,14 +9,14 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: _service_apply
-short_description: Deploy the helper programs, files and units of a service
+short_description: Deploy a service's helper programs, files and systemd units
 version_added: 0.3.0
 author:
   - The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
   - Called by the M(holdfast.persistence._service) action, which prepares the code and files. Use that action instead.
-  - C(/usr/local/lib/holdfast/programs/NAME) is a symbolic link to a build in the same directory. A new build is written completely and
+  - C(/usr/local/lib/holdfast/programs/NAME) is a symbolic link to a build in the same directory. A new build is fully written and
     compiled before the link is switched, so a starting service or an interrupted run never sees a partial build.
 options:
   programs:
@@ -36,15 +36,15 @@ options:
         elements: path
         default: []
   files:
-    description: Files and directories. Missing parent directories are created with owner root and mode 0755.
+    description: Files and directories to manage. Missing parent directories are created with owner root and mode 0755.
     type: list
     elements: dict
     default: []
     suboptions:
       path: {description: Absolute path., type: path, required: true}
       content: {description: "Content of the file. A trailing NUL is removed. If omitted, the path is created as a directory.", type: str}
-      owner: {description: Name of the owning user., type: str, default: root}
-      group: {description: Name of the owning group. Defaults to the owner's name., type: str}
+      owner: {description: Name of the user that owns the file., type: str, default: root}
+      group: {description: Name of the group that owns the file. Defaults to the owner's name., type: str}
       mode: {description: "Permissions in octal. The default is V(0644), or V(0755) for a directory.", type: str}
       sensitive: {description: Whether to hide the content in diff output., type: bool, default: false}
       validate: {description: Command that validates the new file. C(%s) is replaced with the file path., type: list, elements: str}
@@ -58,12 +58,12 @@ options:
     type: dict
     default: {}
   absent_units:
-    description: Units to stop and disable first.
+    description: Units to stop and disable before other changes are applied.
     type: list
     elements: str
     default: []
   absent_paths:
-    description: Paths to delete first.
+    description: Paths to delete before new files are written.
     type: list
     elements: path
     default: []
@@ -72,7 +72,7 @@ attributes:
     description: Reports what would be installed, written, restarted and deleted.
     support: full
   diff_mode:
-    description: Shows the lines that change, except in sensitive files.
+    description: Shows the changed lines, except in sensitive files.
     support: full
 """
 

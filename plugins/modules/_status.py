@@ -74,7 +74,7 @@ answers:
   returned: success
   sample: {"haproxy": {"answered_by": "", "errors": ["[Errno 2] No such file or directory"], "result": {}}}
 errors:
-  description: Errors that prevented the host from being queried.
+  description: Errors that occurred while querying the host.
   type: list
   elements: str
   returned: success

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: _tls_check
-short_description: Check that servers use the certificates that are on disk
+short_description: Check that servers are using the certificates on disk
 version_added: 0.3.0
 author:
   - The holdfast.persistence authors (@holdfast)
@@ -66,7 +66,7 @@ options:
     type: path
     default: ""
   organization:
-    description: Organization in the subject of the test certificates.
+    description: Organization name in the subject of the test certificates.
     type: str
     default: ""
   trusted:

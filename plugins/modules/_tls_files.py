@@ -42,7 +42,7 @@ options:
     type: str
     required: true
   organization:
-    description: Organization in the subject of every certificate.
+    description: Organization name in the subject of every certificate.
     type: str
     required: true
   certificates:
@@ -52,7 +52,7 @@ options:
     required: true
     suboptions:
       service:
-        description: Name of the file, without C(.pem).
+        description: File name without the C(.pem) extension.
         type: str
         required: true
       common_name:
@@ -71,7 +71,7 @@ options:
         choices: [server, client]
         default: [server, client]
       owner:
-        description: User and group of the file on the host.
+        description: Owner and group of the file on the host.
         type: str
         default: root
   clients:
@@ -90,7 +90,7 @@ options:
     type: int
     default: 365
   client_days:
-    description: Validity period of new certificates for O(clients), in days. V(0) uses O(days).
+    description: Validity period of new certificates for O(clients), in days. If V(0), O(days) is used.
     type: int
     default: 0
   renew_days:

@@ -16,7 +16,7 @@ author:
 description:
   - This module is private to the collection. It can change or be removed in any release.
   - Updates the CA directory. M(holdfast.persistence._tls_files) then issues and deploys the certificates that the step requires.
-  - Repeating an unfinished step resumes it. No other step can start until the current one has been verified.
+  - To resume an interrupted step, rerun it. No other step can start until the current one has been verified.
   - Used by the C(rotate_certificates.yml) playbook. Runs on the controller and does not connect to any host.
 options:
   folder:
@@ -24,13 +24,13 @@ options:
     type: path
     required: true
   organization:
-    description: Organization in the subject of a new CA certificate.
+    description: Organization name in the subject of a new CA certificate.
     type: str
     required: true
   step:
     description:
       - V(leaves) reissues all certificates from the existing CA.
-      - V(begin) creates a new CA that is trusted alongside the old one, V(switch) starts issuing from it, and V(finish) stops trusting the
+      - V(begin) creates a new CA that is trusted alongside the old one, V(switch) makes it the issuing CA, and V(finish) stops trusting the
         old CA. Each step reissues all certificates, because some servers reload the CA bundle only when their own certificate changes.
     type: str
     choices: [leaves, begin, switch, finish]

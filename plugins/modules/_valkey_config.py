@@ -96,7 +96,7 @@ options:
   version:
     description:
       - Version to assume if Valkey is neither running nor installed, for example in check mode on a new host.
-      - The version of the running server takes precedence, followed by that of the C(valkey-server) binary.
+      - Otherwise, the version is read from the running server or, if the server is stopped, from the C(valkey-server) binary.
     type: str
     default: ""
   memory_fraction:
@@ -108,7 +108,7 @@ options:
     type: path
     default: /etc/valkey
   run_dir:
-    description: Directory in which the module tracks the files loaded by running servers. It is cleared at boot.
+    description: Directory in which the module tracks the files loaded by running servers. The directory is cleared at boot.
     type: path
     default: /run/holdfast/valkey
   owner:
@@ -161,13 +161,13 @@ instances:
   returned: always
   contains:
     port:
-      description: Port of the instance.
+      description: Port that the instance listens on.
       type: int
     running:
       description: Whether the server is running.
       type: bool
     maxmemory:
-      description: Memory limit for data, in bytes.
+      description: Maximum dataset size, in bytes.
       type: int
     live:
       description: Names of the settings applied at runtime.

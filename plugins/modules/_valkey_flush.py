@@ -31,7 +31,7 @@ attributes:
     description: Reports the number of keys that would be deleted.
     support: full
   diff_mode:
-    description: Shows the number of keys before and after.
+    description: Shows the number of keys before and after the flush.
     support: full
 seealso:
   - module: holdfast.persistence.valkey_restore

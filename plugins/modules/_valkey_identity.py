@@ -17,7 +17,7 @@ description:
   - This module is private to the collection. It can change or be removed in any release.
   - An instance starts as a new node if its C(nodes.conf) is missing, and fails to start if the file is corrupt. This module rebuilds
     the file from the other members' view of the cluster. A corrupt file is renamed and kept in the same directory.
-  - Valid files are not modified. An instance with neither a file nor data is treated as new and skipped.
+  - Valid files are not modified. An instance with no C(nodes.conf) and no data is treated as new and skipped.
   - Fails if the identity cannot be recovered from any member, or if an instance that owns slots has also lost its data.
   - Run this module before starting the instances. If an instance is already running, it rewrites the file from memory.
 options:
@@ -122,7 +122,7 @@ EXAMPLES = r"""
 
 RETURN = r"""
 made:
-  description: Node IDs of the instances whose file was rebuilt, keyed by port.
+  description: Node IDs of the instances whose C(nodes.conf) was rebuilt, keyed by port.
   returned: success
   type: dict
   sample: {"7001": "07c37dfeb235213a872192d90877d0cd55635b91"}
@@ -214,7 +214,7 @@ def write(directory: str, content: str) -> None:
 
 
 def unusable(data_dir: str, ports: Sequence[int]) -> dict[int, str]:
-    """Return the problem with each unusable nodes.conf, by port. Instances with neither a file nor data are new and are skipped."""
+    """Return the problem with each unusable nodes.conf, by port. Instances with no nodes.conf and no data are new and are skipped."""
     found = {}
     for port in ports:
         folder = os.path.join(data_dir, str(port))

@@ -27,7 +27,7 @@ options:
     elements: str
     required: true
   node:
-    description: The server on this host.
+    description: The local Valkey server.
     type: str
     required: true
   new:
@@ -52,7 +52,7 @@ attributes:
 """
 
 EXAMPLES = r"""
-- name: Join the running Sentinels
+- name: Add a Sentinel to an existing deployment
   holdfast.persistence._valkey_sentinel:
     name: orders
     nodes: ["198.18.0.11:7001", "198.18.0.12:7001", "198.18.0.13:7001"]

@@ -69,7 +69,7 @@ EXAMPLES = r"""
     mapping: postgresql
     archive: actors
 
-- name: Skip actors that conflict with the target database
+- name: Skip actors that have conflicting events in the target database
   holdfast.persistence.akka_import:
     login_db: orderdb_copy
     mapping: postgresql
@@ -99,13 +99,13 @@ metadata:
   returned: success
   sample: 0
 skipped:
-  description: Skipped persistence IDs, each with the reason.
+  description: Persistence IDs that were skipped, and the reason for skipping each one.
   type: list
   elements: str
   returned: success
   sample: []
 moved:
-  description: Whether C(ordering) differs from the archive, which invalidates stored tag query offsets.
+  description: Whether the C(ordering) values were renumbered. Renumbering invalidates stored tag query offsets.
   type: bool
   returned: success
   sample: false

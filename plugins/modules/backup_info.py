@@ -9,7 +9,7 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: backup_info
-short_description: List the backups of all engines and repositories
+short_description: List backups across all engines and repositories
 version_added: 0.2.0
 author:
   - The holdfast.persistence authors (@holdfast)

@@ -30,7 +30,7 @@ options:
         type: str
         required: true
       kind:
-        description: Type of job.
+        description: Job type.
         type: str
         choices: [pgbackrest, logical, valkey, events, prune, upload, drill, metrics]
         required: true
@@ -50,7 +50,7 @@ options:
         type: int
         default: 300
       persistent:
-        description: Whether to catch up on a run that was missed while the host was down.
+        description: Whether to run the job at startup if a scheduled run was missed while the host was down.
         type: bool
         default: true
       nice:
@@ -115,7 +115,7 @@ attributes:
 """
 
 EXAMPLES = r"""
-- name: Back up every night
+- name: Schedule a nightly backup
   holdfast.persistence.backup_schedule:
     jobs:
       - name: full

@@ -84,7 +84,7 @@ attributes:
 """
 
 EXAMPLES = r"""
-- name: Log in as an application
+- name: Test an application's credentials
   holdfast.persistence.endpoint_check:
     postgresql:
       - {host: 192.0.2.10, port: 6432, database: orderdb, user: orders, password: "{{ orders_password }}"}

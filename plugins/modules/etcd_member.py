@@ -16,7 +16,7 @@ author:
 description:
   - A member joins as a learner, which does not count toward quorum, and is promoted once it has caught up.
   - A member that has lost its data is removed and added again, because it cannot safely vote under its old identity.
-  - A removal is rejected if the cluster would lose quorum or could not tolerate O(spare) further voter failures.
+  - A removal is rejected if the cluster would lose quorum or could not tolerate O(spare) additional voting member failures.
 options:
   name:
     description: Name of the member.
@@ -57,7 +57,7 @@ attributes:
     description: Runs the safety checks and reports pending changes.
     support: full
   diff_mode:
-    description: Shows the members before and after.
+    description: Shows the member list before and after the change.
     support: full
 seealso:
   - module: holdfast.persistence.etcd_cluster_info
@@ -242,7 +242,7 @@ def step_down(module: AnsibleModule, cluster: Cluster, desired: DesiredState) ->
         return client
 
     target = move_away(connect, member.client_urls[0], connection.endpoints, module.check_mode)
-    steps = [f"transfer the leadership to {target}"] if target else []
+    steps = [f"transfer leadership to {target}"] if target else []
     return {**result(cluster, desired, ()), "changed": bool(steps), "steps": steps}
 
 

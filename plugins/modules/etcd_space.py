@@ -15,7 +15,7 @@ author:
   - The holdfast.persistence authors (@holdfast)
 description:
   - If any member's database exceeds 80% of the quota, the module compacts the history, defragments B(every) member (the leader last), and
-    then disarms the NOSPACE alarm. In any other order, the next write would raise the alarm again.
+    then disarms the NOSPACE alarm. This order prevents the next write from raising the alarm again.
   - Verifies that etcd accepts writes by granting and immediately revoking a lease.
   - Makes no changes if there is no alarm and every database has enough space. The module can be safely interrupted and rerun.
 options:
@@ -34,7 +34,7 @@ attributes:
     description: Runs the safety checks and reports pending changes.
     support: full
   diff_mode:
-    description: Shows sizes and alarms before and after.
+    description: Shows the changes to database sizes and alarms.
     support: full
 """
 

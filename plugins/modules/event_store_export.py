@@ -107,7 +107,7 @@ cut_streams:
   returned: when not in check mode
   sample: 0
 resumed_parts:
-  description: Number of parts reused from an interrupted export.
+  description: Number of archive parts reused from an interrupted export.
   type: int
   returned: when not in check mode
   sample: 0

@@ -17,7 +17,8 @@ description:
   - Imports streams, events and tags into tables created by the application. IDs, stream versions, timestamps, tenants and metadata
     are preserved.
   - Existing events are left unchanged, so the import is idempotent and can be rerun after an interruption.
-  - The module fails before writing anything if a file checksum is wrong, if the store's stream identity, tenancy or partitioning differs
+  - The module fails before writing anything if a file checksum does not match, if the store's stream identity, tenancy or
+    partitioning differs
     from that of the archive, or if the earlier events of a partial stream are missing. With V(preserve), it also fails if a projection
     daemon is active or an application is writing events.
 extends_documentation_fragment:
@@ -99,7 +100,7 @@ streams:
   returned: success
   sample: 21
 skipped:
-  description: Skipped streams and C(carry) tables, each with the reason.
+  description: Streams and C(carry) tables that were skipped, and the reason for skipping each one.
   type: list
   elements: str
   returned: success
@@ -111,7 +112,7 @@ completed:
   returned: success
   sample: [mt_event_tag_sku, HighWaterMark]
 rebuild:
-  description: Projections that have already passed some imported sequence numbers and must be rebuilt to include those events.
+  description: Projections that must be rebuilt because their current position is ahead of some of the imported events.
   type: list
   elements: str
   returned: success

@@ -55,12 +55,12 @@ error:
   returned: success
   sample: "/run/haproxy/admin.sock: No such file or directory"
 frontends:
-  description: Status and session count of each frontend, by name.
+  description: Status and session count of each frontend, keyed by name.
   type: dict
   returned: success
   sample: {read_write: {status: OPEN, sessions: 3}}
 backends:
-  description: Status and servers of each backend, by name.
+  description: Status and servers of each backend, keyed by name.
   type: dict
   returned: success
   sample:

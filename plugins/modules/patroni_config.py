@@ -15,12 +15,12 @@ author:
   - The holdfast.persistence authors (@holdfast)
 description:
   - Compares O(config) with the configuration in etcd, applies only the differences, and verifies the result.
-  - Before making changes, rejects unknown keys and timing values that Patroni would silently adjust.
+  - The module fails without making changes if a key is unknown or if Patroni would silently adjust a timing value.
   - Never restarts PostgreSQL. Settings that require a restart are stored, and RV(pending_restart) lists the affected members.
 options:
   config:
     description:
-      - Desired configuration, structured as in the Patroni documentation. A null value removes the key.
+      - Desired configuration, in the format described in the Patroni documentation. A null value removes the key.
       - Durations are in seconds unless Patroni documents otherwise. Patroni requires C(ttl) >= 20, C(loop_wait) >= 1,
         C(retry_timeout) >= 3, and C(loop_wait) + 2 * C(retry_timeout) <= C(ttl).
     type: dict

@@ -22,7 +22,7 @@ options:
     description:
       - V(restarted) restarts PostgreSQL (not Patroni) and waits until it is running. On a replica, it also waits for replication to resume.
       - V(reloaded) reloads the Patroni and PostgreSQL configuration. It always reports a change.
-      - V(reinitialized) deletes a replica's data and clones it again. It fails on the leader.
+      - V(reinitialized) deletes a replica's data and clones it again. The leader cannot be reinitialized.
       - V(paused) and V(resumed) apply to the entire cluster. Automatic failover is disabled while Patroni is paused.
       - V(tagged) writes O(tags) to the member's configuration file and reloads it.
     type: str

@@ -45,7 +45,7 @@ options:
     type: bool
     default: false
   socket_dir:
-    description: Directory of PostgreSQL's Unix socket on this host. Used with O(prepare).
+    description: PostgreSQL Unix socket directory on this host. Used with O(prepare).
     type: path
     default: /var/run/postgresql
   port:
@@ -91,18 +91,18 @@ attributes:
     description: Validates the cluster and reports which member would be promoted.
     support: full
   diff_mode:
-    description: Shows the leader before and after.
+    description: Shows the leader before and after the switchover.
     support: full
 """
 
 EXAMPLES = r"""
-- name: Switch over to the best standby
+- name: Switch over to an automatically selected standby
   holdfast.persistence.patroni_switchover:
     url: https://192.0.2.11:8008
     ca_cert: /etc/ssl/holdfast/ca.crt
     client_cert: /etc/ssl/holdfast/postgresql.pem
 
-- name: Switch over to node2, requiring a different zone
+- name: Switch over to node2 only if the current leader is in a different zone
   holdfast.persistence.patroni_switchover:
     url: https://192.0.2.11:8008
     ca_cert: /etc/ssl/holdfast/ca.crt
@@ -289,7 +289,7 @@ def require_slots(params: dict[str, Any], names: list[str], candidate: str) -> N
                 # The replica reports its slots with its next status update.
                 time.sleep(AWAIT_SECONDS)
     except find_driver().Error as error:
-        raise Refusal(f"Cannot read the primary's slots: {reader.one_line(error)}") from error
+        raise Refusal(f"Cannot read the primary's replication slots: {reader.one_line(error)}") from error
 
 
 def disconnect_consumers(params: dict[str, Any], names: list[str]) -> None:
@@ -337,7 +337,7 @@ def unpaused() -> Iterator[None]:
     try:
         yield
     except Refusal as error:
-        raise Refusal(f"The switchover was canceled, and the pools are serving clients. {error}.") from error
+        raise Refusal(f"The switchover was canceled, and the connection pools are active. {error}.") from error
 
 
 def switch_paused(module: AnsibleModule, client: Client, cluster: Cluster, chosen: Plan) -> dict[str, Any]:

@@ -15,7 +15,7 @@ author:
   - The holdfast.persistence authors (@holdfast)
 description:
   - Creates the stanza if it is missing from a repository, and upgrades it if it refers to an older PostgreSQL major version.
-  - Fails if a repository contains another cluster with the same name, unless O(new_cluster) is set.
+  - Fails if a repository contains backups of another cluster with the same name, unless O(new_cluster) is set.
   - Runs pgBackRest as the C(postgres) user. The host must be configured to take backups in C(/etc/pgbackrest.conf).
 options:
   stanza:
@@ -23,7 +23,7 @@ options:
     type: str
     required: true
   repositories:
-    description: Repository numbers, as in the pgBackRest configuration.
+    description: Repository numbers, as defined in the pgBackRest configuration.
     type: list
     elements: int
     required: true
@@ -77,7 +77,7 @@ actions:
   returned: success
   sample: [create]
 missing:
-  description: Numbers of the repositories in which the stanza did not exist.
+  description: Repositories that were missing the stanza, identified by number.
   type: list
   elements: int
   returned: success
@@ -145,8 +145,8 @@ def create(module: AnsibleModule, stanza: Stanza) -> list[str]:
         module.fail_json(msg=f"The stanza could not be created: {text}")
     if not (stanza.is_older(module.params["postgresql_version"]) or module.params["new_cluster"]):
         module.fail_json(
-            msg=f"The repository contains backups of another cluster named {module.params['stanza']}, and was not changed. Restore them "
-            "with restore_postgresql.yml, choose another cluster_name or repository path, or keep this cluster with "
+            msg=f"The repository contains backups of another cluster named {module.params['stanza']}. It was not modified. "
+            "Restore the backups with restore_postgresql.yml, choose another cluster_name or repository path, or keep this cluster with "
             f"site.yml -e confirm_new_cluster={module.params['stanza']}. pgBackRest reported: {text}"
         )
     code, out, err = change(module, "stanza-upgrade")
@@ -180,7 +180,7 @@ def main() -> None:
     if before.broken:
         faults = "; ".join(f"repository {number}: {text}" for number, text in sorted(before.broken.items()))
         module.fail_json(
-            msg=f"Cannot read {faults}. Check that the repository is reachable and that the passphrase is the one it was created with."
+            msg=f"Cannot read {faults}. Check that the repository is reachable and that the passphrase is correct."
         )
     missing = sorted(wanted & set(before.missing))
     actions = (["create"] if missing else []) if module.check_mode else create(module, before)

@@ -15,7 +15,7 @@ author:
   - The holdfast.persistence authors (@holdfast)
 description:
   - Reads C(SHOW POOLS), C(SHOW DATABASES) and C(SHOW SERVERS) from the administration console on PgBouncer's Unix socket.
-  - The module must run as PgBouncer's system user, or as root, in which case it switches to that user to connect. No password or
+  - The module must run as root or as the PgBouncer system user. It always connects as the PgBouncer user. No password or
     PostgreSQL client library is required.
 options:
   socket:
@@ -66,7 +66,7 @@ version:
   returned: success
   sample: PgBouncer 1.24.1
 pools:
-  description: One entry for each database and user pair with connections. C(longest_wait) is in seconds.
+  description: Statistics for each pool (database and user pair) that has open connections. C(longest_wait) is in seconds.
   type: list
   elements: dict
   returned: success

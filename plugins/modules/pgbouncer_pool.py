@@ -9,19 +9,20 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: pgbouncer_pool
-short_description: Pause, resume and reconnect PgBouncer's pools
+short_description: Pause, resume and reconnect PgBouncer pools
 version_added: 0.2.0
 author:
   - The holdfast.persistence authors (@holdfast)
 description:
-  - Pausing waits for open transactions, closes the server connections, and queues clients. A transient systemd unit,
+  - When pausing, PgBouncer waits for open transactions to finish, closes the server connections, and queues new queries. A
+    transient systemd unit,
     C(holdfast-pgbouncer-hold.service), resumes the pools after at most O(hold) seconds, even if the unit is killed or the controller goes
     down.
   - With O(follow), the unit updates the local HAProxy as soon as another Patroni member becomes primary, and resumes the pools once HAProxy
     routes only to that member. A switchover therefore does not depend on the controller while the pools are paused.
   - V(armed) starts the unit without pausing the pools. The unit waits up to O(arm) seconds for another process to pause the pools, and then
     takes care of resuming them. Use this with M(holdfast.persistence.patroni_switchover), which pauses all load balancers simultaneously.
-  - Clients of session pools are disconnected once all other transactions have finished. If they reconnect, they are queued.
+  - Clients that use session pooling are disconnected once all other transactions have finished. If they reconnect, they are queued.
   - If the pools do not drain within O(pause_timeout), the module cancels the pause and fails, listing the busy pools. It also fails if
     the pools are already paused.
   - Requires root privileges and the helper script installed by the C(pgbouncer) role. To query pool status, use
@@ -40,7 +41,7 @@ options:
     type: str
     default: ""
   wait:
-    description: With V(state=reconnected), the maximum number of seconds to wait for the old connections to close.
+    description: Maximum number of seconds to wait for the old connections to close when O(state=reconnected).
     type: float
     default: 30
   pause_timeout:
@@ -59,13 +60,14 @@ options:
   renew:
     description:
       - With V(state=resumed), refresh the server parameters cached by paused pools, such as the server version.
-      - With V(state=reconnected), refresh the cached parameters for all pools in all databases. This disconnects session pool clients.
-      - Otherwise, a pool keeps reporting the parameters from its first server login to new clients.
+      - With V(state=reconnected), refresh the cached parameters for all pools in all databases. Clients that use session
+        pooling are disconnected.
+      - Without a refresh, new clients receive the stale parameters that were cached when the pool first connected to the server.
     type: bool
     default: false
     version_added: 0.2.0
   arm:
-    description: With V(state=armed), the maximum number of seconds to wait for a pause.
+    description: Maximum number of seconds to wait for a pause request when O(state=armed).
     type: float
     default: 30
   follow:
@@ -117,7 +119,7 @@ attributes:
     description: Reports whether a change would be made.
     support: full
   diff_mode:
-    description: Shows the state before and after.
+    description: Shows the pool state before and after the change.
     support: full
 """
 
@@ -132,7 +134,7 @@ EXAMPLES = r"""
       client_cert: /etc/ssl/holdfast/haproxy.pem
   become: true
 
-- name: Replace a database's server connections after a migration
+- name: Recycle a database's server connections after a migration
   holdfast.persistence.pgbouncer_pool:
     state: reconnected
     database: orderdb

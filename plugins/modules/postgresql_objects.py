@@ -46,16 +46,16 @@ options:
     description:
       - Settings to keep on exclusive roles and databases, each given as a list containing the database, the role and the parameter name.
         The database or role can be empty.
-      - M(holdfast.persistence.postgresql_session_defaults) sets their values.
+      - Use M(holdfast.persistence.postgresql_session_defaults) to set the parameter values.
     type: list
     elements: list
     default: []
   confirm_revoke:
     description:
-      - Whether to apply revocations to a role, database or schema that has never matched its declared state. If V(false), these revocations
+      - Whether to revoke undeclared privileges the first time that a role, database or schema is reconciled. If V(false), these revocations
         are only reported in RV(unconfirmed).
-      - Objects that have matched their declared state are tracked in a single record on the server, so declare all exclusive roles and
-        databases in one task.
+      - Declare all exclusive roles and databases in one task, because the server stores a single list of the objects that
+        have been reconciled.
     type: bool
     default: false
   spared_roles:
@@ -64,7 +64,7 @@ options:
     elements: str
     default: []
   require_primary:
-    description: Whether to fail on a replica if roles or databases differ from their declaration.
+    description: Whether to fail on a replica if roles or databases do not match the desired state.
     type: bool
     default: false
   sql_files:
@@ -77,10 +77,10 @@ options:
     elements: dict
     default: []
     suboptions:
-      name: {description: Name used to report the script's changes., type: str, required: true}
+      name: {description: Name that identifies the script in the list of changes., type: str, required: true}
       databases: {description: Databases to run the script in., type: list, elements: str, required: true}
       sql: {description: SQL statements to run., type: str, required: true}
-      state: {description: Query run before and after the script to detect changes., type: str, required: true}
+      state: {description: Query to run before and after the script to detect changes., type: str, required: true}
   preload_libraries:
     description: The declared C(shared_preload_libraries). Extensions whose library is not loaded yet are skipped with a warning.
     type: str
@@ -280,7 +280,7 @@ def run(module: AnsibleModule, changes: list[str]) -> dict[str, Any]:
         waiting = ", ".join(sorted(name for name in listed if extensions.waits_for_restart(name, not_loaded)))
         then = f", then run site.yml again to create the extensions {waiting}" if waiting else ""
         module.warn(
-            f"PostgreSQL must restart to load {', '.join(sorted(not_loaded))} (shared_preload_libraries)."
+            f"PostgreSQL must be restarted to load {', '.join(sorted(not_loaded))} (shared_preload_libraries)."
             f" Run update.yml for a rolling restart{then}."
         )
     only_plan = module.check_mode or server["replica"]

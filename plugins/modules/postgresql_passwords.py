@@ -9,7 +9,7 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: postgresql_passwords
-short_description: Change PostgreSQL role passwords without dropping pooled clients
+short_description: Change PostgreSQL role passwords without dropping pooled connections
 version_added: 0.2.0
 author:
   - The holdfast.persistence authors (@holdfast)

@@ -19,7 +19,7 @@ description:
     queries them in parallel, and evaluates each replica using data from the primary, the replica and Patroni.
     An unreachable server is reported as a finding rather than a module error.
   - This module makes no changes.
-  - If a replica has unreplayed WAL, all servers are queried again after O(settle) seconds to distinguish slow from stalled replay.
+  - If a replica has unreplayed WAL, all servers are queried again after O(settle) seconds to distinguish slow replay from stalled replay.
 requirements:
   - psycopg (3) or psycopg2 on the host that runs the module
 options:
@@ -32,7 +32,7 @@ options:
     default: []
     suboptions:
       name:
-        description: Name of the member, in Patroni and as C(application_name) in C(pg_stat_replication).
+        description: Patroni member name. Must match C(application_name) in C(pg_stat_replication).
         type: str
         required: true
       host:
@@ -67,7 +67,8 @@ options:
     default: false
     version_added: 0.2.0
   logical_slots:
-    description: The logical slots that every promotable member must have. If this is set, other logical slots are reported too.
+    description: The logical slots that every promotable member must have. If this option is set, any unlisted logical slot
+      is reported as a finding.
     type: list
     elements: str
     version_added: 0.3.0
@@ -91,8 +92,8 @@ options:
     type: int
     default: 5
   settle:
-    description: Number of seconds between samples. A second sample is taken only if a replica has unreplayed WAL. Set to V(0) to disable
-      it.
+    description: Number of seconds between samples. A second sample is taken only if a replica has unreplayed WAL. V(0)
+      disables the second sample.
     type: float
     default: 1
   lag_bytes_warning:
@@ -130,7 +131,7 @@ options:
   xid_age_warning:
     description:
       - Warning threshold for a database's transaction ID or multixact age.
-      - PostgreSQL stops accepting writes shortly before the age reaches 2,147,483,648.
+      - PostgreSQL stops accepting writes shortly before the transaction ID age reaches 2,147,483,648.
     type: int
     default: 500000000
   xid_age_critical:
@@ -175,7 +176,7 @@ EXAMPLES = r"""
   become_user: postgres
   run_once: true
 
-- name: Check two servers that are not managed by Patroni and only report the findings
+- name: Report findings for two non-Patroni servers without failing the task
   holdfast.persistence.postgresql_replication_check:
     members:
       - {name: first, host: 198.18.7.11}

@@ -80,7 +80,7 @@ attributes:
     description: Tests the changes in a transaction that is rolled back.
     support: full
   diff_mode:
-    description: Shows the settings before and after.
+    description: Shows the settings before and after the change.
     support: full
 """
 

@@ -50,7 +50,7 @@ options:
   source:
     description:
       - V(auto) backs up each shard from an up-to-date replica, and falls back to the primary if there is none.
-      - V(primary) and V(replica) only use servers with that role.
+      - V(primary) and V(replica) restrict the backup to servers with the corresponding role.
     type: str
     choices: [auto, primary, replica]
     default: auto
@@ -159,7 +159,7 @@ shards:
       description: The shard's slot ranges.
       type: str
     primary:
-      description: The shard's primary.
+      description: Primary node of the shard.
       type: str
     source:
       description: The server that the shard is backed up from.
@@ -207,8 +207,8 @@ def desired_from(params: dict[str, Any]) -> DesiredState:
     """Build the desired state from the module parameters. Raises Refusal if an address or limit is invalid."""
     if params["max_pause"] < 1 or params["samples"] < 0 or params["rate_limit"] < 0:
         raise Refusal(
-            f"A limit is out of range: max_pause {params['max_pause']}, samples {params['samples']}, rate_limit {params['rate_limit']}",
-            "Set max_pause to at least 1, and samples and rate_limit to at least 0.",
+            f"Option out of range: max_pause {params['max_pause']}, samples {params['samples']}, rate_limit {params['rate_limit']}",
+            "max_pause must be at least 1, and samples and rate_limit must not be negative.",
         )
     return DesiredState(
         nodes=endpoints(params["nodes"]),

@@ -43,7 +43,7 @@ options:
           - Defaults to O(nodes[].address).
         type: str
       zone:
-        description: Failure domain of the host, such as a rack or a data hall.
+        description: Failure domain of the host, such as a rack or an availability zone.
         type: str
         default: ""
       weight:
@@ -55,7 +55,7 @@ options:
         type: str
         choices: [primary, replica]
       slots:
-        description: Slots to pin to this primary, for example V(0-99 1000). They count toward its share.
+        description: Slots to pin to this primary, for example V(0-99 1000). Pinned slots count toward the primary's share of the slots.
         type: str
         default: ""
       state:
@@ -84,7 +84,7 @@ extends_documentation_fragment:
   - holdfast.persistence.valkey.moves
 attributes:
   check_mode:
-    description: Returns the plan and changes nothing.
+    description: Returns the plan without making changes.
     support: full
   diff_mode:
     description: Shows each node's role and slots before and after the change.
@@ -113,7 +113,7 @@ EXAMPLES = r"""
     client_cert: /etc/holdfast/tls/valkey.pem
   run_once: true
 
-- name: Migrate slots in 30-second increments
+- name: Migrate slots for up to 30 seconds at a time
   holdfast.persistence.valkey_cluster:
     nodes:
       - {address: 198.18.0.11, port: 7001, host: node1, zone: a}

@@ -15,7 +15,7 @@ author:
   - The holdfast.persistence authors (@holdfast)
 description:
   - Discovers the cluster members through one server, then queries the state of each member.
-  - Only the initial server must be reachable. Unreachable members are included in the result with an error message.
+  - Only the seed node needs to be reachable. Unreachable members are included in the result with an error message.
 extends_documentation_fragment:
   - holdfast.persistence.valkey
   - holdfast.persistence.valkey.server
@@ -149,7 +149,7 @@ nodes:
       description: Configuration epoch.
       type: int
     flags:
-      description: Node flags reported by the initial server.
+      description: Node flags reported by the seed node.
       type: list
       elements: str
     error:
@@ -172,7 +172,7 @@ nodes:
       version_added: 0.2.0
       type: int
     used_memory:
-      description: Bytes of memory in use.
+      description: Memory usage in bytes.
       type: int
     max_memory:
       description: Memory limit for data in bytes, or 0 if unlimited.

@@ -15,7 +15,7 @@ author:
   - The holdfast.persistence authors (@holdfast)
 description:
   - Promotes a replica to primary. The default O(mode) performs a planned failover with no data loss.
-  - A planned failover waits until the replica has nearly caught up. The old primary then briefly pauses its clients and becomes
+  - A planned failover waits until the replica has nearly caught up. The old primary then briefly pauses client writes and becomes
     a replica of the new primary.
   - The module verifies that all reachable members report the new primary as the owner of the shard's slots.
 options:
@@ -30,14 +30,14 @@ options:
   mode:
     description:
       - V(planned) requires both servers to be available and preserves all acknowledged writes.
-      - V(force) does not require the primary. Writes that the replica has not received are lost.
+      - V(force) does not require the primary to be reachable. Writes that the replica has not received are lost.
       - V(takeover) also skips the election. Use it if the cluster has lost a majority of its primaries.
     type: str
     choices: [planned, force, takeover]
     default: planned
   confirm_loss:
     description:
-      - Must be V(true) in V(force) and V(takeover) mode. Otherwise, the module fails and reports the potential data loss.
+      - Must be V(true) when O(mode) is V(force) or V(takeover). Otherwise, the module fails and reports the potential data loss.
       - Check mode reports the potential data loss without requiring confirmation.
     type: bool
     default: false
@@ -97,7 +97,7 @@ primary:
   returned: success
   sample: 198.18.0.11:7001
 reason:
-  description: The reason why no failover was needed.
+  description: Reason that the failover was skipped.
   type: str
   returned: success
   sample: 198.18.0.12:7002 is already a primary

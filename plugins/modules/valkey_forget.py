@@ -3,20 +3,20 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Remove the instances of a lost host from a Valkey cluster."""
+"""Remove a failed host's nodes from a Valkey cluster."""
 
 from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: valkey_forget
-short_description: Remove the instances of a lost host from a Valkey cluster
+short_description: Remove a failed host's nodes from a Valkey cluster
 version_added: 0.2.0
 author:
   - The holdfast.persistence authors (@holdfast)
 description:
   - Runs C(CLUSTER FORGET) on all remaining members at the same time. A forgotten node ID is banned for only one minute, after which any
     member that still lists the node could reintroduce it through gossip.
-  - Fails if a lost instance still responds as a member, has not been marked as failed, or owns slots.
+  - Fails if a lost instance is still a reachable cluster member, has not been marked as failed, or still owns slots.
 options:
   nodes:
     description: The remaining nodes. All of them must be reachable.
@@ -80,7 +80,7 @@ seealso:
 """
 
 EXAMPLES = r"""
-- name: Remove the instances of a destroyed host
+- name: Remove the nodes that ran on a failed host
   holdfast.persistence.valkey_forget:
     nodes:
       - {address: 198.18.0.11, port: 7001}

@@ -70,7 +70,7 @@ attributes:
     description: Reports which servers would be reconnected.
     support: full
   diff_mode:
-    description: Shows the broken links between servers as removed lines.
+    description: Shows the broken links between servers that the module repairs.
     support: full
 seealso:
   - module: holdfast.persistence.valkey_cluster

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: valkey_replication_check
-short_description: Check slots, replicas and their placement in a Valkey cluster
+short_description: Check slot coverage, replication and replica placement in a Valkey cluster
 version_added: 0.1.0
 author:
   - The holdfast.persistence authors (@holdfast)
@@ -58,7 +58,7 @@ options:
         type: str
         default: ""
       state:
-        description: Nodes that are V(absent) are not checked.
+        description: Nodes with the state V(absent) are not checked.
         type: str
         choices: [present, absent]
         default: present

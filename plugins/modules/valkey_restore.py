@@ -66,7 +66,8 @@ options:
     type: int
     default: 2
   time_budget:
-    description: Time limit in seconds, after which the module reports RV(remaining) and must be called again. Unlimited by default.
+    description: Time limit in seconds. When the limit is reached, the module returns RV(remaining) and must be rerun to
+      continue. Unlimited by default.
     type: float
   server_program:
     description: Executable for the temporary servers that load the backup files.
@@ -119,7 +120,7 @@ label:
   returned: success
   sample: 20261126T041243Z
 key_count:
-  description: Number of keys restored so far, including by previous runs.
+  description: Number of keys restored so far, including keys restored in previous runs.
   type: int
   returned: success
   sample: 600
@@ -194,8 +195,8 @@ def desired_from(params: dict[str, Any], label: str) -> DesiredState:
     """Build the desired state from the module parameters. Raises Refusal if an address or limit is invalid."""
     if params["compare"] < 0 or params["parallel"] < 1:
         raise Refusal(
-            f"A limit is out of range: compare {params['compare']}, parallel {params['parallel']}",
-            "Set compare to at least 0 and parallel to at least 1.",
+            f"Option out of range: compare {params['compare']}, parallel {params['parallel']}",
+            "compare must not be negative, and parallel must be at least 1.",
         )
     return DesiredState(
         nodes=endpoints(params["nodes"]),

@@ -17,7 +17,7 @@ description:
   - Migrates slots and their keys between the primaries of a running cluster, moving as few slots as possible.
   - Does not change membership, roles or replicas. Use M(holdfast.persistence.valkey_cluster) for that, but note that it
     reverts the slot distribution to match its declared topology.
-  - First completes any migrations left open by an interrupted run or another tool. Unowned slots are assigned to the node that has their
+  - First completes migrations left unfinished by an interrupted run or another tool. Unowned slots are assigned to the node that has their
     keys. Unowned slots without keys are distributed across the primaries.
   - If the module is interrupted, the next run completes the remaining work.
   - Nodes can be specified by node ID, by C(address:port), or by a name defined in O(names).
@@ -42,7 +42,7 @@ options:
     type: dict
   drain:
     description:
-      - Primaries to migrate all slots away from. They remain in the cluster. With Valkey's default of
+      - Primaries to drain of all slots. They remain in the cluster. With Valkey's default of
         C(cluster-allow-replica-migration yes), a drained primary automatically becomes a replica of another primary.
       - Unless O(weights) is set, the other primaries keep their slots. Replicas in this list are ignored.
     type: list
@@ -75,10 +75,10 @@ attributes:
     description: Returns the plan without making changes.
     support: full
   diff_mode:
-    description: Shows the slots of each node before and after.
+    description: Shows each node's slots before and after the change.
     support: full
 notes:
-  - O(host) and O(port) can refer to any member. The other members are discovered through it and must all be reachable.
+  - O(host) and O(port) can refer to any member. The other members are discovered automatically and must all be reachable.
 seealso:
   - module: holdfast.persistence.valkey_cluster
   - module: holdfast.persistence.valkey_cluster_info
@@ -276,7 +276,7 @@ def find_members(fleet: Fleet, entry: Endpoint) -> list[Endpoint]:
     view = parse_nodes(fleet.client(entry).call("CLUSTER", "NODES"))
     if view.alone and not view.myself.slots:
         raise Refusal(
-            f"{entry} is not part of a cluster", "Create one with valkey_cluster, or specify a cluster member."
+            f"{entry} is not part of a cluster", "Create a cluster with valkey_cluster, or specify a cluster member."
         )
     endpoints = {
         node.id: entry if node.myself else Endpoint(node.address, node.port)

@@ -9,12 +9,12 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: valkey_switchover
-short_description: Switch a Sentinel-managed Valkey primary over to a replica
+short_description: Perform a switchover of a Sentinel-managed Valkey primary
 version_added: 0.3.0
 author:
   - The holdfast.persistence authors (@holdfast)
 description:
-  - Pauses writes, waits until the replicas have caught up, and promotes one of them through Sentinel. No acknowledged write is lost.
+  - Pauses writes, waits until the replicas have caught up, and promotes one of them through Sentinel. No acknowledged writes are lost.
   - Once the Sentinels and load balancers point to the new primary, the old one closes its client connections and becomes a replica.
   - Sentinel chooses the replica with the lowest C(replica-priority) above 0.
 options:
@@ -36,7 +36,7 @@ options:
     description: Switch over only if this server, given as C(address:port), is the primary.
     type: str
   max_lag:
-    description: Maximum replication lag in bytes at which the write pause can start.
+    description: Maximum replication lag, in bytes, allowed before writes are paused.
     type: int
     default: 1048576
   wait_timeout:
@@ -50,7 +50,7 @@ attributes:
     description: Fails if a switchover is not possible.
     support: full
   diff_mode:
-    description: Shows the primary before and after.
+    description: Shows the primary before and after the switchover.
     support: full
 seealso:
   - module: holdfast.persistence.valkey_failover

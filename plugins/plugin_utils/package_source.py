@@ -62,11 +62,13 @@ def content(value: Any, release: str) -> str:
     url, key, suite = str(value.get("url")), str(value.get("key")).strip(), value.get("suite", release)
     if not re.fullmatch(r"https?://[^\s/@]+(/\S*)?|file:/\S+", url):
         raise Refusal(
-            "host_package_source has no valid url",
+            "host_package_source does not specify a valid url",
             "Use an http, https or file URL, and keep any credentials in /etc/apt/auth.conf.d.",
         )
     if not _KEY.fullmatch(key):
-        raise Refusal("host_package_source has no valid key", "Set key to the output of gpg --armor --export.")
+        raise Refusal(
+            "host_package_source does not specify a valid key", "Set key to the output of gpg --armor --export."
+        )
     # A suite that ends with a slash is the path of a flat repository, which has no components.
     components = value.get("components", [] if str(suite).endswith("/") else ["main"])
     if not isinstance(components, list) or not all(re.fullmatch(r"\S+", str(one)) for one in (suite, *components)):

@@ -317,7 +317,7 @@ def test_schedule_is_validated_and_then_replaced(lab: Lab) -> None:
     before = timers()
     extra = {"name": "extra", "kind": "logical", "calendar": "Sun 03:00"}
     for jobs, message in (
-        ([{**extra, "calendar": "every night"}], "not a calendar expression"),
+        ([{**extra, "calendar": "every night"}], "not a valid calendar expression"),
         ([extra, extra], "duplicate job name extra"),
         ([{**extra, "options": {"sections": ["half"]}}], "half"),
     ):

@@ -69,4 +69,4 @@ def test_installation_resumes_after_packages_and_a_reboot(lab: Lab) -> None:
 
 @pytest.mark.nondestructive
 def test_required_watchdog_is_rejected_in_containers(lab: Lab) -> None:
-    refused(lab, "/dev/watchdog is missing in this container", "preflight", patroni_watchdog="required")
+    refused(lab, "/dev/watchdog is not available in this container", "preflight", patroni_watchdog="required")

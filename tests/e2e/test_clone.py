@@ -85,7 +85,7 @@ def test_bad_requests_failed_sql_and_refresh(lab: Lab) -> None:
     for wrong, message in (
         ({"cluster_name": "staging"}, "has the same name as its source"),
         ({"cluster_name": "other"}, "it has no stanza 'other'"),
-        ({"passphrase": "another passphrase"}, "Check its passphrase"),
+        ({"passphrase": "another passphrase"}, "verify its passphrase"),
     ):
         workload.refused(clone, message, "clone", **options | {"clone_source": source | wrong})
     workload.refused(clone, "source cluster's secrets directory", "clone", cluster_secrets_dir=lab.secrets, **options)

@@ -154,7 +154,7 @@ def test_drill_restores_the_offsite_copies(lab: Lab, store: object_stores.Locked
     lab = backups.add_store(lab, store, tmp_path / "store.json")
     back_up_valkey(lab)
     failed = lab.play("restore_drill", expect="failure", restore_drill_engines=["valkey"])
-    assert "download from files (The target has no Valkey backup" in failed.failures
+    assert "download from files (The target contains no Valkey backups" in failed.failures
 
     backups.run(lab, "now", "--engines=valkey", "--upload")
     lab.play("restore_drill")

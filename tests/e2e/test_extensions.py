@@ -48,7 +48,7 @@ def test_pgvector_survives_a_failover_and_a_drill(lab: Lab, tmp_path: Path) -> N
 def test_every_extension_survives_every_operation(lab: Lab, tmp_path: Path) -> None:
     undeclared, lab = lab, declare(lab, CASES, tmp_path / "lab.json")
     done = lab.play("site", "--tags=host,patroni")
-    assert "must restart to load pg_cron, pgaudit, timescaledb" in done.stdout + done.stderr
+    assert "must be restarted to load pg_cron, pgaudit, timescaledb" in done.stdout + done.stderr
     lab.play("update", "--tags=patroni", update_packages=False)
     lab.play("site", "--tags=patroni")
     for case in CASES.values():

@@ -93,7 +93,7 @@ when the primary was isolated from its peers but still reachable by clients. No 
 CHANCE = """## Random schedules
 
 `make faults ARGS='--seeds 1-100'` injects two or three faults per seed, usually overlapping, while all workloads run.
-After each schedule, the cluster must recover automatically, and every acknowledged write is verified.
+After each fault sequence, the test verifies that the cluster recovers automatically and that no acknowledged write was lost.
 """
 
 

@@ -16,8 +16,8 @@
   ansible.builtin.assert:
     that: __find_asked.results | map(attribute='errors') | select('equalto', []) | length > 0
     fail_msg: >-
-      Cannot reach any of {{ __find_among | join(', ') }} ({{ __find_asked.results | map(attribute='errors') | flatten | unique | join('; ') }}). Start one
-      of these hosts, then rerun the playbook.
+      Cannot reach any of the hosts {{ __find_among | join(', ') }} ({{ __find_asked.results | map(attribute='errors') | flatten | unique | join('; ') }}).
+      Start one of these hosts, then rerun the playbook.
     quiet: true
   run_once: true
 

@@ -19,7 +19,7 @@
     socket: "{{ cluster_plan.pgbouncer.socket }}"
   when: "'balancer' in group_names"
 
-- name: Wait until the load balancer routes to the primary
+- name: Wait until the load balancer routes traffic to the primary
   holdfast.persistence.haproxy_info:
   register: __balancer_routes
   until: __balancer_routes is succeeded and __balancer_routes.backends.read_write_members.servers | selectattr('up') | length == 1

@@ -1,7 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
 # All hosts run these tasks together, once for each host that reboots.
-- name: Reboot one host
+- name: Drain, reboot and verify the host
   any_errors_fatal: true
   block:
     - name: Wait for running backup jobs to finish

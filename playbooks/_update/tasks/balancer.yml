@@ -1,7 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
 # Updates __balancer without dropping PgBouncer client connections. All balancers run these tasks in lockstep.
-- name: Update one load balancer
+- name: Update the load balancer
   any_errors_fatal: true
   block:
     - name: Check that PgBouncer is responding before the update
@@ -31,7 +31,7 @@
         state: reloaded
       when: inventory_hostname == __balancer and 'haproxy.service' in __balancer_upgraded.outdated
 
-    - name: Wait until the new process routes to the primary
+    - name: Wait until the new process routes traffic to the primary
       holdfast.persistence.haproxy_info:
       register: __balancer_routes
       until: >-

@@ -5,7 +5,7 @@
 - name: Prevent the other load balancers from claiming the virtual IP
   when: inventory_hostname != __balancer and __balancer in __balancer_update.holders
   block:
-    - name: Schedule an automatic keepalived start
+    - name: Schedule keepalived to start automatically
       ansible.builtin.command:
         argv: [systemd-run, --quiet, --collect, --on-active=60, --unit=holdfast-keepalived-back, systemctl, start, keepalived.service]
       changed_when: true

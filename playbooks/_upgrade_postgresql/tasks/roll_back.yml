@@ -21,7 +21,7 @@
         state: resumed
       when: "'resume_patroni' in __upgrade.steps"
 
-    - name: Stop every member
+    - name: Stop all members
       holdfast.persistence._service:
         units:
           - name: patroni.service

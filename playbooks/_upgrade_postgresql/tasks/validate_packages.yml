@@ -13,7 +13,7 @@
     fail_msg: >-
       Nothing was changed. PostgreSQL {{ __upgrade.new.version }} needs
       {{ (__unavailable | map(attribute='package') | select + __unmet) | join(', ') or 'packages that apt cannot install' }}.
-      Set host_package_source to a source that has them, and run site.yml and update.yml before you change cluster_postgresql_version.
+      Set host_package_source to a source that provides these packages, and run site.yml and update.yml before you change cluster_postgresql_version.
       {{ __new_packages.source_error | default(__unavailable | map(attribute='reason') | unique | join(' ')) }}
     quiet: true
   vars:

@@ -8,7 +8,7 @@
         state: stopped
   when: "'valkey' in group_names"
 
-- name: Upgrade one host
+- name: Upgrade the host
   any_errors_fatal: true
   when: inventory_hostname == __release_host
   block:
@@ -73,7 +73,7 @@
         APT_LISTCHANGES_FRONTEND: none
 
     # The previously discovered interpreter cannot load the new release's Python modules.
-    - name: Use the new release's Python
+    - name: Switch to the Python interpreter of the new release
       ansible.builtin.set_fact:
         ansible_python_interpreter: /usr/bin/python3
 

@@ -58,12 +58,14 @@ def check(expression: str) -> str:
     """Validate a calendar expression and return it with normalized whitespace. Raises Refusal."""
     words = expression.split()
     if not words or not expression.isascii() or not expression.isprintable():
-        raise Refusal(f"{expression!r} is not a calendar expression such as 'daily', '03:30' or 'Sun *-*-* 01:00'")
+        raise Refusal(
+            f"{expression!r} is not a valid calendar expression (for example, 'daily', '03:30' or 'Sun *-*-* 01:00')"
+        )
     normal = " ".join(words)
     try:
         _check_words(list(words))
     except Refusal as error:
-        raise Refusal(f"{expression!r} is not a calendar expression: {error}") from None
+        raise Refusal(f"{expression!r} is not a valid calendar expression: {error}") from None
     return normal
 
 
@@ -79,7 +81,9 @@ def _check_words(words: list[str]) -> None:
     if words and ":" in words[0]:
         _check_time(words.pop(0))
     if words:
-        raise Refusal(f"unexpected {words[0]!r}; the order is weekdays, date (*-*-*), time (HH:MM:SS), time zone")
+        raise Refusal(
+            f"unexpected {words[0]!r}; the expected order is weekdays, date (*-*-*), time (HH:MM:SS), time zone"
+        )
 
 
 def _is_date(word: str) -> bool:

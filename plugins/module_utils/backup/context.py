@@ -171,7 +171,7 @@ def require_space(path: str, needed: int, why: str) -> None:
     if free < needed:
         raise Refusal(
             f"{path} has {free >> 20} MiB free, but {why} needs about {needed >> 20} MiB. Nothing was started. "
-            "Free disk space (holdfast-backup prune), or move backup_dir to a larger disk"
+            "Free up disk space (holdfast-backup prune), or move backup_dir to a larger disk"
         )
 
 

@@ -250,7 +250,9 @@ def _load_tables(server: Server, desired: DesiredState, dump: Dump, exists: bool
     into = desired.into or desired.database
     missing = [table for table in desired.tables if table not in dump.toc.tables]
     if missing:
-        raise Refusal(f"The dump has no table {missing[0]}. Its tables include {', '.join(dump.toc.tables[:20])}")
+        raise Refusal(
+            f"The dump does not contain table {missing[0]}. Available tables include {', '.join(dump.toc.tables[:20])}"
+        )
     if not exists:
         raise Refusal(f"Database {into} does not exist. Nothing was changed. Create it, or restore the entire database")
     present = set(server.query(_TABLE_NAMES, into).splitlines())

@@ -74,7 +74,7 @@ def _program(name: str, server: instance.Instance, options: Sequence[str]) -> Ch
             [f"{server.bin_dir}/{name}", "--progress", *reach, *options],
             user=instance.USER,
             seconds=CHECK_SECONDS,
-            progress="Checking every table and index",
+            progress="Checking all tables and indexes",
         )
     except Refusal as error:
         return Check(name, False, str(error)[:400])

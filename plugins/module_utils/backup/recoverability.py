@@ -51,8 +51,8 @@ def check(catalog: Catalog, number: int, name: str, reported: int) -> Iterator[F
             remedy,
         )
     elif not routes:
-        found = f"no backup can be recovered to timeline {timeline}" if backups else "the cluster has no backup"
-        yield Finding("backup_missing", "critical", name, found, "a backup that can be restored", _BACK_UP)
+        found = f"no backup can be recovered to timeline {timeline}" if backups else "the cluster has no backups"
+        yield Finding("backup_missing", "critical", name, found, "a restorable backup", _BACK_UP)
     if routes and (gaps := routes[-1][1].gaps or routes[0][1].gaps):
         found = f"WAL is missing: {'; '.join(map(str, gaps))}"
         if routes[-1][1].gaps:
@@ -63,6 +63,6 @@ def check(catalog: Catalog, number: int, name: str, reported: int) -> Iterator[F
     if reported and (foreign := timelines.foreign(archive, timeline)):
         found = f"another server has archived timeline {', '.join(map(str, foreign))}; the primary is on {timeline}"
         remedy = (
-            "Turn archiving off on that server, then remove its timeline from the archive (docs/runbooks/archiving.md)."
+            "Disable archiving on that server, then remove its timeline from the archive (docs/runbooks/archiving.md)."
         )
         yield Finding("backup_foreign_timeline", "critical", name, found, "only this cluster's timelines", remedy)

@@ -68,7 +68,7 @@ def parse_rule(entry: object, where: str = "retention") -> Rule:
     """Parse a retention rule from a dictionary. Raises Refusal."""
     names = [field.name for field in fields(Rule)]
     if not isinstance(entry, Mapping):
-        raise Refusal(f"{where}: {entry!r} is not a rule; expected a dictionary with any of {', '.join(names)}")
+        raise Refusal(f"{where}: {entry!r} is not a valid rule; expected a dictionary with any of {', '.join(names)}")
     unknown = [str(name) for name in entry if name not in names]
     if unknown:
         raise Refusal(f"{where}: unknown key {', '.join(sorted(unknown))}; choose from {', '.join(names)}")
@@ -77,7 +77,9 @@ def parse_rule(entry: object, where: str = "retention") -> Rule:
             raise Refusal(f"{where}: {name} is {value!r}; expected an integer from 0 to {_LARGEST}")
     rule = Rule(**entry)
     if not any(entry.values()):
-        raise Refusal(f"{where}: the rule keeps nothing; at least one of {', '.join(names)} must be greater than 0")
+        raise Refusal(
+            f"{where}: the rule would retain no backups; at least one of {', '.join(names)} must be greater than 0"
+        )
     return rule
 
 

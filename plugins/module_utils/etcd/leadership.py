@@ -32,4 +32,4 @@ def move_away(connect: Callable[[str], Client], own: str, candidates: Iterable[s
             if not check_mode:
                 member.ask("/v3/maintenance/transfer-leadership", {"targetID": candidate["header"]["member_id"]})
             return endpoint
-    raise Refusal("Cannot transfer etcd leadership: " + ("; ".join(reasons) or "there is no other member"))
+    raise Refusal("Cannot transfer etcd leadership: " + ("; ".join(reasons) or "there are no other members"))

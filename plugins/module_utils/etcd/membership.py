@@ -144,7 +144,7 @@ def removal_problems(cluster: Cluster, member: Member, spare: int) -> Iterator[s
     alive = [voter for voter in left if voter.status is not None]
     quorum = len(left) // 2 + 1
     if not left:
-        yield "it is the last voter"
+        yield "it is the last voting member"
     elif len(alive) < quorum + spare:
         found = f"only {len(alive)} of {len(left)} remaining voters would be healthy (quorum is {quorum})"
         wanted = f"tolerate losing {spare} more" if spare else "keep quorum"

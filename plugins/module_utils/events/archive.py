@@ -173,5 +173,5 @@ def require_importable(archive: Archive, kind: str) -> None:
     if archive.encoding != COPY_TEXT:
         raise Refusal(
             f"{archive.name} is in {archive.encoding} format, which is intended for inspection and external tools and cannot be imported. "
-            "Repeat the export with format=archive."
+            "Rerun the export with format=archive."
         )

@@ -179,5 +179,5 @@ def _in_words(what: str) -> Iterator[None]:
         ) from error
     except exceptions.AzureError as error:
         raise Refusal(
-            f"Cannot reach {what}: {str(error)[:300]}", "Rerun the migration to resume where it stopped."
+            f"Cannot reach {what}: {str(error)[:300]}", "Rerun the migration to resume where it left off."
         ) from error

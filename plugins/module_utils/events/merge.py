@@ -90,5 +90,5 @@ def _do(target: Target, statement: str) -> None:
             raise
         raise Refusal(
             f"An application wrote to a stream in archive {target.archive.name} during the import ({error}). The current batch was "
-            "rolled back, and earlier batches are intact. Retry the import, which will either continue the stream or report a conflict."
+            "rolled back, and earlier batches are intact. Retry the import, which will either append to the stream or report a conflict."
         ) from error

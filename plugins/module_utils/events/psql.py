@@ -171,7 +171,10 @@ class Session:
         self._process.wait()
         self._errors.seek(0)
         lines = [line for line in self._errors.read().splitlines() if not line.startswith(_NOISE)]
-        said = " ".join(lines)[-_LONGEST_ERROR:] or f"psql exited with status {self._process.returncode} and no message"
+        said = (
+            " ".join(lines)[-_LONGEST_ERROR:]
+            or f"psql exited with status {self._process.returncode} without an error message"
+        )
         match = _STATE.search(said)
         where = f"{self._reach.host}:{self._reach.port}/{self._reach.database}"
         return SqlError(f"{where}: {_STATE.sub(r'ERROR: ', said)}", match[1] if match else "")

@@ -302,7 +302,7 @@ def require_known(shape: Shape, carried: Sequence[str]) -> tuple[Table, ...]:
     absent = [name for name in carried if name not in there]
     if absent:
         raise Refusal(
-            f"Remove {', '.join(absent)} from the carry option. It may list only unrecognized mt_* tables in schema {shape.schema}."
+            f"Remove {', '.join(absent)} from the carry option. This option accepts only unrecognized mt_* tables in schema {shape.schema}."
         )
     return shape.other
 

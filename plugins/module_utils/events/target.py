@@ -216,7 +216,7 @@ def require_wide(session: Session, shape: Shape, archive: Archive, desired: Desi
     ):
         raise Refusal(
             f"Archive {archive.name} has sequence numbers up to {highest}, but the store's mt_quick_append_events is limited to 32 bits, "
-            "so later appends would fail. Turn on EnableBigIntEvents, or import with mode=append."
+            "so later appends would fail. Set EnableBigIntEvents to true, or import with mode=append."
         )
 
 
@@ -235,7 +235,7 @@ def require_quiet(session: Session, shape: Shape, desired: DesiredState) -> None
         )
         raise Refusal(
             f"A projection daemon appears to be active in this database: advisory locks are held by {reported}. "
-            "It would treat events not yet imported as gaps and never project them. Nothing was written. "
+            "The daemon would permanently skip events that have not been imported yet. Nothing was written. "
             "Stop the daemons, or add unrelated locks to accept_locks."
         )
     heartbeat = marten.heartbeat_query(shape)

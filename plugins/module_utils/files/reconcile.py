@@ -59,7 +59,7 @@ def write(desired: DesiredFile, difference: Difference, evaluate: Callable[[str]
     Raises Refusal or OSError.
     """
     if difference.blocker:
-        raise Refusal(f"{desired.path}: {difference.blocker}", "Move it out of the way and rerun the playbook.")
+        raise Refusal(f"{desired.path}: {difference.blocker}", "Move or delete it, then rerun the playbook.")
     user, group = ids(desired)
     make_folders(os.path.dirname(desired.path))
     if desired.content is None:

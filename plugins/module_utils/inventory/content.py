@@ -60,7 +60,7 @@ def _user_notes(user: Mapping[str, Any]) -> list[Note]:
     if user["login"]:
         text = (
             f"Before the first run, save the password for {name} as postgresql_user_{name} in cluster_secrets_dir. "
-            "Otherwise a new password is generated and applications can no longer log in."
+            "Otherwise, a new password will be generated and application logins will fail."
         )
         notes.append(Note(AREA, "secret", "patroni_users", text))
     if user["password"] == "md5":

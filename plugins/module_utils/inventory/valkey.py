@@ -244,7 +244,7 @@ def _shape(view: View, servers: list[tuple[str, Mapping[str, Any]]]) -> tuple[di
                 AREA,
                 "decide",
                 "valkey_instances",
-                f"{ranges.SLOT_COUNT - covered} slots have no owner. Repair the cluster first.",
+                f"{ranges.SLOT_COUNT - covered} slots are unassigned. Repair the cluster first.",
             )
         )
     return {"valkey_replicas": number}, notes
@@ -342,7 +342,7 @@ def _users(
         found.append({"name": user["name"], **rules})
         text = (
             f"Before the first run, save the password for {user['name']} as valkey_user_{user['name']} in cluster_secrets_dir. "
-            "Otherwise a new password is generated and applications can no longer log in."
+            "Otherwise, a new password will be generated and application logins will fail."
         )
         notes.append(Note(AREA, "secret", "valkey_users", text))
         if user["passwords"] > 1:

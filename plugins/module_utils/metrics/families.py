@@ -39,7 +39,9 @@ HOST = {
     ),
     "holdfast_address_held": Family("Whether the virtual IP is assigned to this host.", ("address",)),
     "holdfast_postgresql_up": Family("Whether the local PostgreSQL server responds to queries."),
-    "holdfast_postgresql_writable": Family("Whether the local PostgreSQL server accepts writes, checked with SQL."),
+    "holdfast_postgresql_writable": Family(
+        "Whether the local PostgreSQL server accepts writes, as determined by an SQL query."
+    ),
     "holdfast_postgresql_timeline": Family("Timeline of the local PostgreSQL server."),
     "holdfast_postgresql_wal_position_bytes": Family("Last WAL position written (primary) or replayed (replica)."),
     "holdfast_postgresql_standbys_needed": Family("Number of standbys required to acknowledge a commit."),
@@ -77,7 +79,7 @@ HOST = {
     "holdfast_pool_paused": Family("Whether a PgBouncer database is paused.", ("database",)),
     "holdfast_valkey_up": Family("Whether the Valkey server is responding.", ("port",)),
     "holdfast_valkey_cluster_ok": Family("Whether the Valkey server reports the cluster state as ok.", ("port",)),
-    "holdfast_valkey_primary": Family("Whether the Valkey server is a primary with slots.", ("port",)),
+    "holdfast_valkey_primary": Family("Whether the Valkey server is a primary that owns slots.", ("port",)),
     "holdfast_valkey_slots": Family("Number of slots assigned to the Valkey server.", ("port",)),
     "holdfast_valkey_link_up": Family(
         "Whether a replica's link to its primary is up. Always 1 on a primary.", ("port",)
@@ -88,7 +90,7 @@ HOST = {
         "Whether the last RDB snapshot and the last AOF write succeeded.", ("port",)
     ),
     "holdfast_valkey_rejected_connections_total": Family(
-        "Number of connections rejected because of Valkey's client limit.", ("port",), counts=True
+        "Number of connections rejected because the Valkey maxclients limit was reached.", ("port",), counts=True
     ),
 }
 
@@ -106,7 +108,9 @@ BACKUP = {
     ),
     "holdfast_backup_good": Family("Number of usable backups across all repositories.", ("engine",)),
     "holdfast_backup_last_good_bytes": Family("Size of the last successful backup.", ("engine",)),
-    "holdfast_backup_drill_failed": Family("Whether the engine's last restore drill failed.", ("engine",)),
+    "holdfast_backup_drill_failed": Family(
+        "Whether the last restore drill for this database engine failed.", ("engine",)
+    ),
     "holdfast_backup_repository_up": Family("Whether the repository is reachable.", ("repository",)),
     "holdfast_backup_task_ok": Family("Whether the last run of a backup job succeeded.", ("task",)),
     "holdfast_backup_task_end_timestamp_seconds": Family(

@@ -45,6 +45,6 @@ def read_login(path: str, url: str) -> str:
         raise PatroniError(url, f"{path} cannot be read: {error}", "Run the task as root") from error
     if not HAS_YAML:
         raise PatroniError(
-            url, f"{path} cannot be read without PyYAML", "Install python3-yaml for the host's interpreter"
+            url, f"{path} cannot be read without PyYAML", "Install python3-yaml for the host's Python interpreter"
         )
     return login_of(yaml_load(text) or {})

@@ -64,7 +64,7 @@ def obstacle(cluster: Cluster, name: str, leader: Leader, synchronous: bool, vot
     others = {member.name for member in cluster.replicas}
     silent = {voter for voter, lease in votes.items() if lease == leader.lease} & others
     if 2 * len(silent) <= len(others):
-        return f"only {len(silent)} of {len(others)} other members report {leader.name} as unreachable, and a majority is required"
+        return f"only {len(silent)} of {len(others)} other members report {leader.name} as unreachable, but a majority is required"
     old = cluster.leader
     reasons = {
         member.name: unfitness(member, old, DesiredState(synchronous=synchronous))
@@ -84,9 +84,9 @@ def refusal(status: int | None, answered: bool, leader: Leader, after: Leader | 
     and `after` the current one.
     """
     if status is None:
-        return "the fencing command timed out, so the power-off is unconfirmed"
+        return "the fencing command timed out, so the host may still be running"
     if status != 0:
-        return f"the fencing command failed (exit status {status}), so the power-off is unconfirmed"
+        return f"the fencing command failed (exit status {status}), so the host may still be running"
     if answered:
         return f"the fencing command succeeded, but {leader.name} is still responding"
     if after != leader:

@@ -94,7 +94,7 @@ class Client:
         except ValueError as error:
             raise PatroniError(
                 self.url + path,
-                f"the response is not JSON: {text[:200]!r}",
+                f"the response is not valid JSON: {text[:200]!r}",
                 "Check that the URL points to Patroni's REST API",
             ) from error
 
@@ -151,7 +151,7 @@ def _refused(url: str, method: str, status: int, text: bytes) -> PatroniError:
         401: "The member rejected the restapi password from this host's /etc/patroni/config.yml. Run site.yml",
         403: "The member rejected this address or certificate. Run the task on a host in the postgresql group",
         409: "The configuration was modified concurrently. Rerun the playbook",
-        502: "The configuration is not in etcd. Check that the cluster has been bootstrapped",
+        502: "The configuration was not found in etcd. Check that the cluster has been bootstrapped",
         503: "Check that etcd is reachable and that the cluster has been bootstrapped",
     }
     remedy = remedies.get(status, "See the member's journal (journalctl -u patroni)")

@@ -100,7 +100,7 @@ def _untimely(cluster: Cluster, leader: Member) -> Iterator[str]:
         yield "Patroni is paused (end maintenance mode with patronictl resume)"
     if cluster.scheduled_switchover:
         when = cluster.scheduled_switchover.get("at", "a later time")
-        yield f"another switchover is scheduled for {when} (wait for it, or cancel it with patronictl flush {cluster.scope} switchover)"
+        yield f"another switchover is scheduled for {when} (wait, or cancel it with patronictl flush {cluster.scope} switchover)"
 
 
 def _requested(cluster: Cluster, desired: DesiredState, unfit: Mapping[str, str]) -> str:

@@ -15,9 +15,7 @@ from .repository import Backup, Stanza
 # Runs pgBackRest for the stanza with these arguments and returns its output. Raises Refusal.
 Run = Callable[[Sequence[str]], str]
 NO_STANZA = "it has no stanza"
-UNREADABLE = (
-    "Check its passphrase, path or bucket, and credentials in pgbackrest_repositories, and that it is reachable"
-)
+UNREADABLE = "Check that the repository is reachable, and verify its passphrase, location and credentials in pgbackrest_repositories"
 
 
 @dataclass(frozen=True)

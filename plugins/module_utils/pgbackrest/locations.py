@@ -58,7 +58,7 @@ class Directories:
             existing = _existing(path)
             if os.stat(existing).st_uid != self._owner.pw_uid and (existing == path or path not in declared):
                 raise Refusal(
-                    f"The restore needs the directory {path}, which is missing or not owned by {self._owner.pw_name}",
+                    f"The restore requires the directory {path}, which is missing or not owned by {self._owner.pw_name}",
                     f"Create it with the correct owner: install -d -m 700 -o {self._owner.pw_name} {path}",
                 )
             if _entries(os.path.join(path, _LOST)):
@@ -81,7 +81,7 @@ class Directories:
             free = shutil.disk_usage(directory).free
             if needed[device] > free:
                 raise Refusal(
-                    f"The restore needs {needed[device] >> 20} MiB on the file system of {directory}, which has {free >> 20} MiB free",
+                    f"The restore requires {needed[device] >> 20} MiB on the file system of {directory}, which has {free >> 20} MiB free",
                     "Free disk space" + (", or overwrite the current data with restore_delta=true" if keep else ""),
                 )
 

@@ -138,7 +138,7 @@ def _time(text: str) -> Target:
             f"restore_target {text!r} is not a valid timestamp. Expected a value such as 2026-01-31 12:00:00.5+00:00"
         ) from error
     if moment.tzinfo is None:
-        raise Refusal(f"restore_target {text!r} has no UTC offset. For UTC, write {text}+00:00")
+        raise Refusal(f"restore_target {text!r} has no UTC offset. For UTC, use {text}+00:00")
     moment = moment.astimezone(datetime.UTC)
     return Target("time", moment.strftime("%Y-%m-%d %H:%M:%S.%f+00"), moment=moment.timestamp())
 
@@ -201,8 +201,8 @@ def _eligible(catalog: Catalog, request: Request, version: str) -> list[Backup]:
     if not matching:
         needed = catalog.versions[named[-1].system_identifier]
         raise Refusal(
-            f"Backup {named[-1].label} needs PostgreSQL {needed}, but the hosts have PostgreSQL {version}",
-            f"Restore it on hosts with PostgreSQL {needed}",
+            f"Backup {named[-1].label} requires PostgreSQL {needed}, but the hosts have PostgreSQL {version}",
+            f"Restore it on hosts running PostgreSQL {needed}",
         )
     clean = [backup for backup in matching if label or not backup.faulty]
     if not clean:

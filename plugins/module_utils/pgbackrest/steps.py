@@ -137,7 +137,7 @@ def require_finished(hosts: Sequence[Host]) -> None:
     _reject_stranded(state, hosts)
     if state and state.phase != SERVING:
         raise Refusal(
-            f"Restore {state.id} to {describe(state.request)} is not finished (phase: {state.phase})",
+            f"Restore {state.id} to {describe(state.request)} is incomplete (phase: {state.phase})",
             "Rerun clone.yml with the same target and clone_sql, or run restore_postgresql.yml with restore_action=back"
             if "source" in state.request
             else "Rerun restore_postgresql.yml with the same target, or with restore_action=back",
@@ -190,7 +190,7 @@ def _restore(
 ) -> Decision:
     names = _names(hosts)
     if state and state.phase in (ROLLING_BACK, ROLLED_BACK):
-        raise Refusal(f"The rollback of restore {state.id} is not finished", "Finish it with restore_action=back")
+        raise Refusal(f"The rollback of restore {state.id} is incomplete", "Complete it with restore_action=back")
     if state and _opened(state, hosts):
         if resumed := _resume_opened(state, hosts, request):
             return resumed
@@ -282,8 +282,8 @@ _EARLIER = "To undo a restore, recover to a point in time just before that resto
 
 def _too_late(state: State) -> Refusal:
     return Refusal(
-        f"Restore {state.id} cannot be rolled back because the restored cluster has already been opened to clients",
-        f"Rerun the restore to finish it. {_EARLIER}",
+        f"Restore {state.id} cannot be rolled back because the restored cluster is already accepting connections",
+        f"Rerun the playbook to complete the restore. {_EARLIER}",
     )
 
 

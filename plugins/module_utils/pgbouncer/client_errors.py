@@ -42,7 +42,7 @@ KINDS = (
     ),
     (
         r"bind message has \d+ result formats but query has \d+ columns",
-        "Restart the application to clear column metadata cached before a migration. For pgjdbc, set `prepareThreshold=0` to prevent this.",
+        "Restart the application to clear column metadata cached before a schema change. For pgjdbc, `prepareThreshold=0` prevents this.",
     ),
     (
         r"unsupported startup parameter\b.*",

@@ -67,7 +67,7 @@ def _options(role: Entry, row: Entry | None) -> list[str]:
         column = ATTRIBUTES.get(flag.removeprefix("NO"))
         if column is None:
             choices = ", ".join(f"[NO]{attribute}" for attribute in ATTRIBUTES)
-            raise Refusal(f"The role {role['name']} has the unknown flag {flag}", f"Choose from {choices}.")
+            raise Refusal(f"The role {role['name']} has an unknown flag: {flag}", f"Choose from {choices}.")
         if not row or row[column] == flag.startswith("NO"):
             options.append(flag)
     limit = role.get("connection_limit")

@@ -67,7 +67,7 @@ def _locks(session: Session, balancer: str, pool: str) -> Iterator[Finding]:
             f"an idle connection holds session-level advisory lock {lock}, acquired {_ago(session.rested)} to "
             f"{_ago(session.connected)} ago" + _application(session),
             "no session-level advisory locks on shared connections",
-            f"Connect that client to {session.database}_session. "
+            f"Configure the client to connect to {session.database}_session. "
             f"Run renew_pools.yml -e renew_pools_database={session.database} to release the lock.",
         )
 

@@ -148,7 +148,7 @@ def _unknown(name: str, settings: Mapping[str, Setting], prefixes: Iterable[str]
         return
     close = difflib.get_close_matches(name.lower(), settings, n=1, cutoff=0.6)
     hint = f"did you mean {settings[close[0]].name}?" if close else "see pg_settings for valid names"
-    yield f"{name} is not a setting in this PostgreSQL version ({hint})"
+    yield f"{name} is not a valid setting in this PostgreSQL version ({hint})"
 
 
 def value_fault(setting: Setting, value: Any) -> str:

@@ -125,7 +125,7 @@ def _kind(server: Server, target: Target) -> Iterator[str]:
     if server.replica:
         yield "The server is a replica. Adopt its primary instead"
     if server.tablespaces:
-        yield f"The server has the tablespaces {', '.join(server.tablespaces)}. Move their tables to pg_default first"
+        yield f"The server uses tablespaces {', '.join(server.tablespaces)}. Move their tables to pg_default first"
 
 
 def _reachable(server: Server, certificate: str, accepted: Collection[str]) -> Iterator[str]:
@@ -147,7 +147,7 @@ def _reachable(server: Server, certificate: str, accepted: Collection[str]) -> I
     if settings["password_encryption"] != "scram-sha-256":
         yield f"password_encryption is {settings['password_encryption']}. Set it to scram-sha-256 and reload the server"
     if server.replicator is not None and not server.replicator.startswith(OWN_MARK):
-        yield "The user replicator already exists, and its password would be overwritten. Rename that user"
+        yield "A user named replicator already exists, and its password would be overwritten. Rename that user"
 
 
 def _size(server: Server, target: Target) -> Iterator[str]:

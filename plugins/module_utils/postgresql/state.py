@@ -160,7 +160,7 @@ def parse_standby_names(text: str) -> StandbyNames:
 def _names(text: str) -> tuple[str, ...]:
     name = r'\s*(?:"((?:[^"]|"")+)"|([^\s,"()]+))\s*'
     if not re.fullmatch(f"{name}(?:,{name})*", text):
-        raise Refusal(f"{text!r} is not a valid name list for synchronous_standby_names.")
+        raise Refusal(f"{text!r} is not a valid list of names for synchronous_standby_names.")
     pairs = re.findall(f"{name}(?:,|$)", text)
     return tuple(quoted.replace('""', '"') or plain for quoted, plain in pairs)
 
@@ -194,7 +194,7 @@ def server_from_row(name: str, address: str, row: Mapping[str, Any]) -> Server:
         )
     except (KeyError, TypeError) as error:
         raise Refusal(
-            f"The state of the server {name} at {address} has a missing or unexpected field: {error}."
+            f"The state reported by server {name} at {address} has a missing or unexpected field: {error}."
         ) from error
 
 

@@ -21,7 +21,7 @@ def read_build(name: str) -> Build:
     beside = sorted(entry for entry in os.listdir(FOLDER) if entry.startswith(own)) if os.path.isdir(FOLDER) else []
     others = tuple(entry for entry in beside if entry != target)
     if os.path.lexists(path) and not target:
-        return Build(others=others, blocker=f"{path} is not a symbolic link and must be moved out of the way")
+        return Build(others=others, blocker=f"{path} is not a symbolic link and must be moved or deleted")
     if target not in beside:
         return Build(others=others)
     return Build(exists=True, files=read_files(path), others=others)

@@ -67,7 +67,7 @@ def inspect(options: Mapping[str, Any]) -> list[Finding]:
         logins = {row["rolname"] for row in session.inspect("SELECT rolname FROM pg_roles WHERE rolcanlogin")}
         databases = [row["datname"] for row in session.inspect(DATABASES)]
     if undeclared := sorted(logins - {*options["users"], *own_users.POSTGRESQL}):
-        remedy = "Add the users to patroni_users. To remove them, set `state: absent`."
+        remedy = "Add the users to patroni_users, or declare them with `state: absent` to remove them."
         findings.append(
             Finding(
                 "undeclared_logins", "info", "PostgreSQL", f"{_listed(undeclared)} can log in", "declared users", remedy
@@ -102,7 +102,7 @@ def tuned(options: Mapping[str, Any]) -> list[dict[str, str]]:
         raise Refusal(f"{TUNING} is missing", "Run site.yml.") from error
     with connect(options, "postgres", []) as session:
         rows = session.inspect(TUNED, list(record["reasons"]))
-    profile = {"name": "patroni_workload", "value": record["workload"], "reason": "the profile that site.yml applied"}
+    profile = {"name": "patroni_workload", "value": record["workload"], "reason": "the profile applied by site.yml"}
     return [profile, *({**row, "reason": row["reason"] or record["reasons"][row["name"]]} for row in rows)]
 
 

@@ -155,7 +155,7 @@ def _authorities(model: Model) -> Iterator[Finding]:
                 host["name"],
                 "certificates issued by a CA unknown to this controller",
                 "the controller's secrets directory matches the cluster",
-                "Copy the secrets directory from the original controller before making any changes from this one.",
+                "Copy the secrets directory from the original controller before making any changes from this controller.",
             )
 
 
@@ -173,7 +173,7 @@ def _one_authority(hosts: Iterable[Model]) -> Iterator[Finding]:
             ", ".join(open_to_clients),
             "members and clients share a CA, so etcd, Patroni and the Valkey cluster bus accept application certificates",
             "separate internal and client CAs",
-            "Run rotate_certificates.yml with rotate_certificates_ca=begin, switch and finish to add the second CA "
+            "Run rotate_certificates.yml once for each rotate_certificates_ca step (begin, switch, finish) to add the second CA "
             "without downtime. If tls_provider is own, put the client CA in clients-ca.crt.",
         )
 
@@ -255,9 +255,9 @@ def _routing(model: Model) -> Iterator[Finding]:
                     "routes_to_replicas",
                     "warning",
                     f"{balancer}, {frontend.replace('_', '-')}",
-                    "HAProxy has no available server",
+                    "HAProxy has no available servers",
                     "at least one replica",
-                    "Check the state and lag of the replicas, then the HAProxy health checks.",
+                    "Check the state and lag of the replicas, then review the HAProxy health checks.",
                 )
 
 

@@ -108,7 +108,7 @@ def _check_majority(view: View) -> None:
         raise Refusal(
             f"Only {len(alive)} of {len(view.primaries)} primaries are up, but an election requires a majority",
             "Recover the failed primaries, or use takeover mode to skip the election. "
-            "This mode can lose data, so read its documentation first.",
+            "This mode can cause data loss, so read the documentation first.",
         )
 
 
@@ -156,5 +156,5 @@ def not_yet(views: Mapping[str, View], decision: Decision, slots: ranges.Ranges)
         elif node.slots != slots:
             late.append(f"{name} lists its slots as {ranges.text(node.slots) or 'none'}")
         elif view.myself.id == decision.primary and view.myself.primary_id != decision.promote:
-            late.append(f"{name} is not replicating from it")
+            late.append(f"{name} is not replicating from the new primary")
     return late

@@ -106,14 +106,14 @@ def _standing(seat: Seat, promotions: Mapping[str, str]) -> str:
 def _check(seats: Sequence[Seat], replicas: int, number: int) -> None:
     if number < 3:
         raise Refusal(
-            f"{len(seats)} nodes with {replicas} replicas per primary allow only {number} primaries,"
+            f"{len(seats)} nodes with {replicas} replicas per primary support at most {number} primaries,"
             " but failover requires at least 3",
             "Add nodes or reduce the number of replicas.",
         )
     hinted = sum(seat.hint == PRIMARY for seat in seats)
     if hinted > number:
         raise Refusal(
-            f"{hinted} nodes are declared as primaries, but {len(seats)} nodes with {replicas} replicas per primary allow only"
+            f"{hinted} nodes are declared as primaries, but {len(seats)} nodes with {replicas} replicas per primary support at most"
             f" {number}",
             "Declare fewer primaries, add nodes or reduce the number of replicas.",
         )

@@ -68,9 +68,9 @@ def parse_range(word: str) -> SlotRange:
     try:
         found = SlotRange(int(first), int(last) if dash else int(first))
     except ValueError as error:
-        raise ValueError(f"{word!r} is not a slot range such as 0-5460") from error
+        raise ValueError(f"{word!r} is not a valid slot range (example: 0-5460)") from error
     if not 0 <= found.first <= found.last < SLOT_COUNT:
-        raise ValueError(f"{word!r} is not an ascending range within 0-{SLOT_COUNT - 1}")
+        raise ValueError(f"{word!r} is not a valid slot range within 0-{SLOT_COUNT - 1}")
     return found
 
 

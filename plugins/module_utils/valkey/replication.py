@@ -158,7 +158,7 @@ def coordinator(group: Group, max_lag: int) -> Endpoint:
     """
     primary = group.require_primary()
     if group.failing_over:
-        raise Refusal("A failover is in progress", "Retry the switchover after it has finished.")
+        raise Refusal("A failover is in progress", "Wait for the failover to finish, then retry the switchover.")
     chosen = max(group.sentinels, key=lambda node: len(group.sentinels[node].candidates))
     if not group.sentinels[chosen].candidates:
         raise Refusal(f"{primary} has no replica that Sentinel can promote", RUNBOOK)

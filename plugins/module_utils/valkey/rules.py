@@ -112,7 +112,10 @@ def writes(name: str, info: Mapping[str, str], settings: Mapping[str, str]) -> I
     stops = settings["stop-writes-on-bgsave-error"] == "yes" and settings["save"]
     if info["aof_last_write_status"] != "ok" or (stops and info["rdb_last_bgsave_status"] != "ok"):
         reasons.append(
-            ("MISCONF: the last write to disk failed", "Free disk space or repair the data directory, then run BGSAVE.")
+            (
+                "MISCONF: the last write to disk failed",
+                "Free up disk space or repair the data directory, then run BGSAVE.",
+            )
         )
     required = int(settings["min-replicas-to-write"])
     if (good := int(info.get("min_slaves_good_slaves", required))) < required:
@@ -188,14 +191,14 @@ class _Members(_Seen):
             if state.view.alone and len(self.declared) > 1:
                 yield Finding(
                     "node_outside", "critical", self._name(node), "the node has not joined the cluster",
-                    "every declared node is a member", CONVERGE,
+                    "every declared node is a cluster member", CONVERGE,
                 )  # fmt: skip
         known = {node.id for state in self.states.values() for node in state.view.members}
         for node in sorted(known.difference(self.node_of)):
             if not self._declared_but_silent(node):
                 yield Finding(
                     "node_undeclared", "warning", self._name(node), f"undeclared cluster member {node}",
-                    "every member is in the inventory", "Add the node to the inventory. To remove it, set its state to absent.",
+                    "every member is in the inventory", "Add the node to the inventory, or declare it with state absent to remove it.",
                 )  # fmt: skip
 
     def _declared_but_silent(self, node: str) -> bool:
@@ -245,14 +248,14 @@ class _Members(_Seen):
                     continue
                 yield Finding(
                     rule, severity, self._name(where), f"reported down by {len(observers)} of {len(self.states)} nodes",
-                    "no node is reported down", "Start the instance, or check that the other hosts can reach its cluster bus port.",
+                    "no node is reported as down", "Start the instance, or check that the other hosts can reach its cluster bus port.",
                 )  # fmt: skip
 
     def _pace(self) -> Iterator[Finding]:
         for node, state in self.states.items():
             if state.pace is not None:
                 yield Finding(
-                    "formation_pace", "warning", self._name(node), "a temporary ping interval left over from interrupted cluster formation",
+                    "formation_pace", "warning", self._name(node), "a temporary ping interval left over from an interrupted cluster setup",
                     "the default ping interval", CONVERGE,
                 )  # fmt: skip
 
@@ -386,7 +389,7 @@ class _Shards(_Seen):
                 )  # fmt: skip
             elif mine.zone and mine.zone == theirs.zone and len(zones) > 1:
                 yield Finding(
-                    "replica_in_primary_zone", "warning", mine.name, f"shares zone {mine.zone} with its primary {theirs.name}",
+                    "replica_in_primary_zone", "warning", mine.name, f"in the same zone ({mine.zone}) as its primary {theirs.name}",
                     "replica and primary in different zones", CONVERGE,
                 )  # fmt: skip
 
@@ -406,7 +409,7 @@ class _Shards(_Seen):
                     f"{kind}_holds_majority",
                     severity if avoidable else "warning",
                     f"{kind} {where}",
-                    f"{count} of {number} primaries, so its failure would leave no majority",
+                    f"{count} of {number} primaries, so its failure would cause a loss of quorum",
                     f"at most {survivable(number)}",
                     CONVERGE if avoidable else "Add a host, or use an odd number of primaries.",
                 )

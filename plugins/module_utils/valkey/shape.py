@@ -124,7 +124,7 @@ class Plan:
                 for node, marked in self.settle.items()
             ),
             *(f"finish {line}" for line in slots.describe(self.heal, names)),
-            *(f"reset replica {name(node)} to become the primary of a new shard" for node in self.reset),
+            *(f"reset replica {name(node)} and make it the primary of a new shard" for node in self.reset),
             *(f"fail over {name(old)} -> {name(new)}" for old, new in self.promote.items()),
             *(f"{move.slots} -> {name(move.target)}" for move in self.assign),
             *(f"load library {item.name} on {name(item.node)}" for item in self.load),
@@ -226,7 +226,7 @@ class _Nodes:
             if state.view.alone and state.server.keys and not state.view.myself.slots:
                 raise Refusal(
                     f"{self._name(node)} is not empty: it contains {state.server.keys} keys",
-                    "Run FLUSHALL on the node, or remove it from the declared nodes.",
+                    "Run FLUSHALL on the node, or remove it from the list of nodes.",
                 )
 
     def groups(self) -> list[set[str]]:

@@ -126,7 +126,7 @@ class Healer:
         originals = [node for node in holders if node not in copies]
         if len(originals) > 1 or any(self._members[node].myself.is_replica for node in originals):
             raise Refusal(
-                f"Slot {slot} has no owner, but has keys on {self._keys(slot, originals)}",
+                f"Slot {slot} has no owner, but its keys exist on {self._keys(slot, originals)}",
                 "Assigning it automatically would make keys inaccessible. If a replica has the keys, promote it with CLUSTER FAILOVER"
                 " TAKEOVER. Assign the slot to the server with the correct keys using CLUSTER ADDSLOTS, then move the other keys there."
                 " See docs/slots.md.",

@@ -175,7 +175,7 @@ def _targets(desired: DesiredState, pinned: Mapping[str, int], owned: Mapping[st
         total = sum(sharing.values())
         if rest and not total:
             raise Refusal(
-                f"{rest} slots cannot be assigned to any node", "Set a weight above 0 on at least one primary."
+                f"{rest} slots cannot be assigned to any node", "Set a weight greater than 0 on at least one primary."
             )
         shares = {node: rest * weight / total for node, weight in sharing.items()}
         over = {node: pinned[node] for node, share in shares.items() if pinned.get(node, 0) > share}

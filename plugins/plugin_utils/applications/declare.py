@@ -79,7 +79,7 @@ def _still_needed(absent: Iterable[str], lists: Mapping[str, list[Any]]) -> Iter
     for name in absent:
         if name in needed:
             yield Clash(
-                f"patroni_users: {name} is absent, but {needed[name]} refers to it",
+                f"patroni_users: {name} is marked as absent, but {needed[name]} refers to it",
                 "Remove the reference or keep the user.",
             )
 
@@ -131,7 +131,7 @@ def _strangers(given: Mapping[str, Any]) -> Iterator[Clash]:
         if not entry.get("databases") and not entry.get("valkey"):
             name = entry.get("name")
             yield Clash(
-                f"application {name} declares neither databases nor valkey",
+                f"application {name} does not define databases or valkey",
                 "Set databases or valkey, or remove the application.",
             )
 
@@ -197,7 +197,7 @@ def _against_own(desired: DesiredState, own: Entry) -> Iterator[Clash]:
             yield Clash(found, "Correct or rename the entry.")
     if own.get("state") == "absent":
         yield Clash(
-            f"{desired.variable}: {desired.name} is absent, but {desired.who} needs it",
+            f"{desired.variable}: {desired.name} is marked as absent, but {desired.who} needs it",
             "Remove the dependent declaration first.",
         )
     if "NOLOGIN" in [str(flag).upper() for flag in own.get("flags") or ()]:

@@ -67,7 +67,7 @@ def postponed(groups: Groups, down: Collection[str]) -> list[str]:
     steps = {
         "etcd": "etcd restarts",
         "valkey": "Valkey restarts and topology changes",
-        "postgresql": "the pgBackRest check of all members",
+        "postgresql": "the pgBackRest check on all members",
         "backup": "the WAL archiving check",
     }
     return [step for group, step in steps.items() if set(groups.get(group, ())) & set(down)]

@@ -80,7 +80,9 @@ def missing_hosts(contract: Contract, hosts: Collection[str], groups: Mapping[st
     for kind in contract.needs:
         if not any(set(groups.get(group, ())) & set(hosts) for group in kind):
             outside = (
-                " within --limit and outside cluster_hosts_down" if any(groups.get(group) for group in kind) else ""
+                " included in --limit and not listed in cluster_hosts_down"
+                if any(groups.get(group) for group in kind)
+                else ""
             )
             yield f"The {' or '.join(kind)} group has no hosts{outside}, so {contract.playbook}.yml would do nothing"
 
@@ -94,7 +96,9 @@ def idle_tags(given: Collection[str], hosts: Collection[str], groups: Mapping[st
         kind = _GROUPS_OF_TAGS[tag]
         if not any(set(groups.get(group, ())) & set(hosts) for group in kind):
             outside = (
-                " within --limit and outside cluster_hosts_down" if any(groups.get(group) for group in kind) else ""
+                " included in --limit and not listed in cluster_hosts_down"
+                if any(groups.get(group) for group in kind)
+                else ""
             )
             yield f"The {' or '.join(kind)} group has no hosts{outside}, so --tags {tag} would do nothing"
 

@@ -134,7 +134,7 @@ QUERIES = Dashboard(
         ),
         panel(
             "Blocked sessions",
-            "Sessions waiting for a lock.",
+            "Number of sessions waiting for a lock.",
             ('holdfast_postgresql_blocked_sessions{cluster="$cluster"}', "{host}"),
         ),
         panel(
@@ -164,7 +164,7 @@ ROUTING = Dashboard(
     (
         panel(
             "Routes",
-            "Server availability through each load balancer port.",
+            "Backend server availability for each load balancer port.",
             ('holdfast_route_up{cluster="$cluster"}', "{host} {port}"),
             kind=BARS,
         ),

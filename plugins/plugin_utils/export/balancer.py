@@ -239,7 +239,7 @@ def _haproxy(host: Host, notes: list[Note]) -> tuple[dict[str, Any], dict[int, s
                 AREA,
                 "decide",
                 "haproxy",
-                "No HAProxy section checks Patroni's REST API, so the role's default ports apply.",
+                "No HAProxy section has a Patroni health check, so the role's default ports apply.",
             )
         )
     return found, ports

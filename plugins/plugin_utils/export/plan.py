@@ -286,7 +286,7 @@ def _member_notes(name: str, config: Mapping[str, Any]) -> list[Note]:
         note(
             "lost",
             "namespace",
-            f"Patroni's namespace is /{namespace}/, but the role uses /service/. Move the cluster's keys in etcd.",
+            f"Patroni's namespace is /{namespace}/, but the role uses /service/. Move the cluster's etcd keys to /service/.",
         )
     store = next((name for name in _STORES if name in config), "")
     if store:
@@ -325,14 +325,14 @@ def _member_notes(name: str, config: Mapping[str, Any]) -> list[Note]:
 def _patroni_notes(patroni: Mapping[str, Host], leader: str) -> list[Note]:
     notes = []
     if not leader:
-        text = "No server accepts writes, so users and databases were read from a replica."
+        text = "No writable server was found, so users and databases were read from a replica."
         notes.append(Note("postgresql", "decide", "patroni_standby_cluster", text))
     for name, host in patroni.items():
         if host.patroni.get("error"):
             text = f"Patroni on {name} could not be queried ({host.patroni['error']}), so only its local configuration was read."
             notes.append(Note("postgresql", "decide", "patroni_dynamic_config", text))
         if host.facts.get("postgresql_error"):
-            text = f"PostgreSQL on {name} could not be queried ({host.facts['postgresql_error']}), so its contents were not inspected."
+            text = f"PostgreSQL on {name} could not be queried ({host.facts['postgresql_error']}), so its databases were not inspected."
             notes.append(Note("postgresql", "decide", "patroni_users", text))
     return notes
 

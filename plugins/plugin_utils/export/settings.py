@@ -152,7 +152,7 @@ def _timing(found: Mapping[str, Any], profiles: Mapping[str, Any]) -> tuple[str,
                     AREA,
                     "lost",
                     "patroni_timing",
-                    f"Patroni would override the current timings ({reported}), so the profile's values are used.",
+                    f"Patroni would override the current timing settings ({reported}), so the profile's values are used.",
                 )
             ],
         )
@@ -196,7 +196,7 @@ def _of_the_moment(dynamic: Mapping[str, Any]) -> list[Note]:
                 AREA,
                 "decide",
                 "pause",
-                "Patroni is paused. The inventory does not preserve this state, and site.yml will resume it (patronictl resume).",
+                "Patroni is paused. The inventory does not preserve this state, and site.yml will resume Patroni (patronictl resume).",
             )
         )
     if dynamic.get("standby_cluster"):

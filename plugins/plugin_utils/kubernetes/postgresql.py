@@ -68,9 +68,7 @@ def _refuse(tier: Tier, postgresql: Postgresql) -> None:
     if strangers:
         raise Refusal(f"Database owners are missing from patroni_users: {', '.join(strangers)}", "Declare these users.")
     if postgresql.pool_mode not in ("session", "transaction"):
-        raise Refusal(
-            f"pgbouncer_pool_mode is {postgresql.pool_mode}. On Kubernetes, choose from session, transaction."
-        )
+        raise Refusal(f"pgbouncer_pool_mode is {postgresql.pool_mode}. On Kubernetes, use session or transaction.")
     {"new": _nothing, "import": _refuse_import, "replica": _refuse_replica}[tier.options["kubernetes_bootstrap"]](
         postgresql, users
     )
@@ -83,7 +81,7 @@ def _nothing(_postgresql: Postgresql, _users: Mapping[str, Any]) -> None:
 def _refuse_import(postgresql: Postgresql, _users: Mapping[str, Any]) -> None:
     if len(postgresql.databases) != 1:
         raise Refusal(
-            f"kubernetes_bootstrap=import requires exactly one database, but patroni_databases has {len(postgresql.databases)}",
+            f"kubernetes_bootstrap=import requires exactly one database, but patroni_databases lists {len(postgresql.databases)}",
             "Use kubernetes_bootstrap=replica to migrate all databases.",
         )
     if not postgresql.application_networks:
@@ -102,7 +100,7 @@ def _refuse_replica(postgresql: Postgresql, users: Mapping[str, Any]) -> None:
     flags = [flag.upper() for flag in users.get(STREAMING, {}).get("flags") or ()]
     if not {"LOGIN", "REPLICATION"} <= set(flags):
         raise Refusal(
-            f"kubernetes_bootstrap is replica, but patroni_users has no {STREAMING} with LOGIN and REPLICATION."
+            f"kubernetes_bootstrap is replica, but patroni_users has no {STREAMING} user with LOGIN and REPLICATION."
             " CloudNativePG replicates as this user, and a replica cluster inherits its users from the source",
             f"Add {{name: {STREAMING}, flags: [LOGIN, REPLICATION]}} to patroni_users and run site.yml.",
         )
@@ -205,7 +203,7 @@ def _role(tier: Tier, user: Mapping[str, Any]) -> dict[str, Any]:
     if user.get("expires"):
         if not TIMESTAMP.match(str(user["expires"])):
             raise Refusal(
-                f"patroni_users: {user['name']} expires {user['expires']}, but Kubernetes needs a timestamp such as 2027-01-31T00:00:00Z."
+                f"patroni_users: {user['name']} has expires={user['expires']}, but Kubernetes needs a timestamp like 2027-01-31T00:00:00Z."
             )
         role["validUntil"] = str(user["expires"])
     return role

@@ -197,7 +197,7 @@ def _refuse(tier: Tier, valkey: Valkey) -> None:
     primaries = valkey.instances // (valkey.replicas + 1)
     if primaries < 3:
         raise Refusal(
-            f"valkey_instances defines {valkey.instances} pods, giving {primaries} primaries with valkey_replicas={valkey.replicas}."
+            f"valkey_instances defines {valkey.instances} pods, resulting in {primaries} primaries with valkey_replicas={valkey.replicas}."
             " Failover requires at least three primaries",
             "Declare more instances.",
         )

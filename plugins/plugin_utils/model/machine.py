@@ -32,7 +32,7 @@ def plan(cluster: Cluster, host: Host) -> Plan:
         "package_source": source,
         "package_source_changed": source != host.facts.package_source,
         "unmet_requirements": [
-            *only(source != host.facts.package_source, "the declared package source"),
+            *only(source != host.facts.package_source, "the configured package source"),
             *(f"{name} {first} or later" for name, first in versions.too_old(host.facts.versions, major).items()),
         ],
         "missing_packages": missing_packages(host, cluster),

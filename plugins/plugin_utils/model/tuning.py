@@ -63,7 +63,9 @@ def parameters(machine: Machine, workload: str) -> dict[str, Tuned]:
             f"{max(128, memory // 2)}MB", "half of the memory; other services may need the rest"
         ),
         "maintenance_work_mem": _size(64, memory // 16, 2048, "1/16 of the memory"),
-        "work_mem": _size(4, memory // 4 // sorts, profile.work_mem, f"1/4 of the memory for {sorts} concurrent sorts"),
+        "work_mem": _size(
+            4, memory // 4 // sorts, profile.work_mem, f"1/4 of the memory, divided among {sorts} concurrent sorts"
+        ),
         "max_parallel_workers": Tuned(_within(2, cpus, 8), "one per core, 2 to 8"),
         "max_parallel_workers_per_gather": query,
         "max_parallel_maintenance_workers": query,
@@ -73,12 +75,16 @@ def parameters(machine: Machine, workload: str) -> dict[str, Tuned]:
     vacuums = _within(3, cpus // 4, 12)
     return {
         **found,
-        "max_parallel_workers": Tuned(_within(2, cpus, 1024), "one per core, at least 2"),
+        "max_parallel_workers": Tuned(_within(2, cpus, 1024), "one per core, with a minimum of 2"),
         "autovacuum_max_workers": Tuned(vacuums, f"1/4 of {cpus} cores, 3 to 12"),
-        "autovacuum_work_mem": _size(32, memory // 16 // vacuums, 1024, f"1/16 of the memory for {vacuums} workers"),
+        "autovacuum_work_mem": _size(
+            32, memory // 16 // vacuums, 1024, f"1/16 of the memory, divided among {vacuums} workers"
+        ),
         **({"jit": Tuned("off", "compiling a short query takes longer than running it")} if workload == "oltp" else {}),
         **(
-            {"default_statistics_target": Tuned(500, "large joins need better estimates")} if workload == "olap" else {}
+            {"default_statistics_target": Tuned(500, "large joins need more accurate row estimates")}
+            if workload == "olap"
+            else {}
         ),
         **(_ssd(vacuums) if machine.storage == "ssd" else {}),
         **(_wal(machine.disk, profile) if machine.disk else {}),
@@ -87,8 +93,8 @@ def parameters(machine: Machine, workload: str) -> dict[str, Tuned]:
 
 def _ssd(vacuums: int) -> dict[str, Tuned]:
     return {
-        "random_page_cost": Tuned(1.1, "on an SSD, random reads cost little more than sequential ones"),
-        "effective_io_concurrency": Tuned(64, "SSDs handle many concurrent requests"),
+        "random_page_cost": Tuned(1.1, "on SSDs, random reads are almost as fast as sequential reads"),
+        "effective_io_concurrency": Tuned(64, "SSDs can handle many concurrent requests"),
         "autovacuum_vacuum_cost_limit": Tuned(
             200 * vacuums, "on an SSD, the default limit is multiplied by the number of workers"
         ),

@@ -552,7 +552,7 @@ def _hosts(timing: Timing) -> list[Alert]:
             f"{memory} < 0.05",
             10 * MINUTE,
             "warning",
-            "{{ $labels.host }} has {{ $value | humanizePercentage }} of its memory left",
+            "{{ $labels.host }} has {{ $value | humanizePercentage }} of its memory available",
             "host-short",
         ),
         Alert(

@@ -33,7 +33,9 @@ def decide(run: Run, host: str) -> dict[str, Any]:
     problems = list(_problems(run, run.of(host, "cluster_plan"), bool(earlier)))
     if "postgresql" in record and earlier["request"] != request:
         options = " ".join(f"restore_{name}={value}" for name, value in earlier["request"].items() if value)
-        problems.append(f"PostgreSQL has been recovered with {options}. Complete the recovery with the same options.")
+        problems.append(
+            f"PostgreSQL was already recovered with {options}. Complete the recovery with the same options."
+        )
 
     if run.first("previewed", "unreadable") or not run.first("previewed", "summary"):
         problems += [f"{one}: {text}." for one in run.managed if (text := run.of(one, "previewed").get("problem"))]

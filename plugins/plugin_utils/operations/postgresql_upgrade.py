@@ -19,9 +19,7 @@ from .run import Result, Run, sentences, steps
 PREFIX = "__upgrade_"
 # In these stages the old primary is stopped, and clients cannot write to the new one yet.
 STOPPED = frozenset({"stopping", "stopped", "ready", "started", "running"})
-NOT_INSTALLED = (
-    "The new version is not installed yet. A real run installs and validates it before stopping any services."
-)
+NOT_INSTALLED = "The new version is not installed yet. Without --check, the playbook installs and validates it before stopping services."
 
 
 @dataclass(frozen=True)
@@ -105,7 +103,9 @@ class Upgrade(Run):
         """The reasons why an in-place upgrade must be rehearsed first. A logical copy needs no separate rehearsal."""
         backup = self.groups.get("backup")
         problem = (
-            self.of(backup[0], "rehearsed").get("problem") if backup else "there is no backup host for a rehearsal"
+            self.of(backup[0], "rehearsed").get("problem")
+            if backup
+            else "there is no backup host to rehearse the upgrade on"
         )
         if (
             not problem
@@ -291,7 +291,7 @@ def _announcement(upgrade: Upgrade) -> str:
         plan = upgrade.of(upgrade.primary, "plan").get("plan")
         return sentences(
             f"The primary {upgrade.primary} will be upgraded in place {versions}, and the replicas will be rebuilt from their local files.",
-            f"Clients will wait for about {round(plan['seconds'])} s, during which {len(plan['moved'])} indexes are rebuilt. With"
+            f"Clients will wait for about {round(plan['seconds'])} s while {len(plan['moved'])} indexes are rebuilt. With"
             " -e upgrade_way=logical, clients would wait only about 5 s, once all data has been copied."
             if plan
             else NOT_INSTALLED,
@@ -301,7 +301,7 @@ def _announcement(upgrade: Upgrade) -> str:
     plan, obstacles = upgrade.of(upgrade.primary, "copy_plan").get("plan") or {}, upgrade.reported("plan")
     return sentences(
         f"The primary {upgrade.primary} will be copied {versions} by logical replication while it remains online.",
-        f"Copying {size(plan['bytes'])} takes about {math.ceil(plan['copying'] / 60)} min. Then clients wait for about"
+        f"Copying {size(plan['bytes'])} takes about {math.ceil(plan['copying'] / 60)} min. Client queries are then paused for about"
         f" {round(plan['stop'])} s. If a database's schema changes before the cutover, that database is copied again."
         if plan
         else NOT_INSTALLED,

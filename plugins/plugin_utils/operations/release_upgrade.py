@@ -64,7 +64,9 @@ def problems(hosts: Sequence[Host], target: str, releases: Sequence[str]) -> lis
     """
     if target not in releases[1:]:
         found = f"upgrade_to is '{target}'" if target else "upgrade_to is missing"
-        return [f"{found}. Rerun the playbook with -e upgrade_to=RELEASE, choosing from {', '.join(releases[1:])}"]
+        return [
+            f"{found}. Rerun the playbook with -e upgrade_to=RELEASE, where RELEASE is one of {', '.join(releases[1:])}"
+        ]
     if others := [host.name for host in hosts if host.release not in releases]:
         return [
             f"Only Debian can be upgraded in place. Reinstall {', '.join(others)} one at a time and run replace_node.yml"
@@ -117,7 +119,7 @@ def decide(run: Run, host: str) -> dict[str, Any]:
         "last": last,
         "problems": problems(list(hosts.values()), target, list(plan["releases"])),
         "announcement": (
-            f"Upgrading to Debian {target} in this order: {', '.join(first + last)}. Until the last host is done, Patroni members will run"
+            f"Upgrading to Debian {target} in this order: {', '.join(first + last)}. During the upgrade, Patroni members will run"
             f" on two different releases. PostgreSQL stays at version {plan['platform']['postgresql']['version']}."
             if first or last
             else f"All hosts already run Debian {target}."

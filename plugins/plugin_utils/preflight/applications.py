@@ -95,6 +95,6 @@ def application_hosts(inventory: Inventory) -> Iterator[Problem]:
                 hosts=(host.name,),
                 subject=f"group {GROUP}",
                 found=f"the host is also in {', '.join(both)}",
-                allowed="only hosts without cluster services, because nothing is installed on application hosts",
+                allowed="only hosts that run no cluster services, because nothing is installed on application hosts",
                 remedy=f"Remove the host from the {GROUP} group.",
             )

@@ -48,7 +48,7 @@ def entry_faults(entry: Mapping[str, Any], inventory: Inventory) -> Iterator[tup
     for key in ("retention_full", "retention_diff"):
         number = as_int(entry.get(key, 1))
         if number is None or number < 1:
-            yield key, repr(entry[key]), "an integer of at least 1", "Retain at least one backup."
+            yield key, repr(entry[key]), "a positive integer", "Retain at least one backup."
     for key in _NEEDS.get(str(kind), ()):
         if not entry.get(key):
             yield key, "not set", f"a value (required for {kind} repositories)", f"Set {key}."
@@ -56,7 +56,7 @@ def entry_faults(entry: Mapping[str, Any], inventory: Inventory) -> Iterator[tup
     if kind in _NEEDS and entry.get("key_type", "shared") in ("shared", "sas"):
         for key in secret:
             if not entry.get(key):
-                yield key, "not set", "the object store credentials, preferably from a vault", f"Set {key}."
+                yield key, "not set", "the object store credentials, preferably stored in Ansible Vault", f"Set {key}."
     members = [host.name for host in inventory.members("backup")]
     if kind == "host" and not members:
         yield (
@@ -102,7 +102,7 @@ def locks(inventory: Inventory) -> Iterator[Problem]:
                         subject=f"{variable}[{index}].locked",
                         found="the object store is not marked as protected against deletion",
                         allowed="versioning and object lock, so that backups deleted by a compromised host can be recovered",
-                        remedy="Enable both as described in docs/backup.md, then set locked: true.",
+                        remedy="Enable versioning and object lock as described in docs/backup.md, then set locked: true.",
                         warning=True,
                     )
 
@@ -194,7 +194,7 @@ def releases(inventory: Inventory) -> Iterator[Problem]:
         yield Problem(
             rule="pgbackrest_release",
             hosts=(),
-            subject="groups postgresql and backup",
+            subject="the postgresql and backup groups",
             found=sizes,
             allowed="the same release on all hosts, because pgBackRest versions must match",
             remedy="Install the same release on the backup hosts as on the PostgreSQL hosts. If a release upgrade is in progress, "

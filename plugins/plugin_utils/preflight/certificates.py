@@ -23,7 +23,9 @@ def fault_of_client(name: str, hosts: Collection[str]) -> str:
     hosts lists the inventory host names.
     """
     if not _NAME.fullmatch(name):
-        return "longer than 64 characters or not limited to letters, digits, hyphens, underscores and dots"
+        return (
+            "longer than 64 characters or contains characters other than letters, digits, hyphens, underscores and dots"
+        )
     if name in _USERS:
         return "reserved for a system user"
     if name in hosts:
@@ -83,6 +85,6 @@ def valkey_bus(inventory: Inventory) -> Iterator[Problem]:
                 hosts=(host.name,),
                 subject="valkey_client_certificates",
                 found="client certificates are required, and any client with a certificate can connect to the cluster bus",
-                allowed="false, unless host_firewall is enabled to restrict the bus ports to members",
+                allowed="false, unless host_firewall is enabled to restrict the cluster bus ports to members",
                 remedy="Set host_firewall to true, or set valkey_client_certificates to false to use passwords over verified TLS.",
             )

@@ -67,7 +67,7 @@ def authority(inventory: Inventory) -> Iterator[Problem]:
             hosts=(host.name,),
             subject="tls_folder",
             found=f"the host already has certificates, but {folder} on this controller {knows}",
-            allowed="the CA used to deploy this cluster, because a different CA would disconnect the hosts from each other",
+            allowed="the CA used to deploy this cluster, because a different CA would break TLS connections between the hosts",
             remedy=f"Copy {host.value('cluster_secrets_dir')} from the original controller, or restore it from a backup.",
         )
 

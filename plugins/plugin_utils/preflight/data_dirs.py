@@ -86,7 +86,7 @@ def _moved(host: Host, probe: Probe, wanted: str, version: str) -> Iterator[Prob
             found=f"{wanted}, but the cluster's data is in {there.path}",
             allowed="the current data directory",
             remedy=f"Set patroni_data_dir to {there.path}. To move the data, remove one host at a time with remove_node.yml, "
-            "change its variable, and add it back with site.yml.",
+            "change the variable, and add it back with site.yml.",
         )
 
 
@@ -99,7 +99,7 @@ def _wanted(host: Host, probe: Probe, item: PostgresqlDir, version: str) -> Iter
             rule="postgresql_data_dir_mount",
             hosts=(host.name,),
             subject=item.path,
-            found="a mount point" + (f" (behind a symbolic link to {item.real})" if item.real != item.path else ""),
+            found="a mount point" + (f" (via a symbolic link to {item.real})" if item.real != item.path else ""),
             allowed="a regular directory, because replica rebuilds and restores must rename or recreate it",
             remedy=f"Set patroni_data_dir to a subdirectory, such as {item.path}/data, before the first deployment.",
             # An existing cluster keeps working. Operations that cannot handle a mount point reject it themselves.

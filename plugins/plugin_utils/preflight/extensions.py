@@ -53,6 +53,6 @@ def cron_database(inventory: Inventory) -> Iterator[Problem]:
                 hosts=(host.name,),
                 subject="patroni_databases",
                 found=f"pg_cron in {', '.join(sorted(databases))}",
-                allowed="one database, which must match cron.database_name if patroni_parameters sets it",
-                remedy="Keep pg_cron in one database, and schedule jobs for the others with cron.schedule_in_database().",
+                allowed="one database, which must match cron.database_name if that is set in patroni_parameters",
+                remedy="Install pg_cron in only one database, and schedule jobs in other databases with cron.schedule_in_database().",
             )

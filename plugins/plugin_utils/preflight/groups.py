@@ -63,7 +63,7 @@ def unknown_groups(inventory: Inventory) -> Iterator[Problem]:
                 rule="unknown_group",
                 hosts=(),
                 subject=f"group {group}",
-                found=f"an unknown group with {count(len(names), 'host')}",
+                found=f"an unknown group that contains {count(len(names), 'host')}",
                 allowed=", ".join(KNOWN_GROUPS),
                 remedy=f"Rename it to {meant}, or list it in preflight_extra_groups if the name is intentional.",
             )
@@ -124,7 +124,7 @@ def etcd_members(inventory: Inventory) -> Iterator[Problem]:
             rule="etcd_single",
             hosts=(),
             subject="group etcd",
-            found="1 member, whose failure would make PostgreSQL read-only",
+            found="1 member, so a single failure would make PostgreSQL read-only",
             allowed="3 or 5 members",
             remedy="Add two hosts to the etcd group.",
         )
@@ -157,7 +157,7 @@ def group_needs(inventory: Inventory) -> Iterator[Problem]:
             hosts=(),
             subject="group postgresql",
             found="1 host, with no replica to fail over to",
-            allowed="at least 2 hosts, or 3 to keep synchronous replication after a host failure",
+            allowed="at least 2 hosts, or 3 to maintain synchronous replication after a host failure",
             remedy="Add hosts to the postgresql group.",
             warning=True,
         )

@@ -140,7 +140,7 @@ def postgresql_versions(inventory: Inventory) -> Iterator[Problem]:
             hosts=(),
             subject="group postgresql",
             found=_listed({f"PostgreSQL {version}": names for version, names in versions.items()}),
-            allowed="one major version, because streaming replication does not work across major versions",
+            allowed="the same major version on every host, because streaming replication does not work across major versions",
             remedy="Set cluster_postgresql_version, and use the same release on all PostgreSQL hosts.",
         )
     elif len(releases) > 1:
@@ -149,7 +149,7 @@ def postgresql_versions(inventory: Inventory) -> Iterator[Problem]:
             hosts=(),
             subject="group postgresql",
             found=_listed(releases),
-            allowed="one Debian release, so that all members support the same settings",
+            allowed="the same Debian release on every host, so that all members support the same settings",
             remedy="Run upgrade_release.yml to upgrade the remaining hosts or resume an interrupted upgrade.",
         )
 
@@ -182,8 +182,8 @@ def _time_remedy(probe: Probe, will_be: bool) -> str:
     if probe.container:
         return "Synchronize the clock on the container's host."
     if will_be:
-        return "Make sure that chrony, which the host role installs, can reach its servers (host_time_servers)."
-    return "Set host_time_sync to true, or install chrony and make sure that it can reach its servers."
+        return "Make sure that chrony (installed by the host role) can reach its NTP servers (host_time_servers)."
+    return "Set host_time_sync to true, or install chrony and make sure that it can reach its NTP servers."
 
 
 @rule(
@@ -270,10 +270,10 @@ def watchdogs(inventory: Inventory) -> Iterator[Problem]:
 def _watchdog_obstacle(probe: Probe) -> tuple[str, str]:
     device = probe.watchdog
     if not device.get("present") and probe.container:
-        return "is missing in this container", "Use a virtual or physical machine"
+        return "is not available in this container", "Use a virtual or physical machine"
     if not device.get("present") and not device.get("softdog"):
         return (
-            "is missing, and softdog cannot provide it",
+            "is missing, and the softdog module is not usable",
             "Load the watchdog driver or install a kernel that includes softdog",
         )
     if device.get("holder", "") not in ("", "patroni"):
@@ -339,7 +339,11 @@ def _etcd_directories(host: Host, probe: Probe) -> Iterator[Problem]:
         if name and item.populated and not ours and (item.path == wanted or item.configured):
             owner = f"of the cluster {item.owner}" if item.owner else "of an unknown cluster"
             yield _foreign(
-                "etcd_data_dir", host, item.path, f"an etcd member {owner}", f"a member of {name} or an empty directory"
+                "etcd_data_dir",
+                host,
+                item.path,
+                f"an etcd member {owner}",
+                f"data for cluster {name} or an empty directory",
             )
 
 

@@ -40,7 +40,7 @@ class Problem:
     def where(self) -> str:
         """A short label that combines the hosts and the subject."""
         separator = ":" if self.subject.startswith("/") else "/"
-        return separator.join(part for part in (_host_list(self.hosts), self.subject) if part)
+        return separator.join(part for part in (host_list(self.hosts), self.subject) if part)
 
     def as_dict(self) -> dict[str, Any]:
         """Return plain data for a task's result."""
@@ -56,7 +56,8 @@ class Problem:
         }
 
 
-def _host_list(hosts: tuple[str, ...]) -> str:
+def host_list(hosts: tuple[str, ...]) -> str:
+    """Join host names, abbreviating a long list."""
     if len(hosts) <= _SHOWN_HOSTS:
         return ", ".join(hosts)
     return f"{', '.join(hosts[:_SHOWN_HOSTS])} and {len(hosts) - _SHOWN_HOSTS} more"

@@ -128,7 +128,7 @@ def address_on_host(inventory: Inventory) -> Iterator[Problem]:
                 rule="address_not_on_host",
                 hosts=(host.name,),
                 subject="cluster_address",
-                found=f"{address}, but the host has {', '.join(present)}",
+                found=f"{address}, but the host's addresses are {', '.join(present)}",
                 allowed="an address assigned to one of the host's interfaces",
                 remedy="Set cluster_address to the address that peers use to reach the host.",
             )
@@ -145,7 +145,7 @@ def address_moved(inventory: Inventory) -> Iterator[Problem]:
                 hosts=(host.name,),
                 subject="cluster_address",
                 found=f"{address}, but the host is registered as {known}",
-                allowed="the address registered in the cluster",
+                allowed="the address that is registered with the cluster",
                 remedy="Run renumber.yml to move the cluster to new addresses, or correct cluster_address.",
             )
 
@@ -358,7 +358,7 @@ def balancer_peers(inventory: Inventory) -> Iterator[Problem]:
                 rule="vip_peers",
                 hosts=(host.name,),
                 subject="--limit",
-                found=f"a load balancer that is not running yet, in a run that excludes {excluded}",
+                found=f"this load balancer is not running yet, and the run excludes {excluded}",
                 allowed="a run that includes all running load balancers, to prevent two hosts from claiming the virtual IP",
                 remedy=f"Add {excluded} to --limit, or remove --limit.",
             )

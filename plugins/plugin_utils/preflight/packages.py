@@ -61,7 +61,7 @@ def component_versions(inventory: Inventory) -> Iterator[Problem]:
         }
         if installed and "pgbackrest" in found and found["pgbackrest"] not in installed:
             remedy = "Use the same package source on all hosts, and run update.yml before adding this host."
-            problems["pgbackrest"] = (f"{' or '.join(sorted(installed))}, as on the other hosts", remedy)
+            problems["pgbackrest"] = (f"{' or '.join(sorted(installed))}, to match the other hosts", remedy)
         for name, (allowed, remedy) in problems.items():
             subject = f"package {versions.PACKAGES[name]}"
             yield Problem(

@@ -50,7 +50,7 @@ def valkey_shape(inventory: Inventory) -> Iterator[Problem]:
             subject="group valkey",
             found=f"{shape}: {count(primaries, 'primary', 'primaries')}",
             allowed="at least 3 primaries, because failover requires a majority vote",
-            remedy=f"Declare at least {FEWEST * (replicas + 1)} instances (hosts x valkey_instances), "
+            remedy=f"Configure at least {FEWEST * (replicas + 1)} instances (hosts x valkey_instances), "
             "or lower valkey_replicas.",
         )
     elif not separable(instances, primaries, replicas):
@@ -68,7 +68,7 @@ def valkey_shape(inventory: Inventory) -> Iterator[Problem]:
             hosts=(),
             subject="group valkey",
             found=f"{shape}: one host would run at least half of the {primaries} primaries",
-            allowed="fewer than half of the primaries on each host, so that the rest can elect replacements",
+            allowed="fewer than half of the primaries on each host, so that a majority remains to authorize a failover",
             remedy="Spread the instances across at least 3 hosts.",
         )
     yield from _zones(hosts, instances, primaries, replicas)
@@ -139,7 +139,7 @@ def valkey_replication(inventory: Inventory) -> Iterator[Problem]:
                 hosts=(host.name,),
                 subject="cluster_address",
                 found=host.address,
-                allowed="an IP address in its shortest form, which is how Sentinel identifies a server",
+                allowed="an IP address in canonical form, because Sentinel identifies servers by address",
                 remedy="Set cluster_address for the host.",
             )
         if settings := sorted(set(_cluster_settings(host))):
@@ -187,7 +187,7 @@ def valkey_installed(inventory: Inventory) -> Iterator[Problem]:
                     rule="valkey_port_changed",
                     hosts=(host.name,),
                     subject="valkey_instances or cluster_port_valkey_sentinel",
-                    found=f"port {', '.join(sorted(moved))} is in use, but no longer declared",
+                    found=f"port {', '.join(sorted(moved))} is in use but is no longer in the inventory",
                     allowed="the ports registered with Sentinel",
                     remedy=f"Restore the previous value, or {MIGRATE}.",
                 )

@@ -174,7 +174,7 @@ def _hba_lockout(words: list[str], method: str) -> str:
     databases, users = set(words[1].split(",")), set(words[2].split(","))
     if "replication" in databases:
         # The generated rules come first and cover the members. Any other rule could let unauthorized clients copy the data.
-        return "replication rules are managed by the role, and this line could lock out members or admit other clients"
+        return "replication rules are managed by the role, and this line could lock out members or allow unauthorized connections"
     if users & own_users.POSTGRESQL:
         return f"rules for system users ({', '.join(sorted(users & own_users.POSTGRESQL))}) are managed by the role"
     if words[0] == "local" and "all" in users:
@@ -256,7 +256,7 @@ def _sessions(balancers: Sequence[Host]) -> str:
     """Describe the number of session pool connections, or return an empty string if there are none."""
     users = {host.name: max(1, len(_list(host.value("patroni_users")))) for host in balancers}
     found = sum(_session_connections(host, users[host.name]) for host in balancers if _session_databases(host))
-    return f", {found} of them for sessions" if found else ""
+    return f", {found} of them from session pools" if found else ""
 
 
 def _real_databases(host: Host) -> list[str]:

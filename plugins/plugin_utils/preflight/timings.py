@@ -41,7 +41,7 @@ def timing_faults(timing: Mapping[str, Any]) -> list[tuple[str, str, str]]:
     read = {name: as_int(timing.get(name)) for name in MINIMUM}
     values = {name: value for name, value in read.items() if value is not None}
     faults = [
-        (name, str(timing.get(name)), f"a whole number of seconds, at least {least}")
+        (name, str(timing.get(name)), f"a whole number of seconds greater than or equal to {least}")
         for name, least in MINIMUM.items()
         if name not in values or values[name] < least
     ]
@@ -73,7 +73,7 @@ def timings(inventory: Inventory) -> Iterator[Problem]:
                 subject="patroni_timing",
                 found=repr(profile),
                 allowed=", ".join(profiles),
-                remedy="Choose one of these profiles, which set the Patroni, etcd and HAProxy timings together.",
+                remedy="Choose one of these profiles. Each profile sets the Patroni, etcd and HAProxy timeouts.",
             )
             continue
         timing = {**profiles[profile]["patroni"], **_overrides(host.variables)}

@@ -27,7 +27,7 @@ from . import (
     users,
     variables,
 )
-from .model import HOST_READS, Inventory, Problem, Rule
+from .model import HOST_READS, Inventory, Problem, Rule, host_list
 
 # Listed in the order in which an operator would fix an inventory: groups, names, values, network, components, hosts.
 _ROOMS = (
@@ -164,7 +164,7 @@ def render(problems: Iterable[Problem]) -> str:
 def sentence(problem: Problem) -> str:
     """Format a problem as sentences on one line, for an Ansible warning."""
     subject = f" with {problem.subject}" if problem.subject else ""
-    hosts = f" on {', '.join(problem.hosts)}" if problem.hosts else ""
+    hosts = f" on {host_list(problem.hosts)}" if problem.hosts else ""
     found = f"Preflight found a problem{subject}{hosts}: {problem.found}"
     return f"{found}. Expected {problem.allowed}. {problem.remedy} [{problem.rule}]"
 

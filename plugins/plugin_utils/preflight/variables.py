@@ -130,7 +130,7 @@ def _misspelt_prefix(host: Host, name: str, inventory: Inventory) -> Iterator[Pr
             hosts=(host.name,),
             subject=name,
             found=f"a possible misspelling of {meant}",
-            allowed="a role variable or a clearly distinct name",
+            allowed="a role variable, or a name that does not resemble one",
             remedy=f"Rename it to {meant}, or list it in preflight_extra_variables if it is a custom variable.",
             warning=True,
         )
@@ -263,7 +263,7 @@ def secrets(inventory: Inventory) -> Iterator[Problem]:
                         subject=path,
                         found=fault,
                         allowed=f"a hard-to-guess value of at least {SHORTEST_SECRET} characters",
-                        remedy="Omit the value if the role can generate one, or set a long random value with ansible-vault.",
+                        remedy="Omit the value if the role can generate one, or use a long random value encrypted with Ansible Vault.",
                     )
 
 

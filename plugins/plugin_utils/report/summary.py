@@ -58,7 +58,7 @@ def _postgresql(model: Model) -> Iterator[Fact]:
         return
     if not patroni["leader"]:
         yield Fact(
-            "PostgreSQL", "no leader", "no member accepts writes" if patroni["members"] else "no response", False
+            "PostgreSQL", "no leader", "no member is accepting writes" if patroni["members"] else "no response", False
         )
         return
     last = reigns(patroni)[-1:]

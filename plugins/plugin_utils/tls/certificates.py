@@ -157,7 +157,7 @@ def difference_of_use(leaf: Leaf, desired: DesiredState, exact: bool) -> str:
         return f"is missing the names {', '.join(missing)}"
     extra = sorted((found_names - names) | (found_addresses - addresses))
     if exact and extra:
-        return f"has the unexpected names {', '.join(extra)}"
+        return f"contains the unexpected names {', '.join(extra)}"
     found_usages = _usages_of(leaf.certificate)
     lacking = [usage for usage in desired.usages if _usage(usage) not in found_usages]
     if lacking:

@@ -48,4 +48,4 @@ def opened(path: str, pem: bytes) -> bytes:
     try:
         return key_pem(parse_key(pem, passphrase))
     except Refusal:
-        raise Refusals([f"{VARIABLE} cannot decrypt {path}. Correct the passphrase."]) from None
+        raise Refusals([f"Cannot decrypt {path} with {VARIABLE}. Correct the passphrase."]) from None

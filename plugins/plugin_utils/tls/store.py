@@ -260,7 +260,7 @@ def refuse_other_authorities(folder: str, keys: str) -> None:
     if not any(there):
         raise Refusals(
             [
-                f"tls_keys_folder is {keys}, which has no ca.crt. Set it to the tls_folder of the site that stores the CA keys."
+                f"tls_keys_folder is {keys}, which does not contain ca.crt. Set it to the tls_folder of the site that stores the CA keys."
             ]
         )
     if here != there:
@@ -293,7 +293,7 @@ def foreign(folder: str, host: str, desired_items: Mapping[str, DesiredState], n
     path, clients_path = (os.path.join(folder, name + ".crt") for name in (MEMBERS, CLIENTS))
     certificate, clients = read_if_there(path), read_if_there(clients_path)
     if certificate is None:
-        raise Refusals([f"{path} is missing. Create it with the trusted CA certificates."])
+        raise Refusals([f"{path} is missing. Create the file and add the trusted CA certificates."])
     authority = read_authority(path, certificate, None)
     others = authority if clients is None else read_authority(clients_path, clients, None)
     outcome = Outcome(ca=certificate.decode(), both=certificate_pem(united(authority, others)).decode())
@@ -327,7 +327,7 @@ def read_foreign(
     """Return the content of an externally issued PEM file and a list of its problems."""
     found = read_if_there(path)
     if found is None:
-        return None, ["is missing. Create it with the private key and certificate"]
+        return None, ["is missing. Create the file and add the private key and certificate"]
     try:
         leaf = parse_leaf(found)
     except Refusal as error:

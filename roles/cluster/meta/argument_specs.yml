@@ -33,7 +33,7 @@ argument_specs:
         type: int
         default: 24
       cluster_vip_interface:
-        description: Network interface for O(cluster_vip). If empty, the interface of O(cluster_address) is used.
+        description: Network interface for O(cluster_vip). Defaults to the interface on which O(cluster_address) is configured.
         type: str
         default: ""
       cluster_applications:
@@ -42,12 +42,12 @@ argument_specs:
             generates the connection settings.
           - The corresponding entries are added to C(patroni_users), C(patroni_databases), C(pgbouncer_databases), C(valkey_users) and C(tls_clients). Explicit
             entries in those variables take precedence.
-          - Defaults to the inventory variable C(applications), which is the usual way to set it.
+          - Defaults to the inventory variable C(applications). In most cases, set that variable instead.
         type: list
         elements: dict
         options:
           name:
-            description: Application name, also used for its users and its certificate.
+            description: Name of the application. Its users and certificate are named after it.
             type: str
             required: true
           databases:
@@ -70,7 +70,7 @@ argument_specs:
       cluster_postgresql_version:
         description:
           - PostgreSQL major version, from V(15) to V(19). It must be available from the distribution or from C(host_package_source).
-          - If empty, a new cluster uses the default version of the OS release, and an existing cluster keeps its current version.
+          - If empty, a new cluster uses the distribution's default PostgreSQL version, and an existing cluster keeps its current version.
           - To upgrade an existing cluster, set the new version and run C(upgrade_postgresql.yml). C(site.yml) rejects the change.
         type: str
         default: ""
@@ -233,7 +233,7 @@ argument_specs:
       cluster_pgbouncer_user:
         description:
           - System user that PgBouncer runs as. V(auto) selects V(pgbouncer) on a new load balancer and keeps the current user on an existing one.
-          - Changing the user restarts PgBouncer on one load balancer at a time, and clients must reconnect.
+          - Changing the user triggers a rolling restart of PgBouncer, which disconnects clients.
         type: str
         choices: [auto, pgbouncer, postgres]
         default: auto

@@ -1,7 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
 # Preflight uses these files to detect secrets missing from the controller and host addresses that changed in the inventory.
-- name: remember | Record the cluster's secret names, the host's address and the PostgreSQL version
+- name: remember | Record the secret names, host address and PostgreSQL version
   holdfast.persistence._service:
     files:
       - path: /etc/holdfast/secrets

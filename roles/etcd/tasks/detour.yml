@@ -24,7 +24,7 @@
         restart_on: ["{{ __etcd_detour_unit }}", "{{ __etcd_detour_rules }}"]
 
 # Start all members in parallel. The cluster is already down and needs a majority to become ready.
-- name: detour | Start the members at their new addresses
+- name: detour | Start the members with the new addresses
   holdfast.persistence._service:
     units:
       - name: etcd.service

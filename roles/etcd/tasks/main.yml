@@ -21,7 +21,7 @@
     __etcd_joins: >-
       {{ __etcd_membership.cluster_found | default(false) and (__etcd_membership.steps | length > 0 or not __etcd_membership.voting) }}
   block:
-    - name: Configure the member and start etcd unless a join is pending
+    - name: Configure and start etcd (new members start after joining)
       ansible.builtin.import_tasks: configure.yml
       vars:
         __etcd_start: "{{ not __etcd_joins }}"
@@ -31,7 +31,7 @@
       when: __etcd_joins and not ansible_check_mode
 
 # With two of three members down at the same time, the cluster would lose its quorum.
-- name: Restart one member at a time, while all others are healthy
+- name: Perform a rolling restart of the members
   holdfast.persistence._service:
     units: "{{ __etcd_configured.deferred }}"
   throttle: 1

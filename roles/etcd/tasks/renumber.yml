@@ -25,7 +25,7 @@
     - __etcd_before.result.cluster.margin | default(-1) < 0
 
 # Include members that did not move. If addresses were reverted after an interrupted run, etcd may still have the abandoned ones.
-- name: renumber | Update the address of one member at a time
+- name: renumber | Update the member addresses one at a time
   ansible.builtin.include_tasks: renumber_member.yml
   loop: "{{ ansible_play_hosts | map('extract', hostvars) | selectattr('cluster_probe.address') | map(attribute='inventory_hostname') }}"
   loop_control:

@@ -14,7 +14,7 @@
         peer_url: "{{ cluster_plan.etcd.peer_url }}"
         state: moved
 
-    - name: renumber_member | Start the member on the new address
+    - name: renumber_member | Start the member with the new address
       holdfast.persistence._service:
         units:
           - name: etcd.service

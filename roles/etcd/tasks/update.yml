@@ -14,7 +14,7 @@
   register: __etcd_now
   run_once: true
 
-- name: update | Order the outdated members, with the leader last
+- name: update | Determine the update order (leader last)
   ansible.builtin.set_fact:
     __etcd_update_order: "{{ __etcd_outdated | reject('eq', __etcd_now.cluster.leader) + __etcd_outdated | select('eq', __etcd_now.cluster.leader) }}"
   vars:

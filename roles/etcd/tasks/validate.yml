@@ -5,7 +5,7 @@
   when: cluster_plan.tls.provider == 'own' and cluster_plan.etcd.peer_name | length > 0
   any_errors_fatal: true
   block:
-    - name: validate | Check the certificate for the peer name
+    - name: validate | Verify that the certificate contains the peer name
       ansible.builtin.command:
         argv: [openssl, x509, -noout, -in, "{{ cluster_plan.etcd.certificate }}", -checkhost, "{{ cluster_plan.etcd.peer_name }}"]
       register: __etcd_named

@@ -43,11 +43,13 @@ argument_specs:
           - Defaults to Patroni's ttl + loop_wait + 10.
         type: int
       haproxy_read_only_max_lag:
-        description: Maximum replication lag for a replica to receive traffic from port 5001, in bytes or with a unit (kB, MB, GB).
+        description: Maximum replication lag for a replica to receive traffic through port 5001, in bytes or with a unit (kB, MB, GB).
         type: str
         default: 16MB
       haproxy_read_only_max_delay:
-        description: Maximum replay delay in seconds before a replica's connections through ports 5001 and 5002 are closed. V(0) means no limit.
+        description: >-
+          Maximum replay lag, in seconds. If a replica exceeds it, connections to that replica through ports 5001 and 5002 are
+          closed. V(0) means no limit.
         type: int
         default: 15
       haproxy_read_only_fallback:

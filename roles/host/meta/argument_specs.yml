@@ -4,8 +4,8 @@ argument_specs:
   main:
     short_description: Prepare the operating system on all cluster hosts
     description:
-      - Installs the packages for all of a host's groups in one transaction, without starting any services.
-      - Configures kernel parameters and time synchronization, and optionally blocks all ports that the host's groups do not need.
+      - Installs all packages that a host requires in one transaction, without starting any services.
+      - Configures kernel parameters and time synchronization, and optionally blocks all ports that the host's services do not require.
     author: The holdfast.persistence authors (@holdfast)
     version_added: 0.1.0
     options:
@@ -95,7 +95,7 @@ argument_specs:
         type: bool
         default: false
         description:
-          - Whether to block all incoming traffic that the host's groups do not need. Only the collection's nftables table is modified.
+          - Whether to block all incoming traffic except to the ports that the host's services require. Only the collection's nftables table is modified.
           - The previous rules are restored if Ansible cannot open a new connection to the host within 90 seconds.
       host_firewall_clients:
         type: list

@@ -24,7 +24,7 @@
 - name: firewall | Reset the Ansible connection
   ansible.builtin.meta: reset_connection
 
-- name: firewall | Open a new connection and stop the timer
+- name: firewall | Reconnect and cancel the rollback timer
   ansible.builtin.command:
     argv: ["{{ __host_firewall_back }}", confirm]
   changed_when: true

@@ -1,7 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
 # Check before writing the rules, because a reboot would load them.
-- name: Check that the firewall allows the operator's connection
+- name: Verify that the firewall allows the current SSH connection
   ansible.builtin.include_tasks: connection.yml
   when: cluster_plan.host.firewall
 

@@ -27,10 +27,10 @@ def main() -> int:
         with open(FOUND, encoding="utf-8") as stream:
             reported = json.load(stream)
     except (OSError, ValueError) as error:
-        print(f"HOLDFAST UNKNOWN - {error}. Check systemctl status holdfast-metrics.")
+        print(f"HOLDFAST UNKNOWN - {error}. Run systemctl status holdfast-metrics.")
         return 3
     if age > OLDEST_SECONDS:
-        print(f"HOLDFAST UNKNOWN - the last update was {age:.0f} s ago. Check systemctl status holdfast-metrics.")
+        print(f"HOLDFAST UNKNOWN - the last update was {age:.0f} s ago. Run systemctl status holdfast-metrics.")
         return 3
     status, line = line_of([Finding(**finding) for finding in reported["findings"]], reported["errors"])
     print(line)

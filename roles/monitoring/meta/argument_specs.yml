@@ -16,7 +16,7 @@ argument_specs:
           - Defaults to V(true) if the inventory contains a monitoring host.
         type: bool
       monitoring_scrape_interval:
-        description: Scrape interval, in seconds. The alerting rules are adjusted to this interval.
+        description: Scrape interval, in seconds. The alerting rules are adjusted accordingly.
         type: int
         default: 15
       monitoring_runbooks:

@@ -20,6 +20,6 @@
       - "{{ cluster_plan.monitoring.exporter_units }}"
     programs: "{{ cluster_plan.monitoring.programs }}"
 
-- name: configure | Configure Prometheus and Alertmanager, or remove both from a former monitoring host
+- name: configure | Configure or remove Prometheus and Alertmanager
   ansible.builtin.include_tasks: "{{ 'server.yml' if 'monitoring' in group_names else 'leave.yml' }}"
   when: "'monitoring' in group_names or cluster_plan.monitoring.has_server"

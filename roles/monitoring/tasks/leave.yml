@@ -6,6 +6,6 @@
     absent_units: [prometheus.service, prometheus-alertmanager.service]
     absent_paths: ["{{ __monitoring_folder }}", /etc/systemd/system/prometheus-alertmanager.service.d/holdfast.conf]
 
-- name: leave | Delete the file that marks Prometheus as managed
+- name: leave | Delete the Prometheus ownership marker
   holdfast.persistence._service:
     absent_paths: [/etc/systemd/system/prometheus.service.d/holdfast.conf]

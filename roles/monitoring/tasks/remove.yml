@@ -17,6 +17,6 @@
              + ['/etc/systemd/system/prometheus.service.d/holdfast.conf', '/etc/systemd/system/prometheus-alertmanager.service.d/holdfast.conf']
              + (['/var/lib/prometheus/metrics2', '/var/lib/prometheus/alertmanager'] if __options.confirm_destroy | default('') else []) }}
 
-    - name: remove | Delete the file that marks the exporters as managed
+    - name: remove | Delete the ownership marker for the exporters
       holdfast.persistence._service:
         absent_paths: [/etc/holdfast/web.yml]

@@ -6,7 +6,7 @@ argument_specs:
     description:
       - Runs one PostgreSQL server on each host in the C(postgresql) group. The servers form a single Patroni cluster backed by etcd.
       - The C(host), C(tls) and C(etcd) roles must run first to provide the packages, the certificates and the etcd cluster.
-      - Configuration changes are applied with a reload. The role does not restart PostgreSQL to apply them.
+      - Configuration changes are applied with a reload. PostgreSQL is not restarted.
     author: The holdfast.persistence authors (@holdfast)
     version_added: 0.1.0
     options:
@@ -47,8 +47,8 @@ argument_specs:
       patroni_watchdog:
         description:
           - Whether to use a watchdog to reset the host if Patroni cannot demote the primary in time.
-          - With V(automatic), Patroni uses O(patroni_watchdog_device) if the device exists.
-          - With V(required), softdog is loaded on hosts without a device, and a member without a working watchdog cannot be the primary.
+          - If set to V(automatic), Patroni uses O(patroni_watchdog_device) if the device exists.
+          - With V(required), softdog is loaded on hosts without a watchdog device, and a member without a working watchdog cannot be the primary.
         type: str
         choices: ["off", automatic, required]
         default: automatic
@@ -108,7 +108,7 @@ argument_specs:
       patroni_guard_rest:
         description:
           - Number of seconds for which all checks must pass before a member stopped by the guard rejoins the cluster.
-          - The delay doubles with each stop of the member within the past hour.
+          - The delay doubles each time the member is stopped within an hour.
         type: float
         default: 30
       patroni_fencing_command:
@@ -199,7 +199,7 @@ argument_specs:
         default: 20GB
       patroni_idle_in_transaction_timeout:
         description:
-          - Time after which a session that is idle in a transaction is terminated, since such sessions hold back vacuum. V(0) disables the timeout.
+          - Timeout for idle-in-transaction sessions, which can hold back vacuum. V(0) disables the timeout.
           - The C(postgres) and C(dumper) users are exempt, as are users in O(patroni_users) with C(long_sessions) enabled.
         type: str
         default: 10min
@@ -209,7 +209,7 @@ argument_specs:
         default: 30s
       patroni_reserved_connections:
         description:
-          - Number of connections out of O(patroni_max_connections) reserved for PgBouncer authentication queries, health checks and dumps.
+          - Number of connections reserved for PgBouncer authentication queries, health checks and dumps. They count toward O(patroni_max_connections).
           - Requires PostgreSQL 16 or later, which Debian 12 does not ship.
         type: int
         default: 5
@@ -257,7 +257,7 @@ argument_specs:
       patroni_client_certificates:
         description:
           - Whether PostgreSQL requires applications to present a client certificate (C(tls_clients)) in addition to a password. Cluster members
-            always need one.
+            must always present a certificate.
         type: bool
         default: true
       patroni_hba:
@@ -289,7 +289,7 @@ argument_specs:
             type: list
             elements: str
           member_of:
-            description: Roles to grant to the user. They must already exist or also be listed.
+            description: Roles to grant to the user. Each role must already exist or be defined in O(patroni_users).
             type: list
             elements: str
           expires:
@@ -432,7 +432,7 @@ argument_specs:
         default: []
         options:
           name:
-            description: Application name. It can match an entry in C(applications).
+            description: Application name. It may be the same as the name of an entry in C(applications).
             type: str
             required: true
           database:
@@ -472,7 +472,7 @@ argument_specs:
         default: []
         options:
           name:
-            description: Application name. It can match an entry in C(applications).
+            description: Application name. It may be the same as the name of an entry in C(applications).
             type: str
             required: true
           database:
@@ -488,7 +488,7 @@ argument_specs:
             type: str
             default: akka_snapshots
           mapping:
-            description: Table and column naming scheme, either the Akka.Persistence.Sql default or that of the legacy PostgreSQL plugin.
+            description: Table and column naming scheme, either the Akka.Persistence.Sql default or the legacy PostgreSQL plugin's scheme.
             type: str
             choices: [default, postgresql]
             default: default

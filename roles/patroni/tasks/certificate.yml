@@ -1,7 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
 # Patroni misses a new certificate if its configuration has changed too (Patroni.reload_config, 3.0 to 4.1).
-- name: certificate | Check that Patroni presents the certificate on disk
+- name: certificate | Verify that Patroni serves the installed certificate
   holdfast.persistence._tls_check:
     endpoints: "{{ cluster_plan.tls.endpoints | selectattr('name', 'eq', 'Patroni') }}"
     ca_cert: "{{ cluster_plan.ca_cert }}"

@@ -4,7 +4,7 @@
   ansible.builtin.include_tasks: repair.yml
   when: __patroni_data.state == 'running' and not __patroni_validated.checked
 
-- name: cluster | Replace the data of a member that was down during a restore
+- name: cluster | Reinitialize a member that was down during a restore
   ansible.builtin.include_tasks: reinitialize.yml
   when: (cluster_plan.secrets_dir ~ '/missed-restore/' ~ inventory_hostname) | expanduser is directory
 
@@ -31,7 +31,7 @@
   # Patroni has just read its certificate if it was not running before.
   when: __patroni_data.stale_certificate | default(false)
 
-- name: cluster | Warn if the inventory and the cluster disagree about which site is the primary
+- name: cluster | Warn if the primary site does not match the inventory
   ansible.builtin.debug:
     msg: >-
       WARNING: {{ 'This is a standby cluster, but patroni_standby_cluster is empty. Run promote_cluster.yml, or set the upstream server.'

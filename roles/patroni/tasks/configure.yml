@@ -21,7 +21,7 @@
   register: __patroni_data
 
 # This is a separate task, because every member must detect the bootstrap lock before any of them releases it.
-- name: configure | Undo an interrupted bootstrap
+- name: configure | Clean up after an interrupted bootstrap
   holdfast.persistence._patroni_data_directory:
     <<: *data_directory
     undo_bootstrap: true

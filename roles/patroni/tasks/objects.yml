@@ -45,7 +45,7 @@
       __patroni_objects.server == {'cluster_name': cluster_plan.name, 'version': cluster_plan.platform.postgresql.version, 'ssl': 'on',
       'replica': __patroni_cluster.leader != inventory_hostname or __patroni_cluster.standby}
     fail_msg: >-
-      PostgreSQL on {{ inventory_hostname }} reports {{ __patroni_objects.server }}. Expected the cluster {{ cluster_plan.name }},
+      PostgreSQL on {{ inventory_hostname }} reports {{ __patroni_objects.server }}. Expected cluster {{ cluster_plan.name }},
       version {{ cluster_plan.platform.postgresql.version }}, TLS on, and {{ __patroni_cluster.leader }} as the only leader.
       See `patronictl -c /etc/patroni/config.yml list`. If a failover occurred, rerun the playbook.
     quiet: true

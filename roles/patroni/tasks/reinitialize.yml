@@ -17,7 +17,7 @@
         wait: "{{ cluster_plan.patroni.start_timeout }}"
       when: __patroni_cluster.leader != inventory_hostname and __patroni_data.state != 'empty'
 
-- name: reinitialize | Delete the record of the missed restore
+- name: reinitialize | Delete the missed-restore marker
   ansible.builtin.file:
     path: "{{ cluster_plan.secrets_dir }}/missed-restore/{{ inventory_hostname }}"
     state: absent

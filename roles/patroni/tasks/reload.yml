@@ -5,7 +5,7 @@
     name: patroni.service
     state: reloaded
 
-- name: reload | Wait until Patroni presents the certificate
+- name: reload | Wait until Patroni has loaded the certificate
   holdfast.persistence._tls_check:
     endpoints: "{{ cluster_plan.tls.endpoints | selectattr('name', 'eq', 'Patroni') }}"
     ca_cert: "{{ cluster_plan.ca_cert }}"

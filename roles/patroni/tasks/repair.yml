@@ -8,7 +8,7 @@
   register: __patroni_queried
   run_once: true
 
-- name: repair | Apply the dynamic configuration for the next start
+- name: repair | Apply the dynamic configuration before startup
   holdfast.persistence.patroni_config:
     config: "{{ cluster_plan.patroni.standby_dynamic if __patroni_queried.result.standby else cluster_plan.patroni.dynamic }}"
     purge: "{{ cluster_plan.patroni.purge }}"

@@ -1,6 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-- name: replace_check | Wait for a leader among the remaining members
+- name: replace_check | Wait for the remaining members to report a leader
   holdfast.persistence.patroni_cluster_info:
     wait: "{{ cluster_plan.timing.patroni.ttl * 2 }}"
     expect:

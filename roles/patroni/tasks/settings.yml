@@ -1,7 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
 # Session defaults apply at connection time, so changes take effect only on new server connections.
-- name: settings | Apply database and user settings and recycle pooled connections
+- name: settings | Apply database and user settings, then recycle pooled connections
   holdfast.persistence.postgresql_session_defaults:
     databases: "{{ cluster_plan.patroni.database_settings }}"
     roles: "{{ cluster_plan.patroni.role_settings }}"

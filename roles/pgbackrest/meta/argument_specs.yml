@@ -15,7 +15,7 @@ argument_specs:
         description:
           - Backup repositories. WAL is archived to all of them. The list position determines the pgBackRest repository number, so always append new
             repositories.
-          - Defaults to one V(host) repository on the first host in the C(backup) group, or to no repository if that group is empty.
+          - Defaults to one V(host) repository on the first host in the C(backup) group. If that group is empty, no repository is configured.
         type: list
         elements: dict
         options:
@@ -31,7 +31,7 @@ argument_specs:
           host:
             description:
               - Name of a host in the C(backup) group. For V(host) repositories, defaults to the first host in the group.
-              - If set for an object store, all access goes through this host, so the PostgreSQL hosts store neither the key nor the passphrase.
+              - If set for an object store, the store is accessed only through this host, so the PostgreSQL hosts store neither the key nor the passphrase.
             type: str
           path:
             description: Absolute path of the repository. Defaults to C(/var/lib/pgbackrest), or C(/<cluster_name>) in an object store.
@@ -75,11 +75,11 @@ argument_specs:
             description: Region of an V(s3) repository.
             type: str
           key:
-            description: Access key for V(s3), or account key or SAS token for V(azure).
+            description: Access key ID for V(s3) repositories. For V(azure) repositories, the account key or SAS token.
             type: str
             no_log: true
           key_secret:
-            description: Secret access key for V(s3).
+            description: Secret access key for V(s3) repositories.
             type: str
             no_log: true
           key_type:
@@ -143,7 +143,8 @@ argument_specs:
         default: 128MiB
       pgbackrest_archive_push_queue_max:
         description:
-          - Maximum amount of unarchived WAL on the primary, with a unit. Beyond this limit, WAL is DROPPED to keep the disk from filling up. This
+          - Maximum amount of unarchived WAL on the primary. Specify a size such as V(10GiB). Beyond this limit, WAL is DROPPED to
+            keep the disk from filling up. This
             leaves a gap in the archive, and point-in-time recovery past the gap requires a new backup.
           - If empty, WAL is never dropped.
         type: str

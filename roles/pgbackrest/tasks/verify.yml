@@ -3,7 +3,7 @@
 # `check` switches the WAL segment and waits until it is archived, which check mode must not do.
 # With concurrent checks, one can end up waiting for a segment that is never filled, so backup hosts and members are checked separately.
 # `raw` avoids starting Python on every host, which would take longer than the check itself.
-- name: verify | Check that WAL reaches the backup host's repositories and that every member is reachable
+- name: verify | Verify WAL archiving and member connectivity from the backup host
   # Error 82 is an archive timeout. Retry once, because archive_timeout and backups also switch segments.
   ansible.builtin.raw: >-
     run() { env --chdir=/ runuser --user postgres -- pgbackrest --stanza={{ cluster_plan.name | quote }} --log-level-console=warn check; };

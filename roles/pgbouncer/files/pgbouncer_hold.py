@@ -95,7 +95,7 @@ class Pools:
                 return console.rows(command)
 
             if ended := pause_all(ask, Refusal):
-                print(f"disconnected session clients from {', '.join(ended)}")
+                print(f"closed the session-mode connections to {', '.join(ended)}")
 
     def wait_paused(self, deadline: float) -> bool:
         """Wait for an external pause and return whether one occurred. Assume it did if PgBouncer cannot report its state."""

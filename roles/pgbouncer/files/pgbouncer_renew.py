@@ -97,7 +97,7 @@ def main() -> int:
         renewer = Renewer(json.load(stream))
     signal.signal(signal.SIGTERM, lambda _signal, _frame: sys.exit(0))
     # Wait after an error to give the primary or the network time to recover.
-    repeated(renewer.watch, (psycopg2.Error, Refusal, OSError), "cannot check for setting changes", REST_SECONDS)
+    repeated(renewer.watch, (psycopg2.Error, Refusal, OSError), "cannot check for configuration changes", REST_SECONDS)
 
 
 if __name__ == "__main__":

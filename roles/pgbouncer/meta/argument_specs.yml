@@ -32,7 +32,7 @@ argument_specs:
         default: []
       pgbouncer_databases:
         description:
-          - Databases with custom pool settings. Any other name routes to the database of the same name on the primary.
+          - Databases with custom pool settings. Connections to unlisted databases are routed to the primary.
         type: list
         elements: dict
         default: []
@@ -50,7 +50,7 @@ argument_specs:
             choices: [read_write, read_only, synchronous]
             default: read_write
           pool_mode:
-            description: Pool mode of this database.
+            description: Pool mode for this database.
             type: str
             choices: [transaction, session, statement]
           pool_size:
@@ -71,7 +71,7 @@ argument_specs:
         elements: str
       pgbouncer_session_databases:
         description:
-          - Databases for which to create a session-pooled alias with the C(_session) suffix. Use it for C(LISTEN), C(SET), session-level advisory
+          - Databases for which to create a session-pooled alias with the C(_session) suffix. Use the alias for C(LISTEN), C(SET), session-level advisory
             locks, and drivers that are incompatible with transaction pooling.
           - Planned operations such as C(switchover.yml) do not wait for these sessions. The sessions are terminated last, and their clients can reconnect
             once the pools resume.

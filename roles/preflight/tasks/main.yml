@@ -1,7 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
 # Hosts in other groups are not configured, and need not be reachable.
-- name: Inspect the host, and check that the required packages are available
+- name: Inspect the host and check package availability
   holdfast.persistence._host_probe:
     check_packages: "{{ 'package_unavailable' not in preflight_skip_rules }}"
   # The cluster role reuses this result instead of probing again.

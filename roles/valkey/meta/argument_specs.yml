@@ -5,7 +5,7 @@ argument_specs:
     short_description: Deploy a Valkey cluster
     description:
       - Runs any number of Valkey instances on each host in the C(valkey) group and joins them into one cluster.
-      - With O(valkey_mode=replication), runs one primary with replicas and Sentinel instead.
+      - If O(valkey_mode=replication), the role deploys one primary with replicas and Sentinel instead.
       - TLS is required for clients, replication and the cluster bus. The C(default) user is disabled.
       - Whenever possible, changes to settings, users, passwords and certificates are applied without a restart or dropped connections. Other changes
         trigger a rolling restart, one shard at a time, starting with the replicas. Check mode reports the required restarts.
@@ -14,7 +14,7 @@ argument_specs:
     options:
       valkey_mode:
         description:
-          - V(cluster) shards the keys over at least three primaries.
+          - V(cluster) shards the keys across at least three primaries.
           - V(replication) runs one primary, a replica on every other host, and a Sentinel on each host. Most job queues need this mode.
           - Set this in the C(all) group. Changing the mode requires a backup and restore.
         type: str
@@ -28,7 +28,7 @@ argument_specs:
         elements: dict
         options:
           port:
-            description: Port for clients. The cluster bus listens on this port plus 10000.
+            description: Client port. The cluster bus port is the client port plus 10000.
             type: int
             required: true
           maxmemory:
@@ -80,7 +80,7 @@ argument_specs:
         default: "~* &* +@all -@admin -@dangerous +info +role -function|flush -function|delete -function|restore -function|kill -script|flush -script|kill"
       valkey_previous_passwords:
         description:
-          - Lists of passwords that remain valid alongside the current one, keyed by user name. Also applies to C(admin) and C(replication).
+          - Mapping of user names to lists of additional valid passwords. Also applies to C(admin) and C(replication).
           - When you change a password, list the old one here until all clients use the new one.
         type: dict
         default: {}
@@ -91,7 +91,9 @@ argument_specs:
           - Defaults to 0.2 on hosts in the C(postgresql) group, and 0.6 otherwise.
         type: float
       valkey_maxmemory_policy:
-        description: Eviction policy at the memory limit. V(noeviction) rejects writes and never drops data. V(allkeys-lru) and the other policies suit caches.
+        description: >-
+          Eviction policy that applies when the memory limit is reached. V(noeviction) rejects writes and never drops data.
+          V(allkeys-lru) and the other policies are intended for caches.
         type: str
         default: noeviction
         choices:
@@ -136,7 +138,7 @@ argument_specs:
         type: bool
         default: false
       valkey_replica_migration:
-        description: Whether Valkey automatically migrates replicas to orphaned primaries. This ignores host and zone placement.
+        description: Whether Valkey automatically migrates replicas to orphaned primaries. Replica migration ignores host and zone placement.
         type: bool
         default: false
       valkey_min_replicas_to_write:
@@ -159,7 +161,7 @@ argument_specs:
         type: float
         default: 0
       valkey_migration_max_key_mib:
-        description: Maximum size of a key to migrate, in MiB. Migrating a key blocks the server. V(0) means no limit.
+        description: Size limit for migrated keys, in MiB. Migrating a key blocks the server. V(0) means no limit.
         type: int
         default: 64
       valkey_migration_check_room:
@@ -190,7 +192,9 @@ argument_specs:
         elements: str
         default: []
       valkey_replica_buffer:
-        description: Output buffer limits at which a primary disconnects a slow replica, given as hard limit, soft limit and seconds above the soft limit.
+        description: >-
+          Replica output buffer limits (hard limit, soft limit and soft limit duration in seconds). The primary disconnects
+          replicas that exceed them.
         type: str
         default: 512mb 128mb 60
       valkey_backlog_size:
@@ -205,7 +209,7 @@ argument_specs:
         description:
           - Whether Valkey requires a client certificate (C(tls_clients)) in addition to a password.
           - Valkey trusts the same CAs for clients and for the cluster bus, which has no password authentication. Any client certificate would
-            therefore grant access to the bus, so preflight rejects this option unless C(host_firewall) protects the bus ports.
+            therefore grant access to the cluster bus ports. Preflight rejects this option unless C(host_firewall) protects those ports.
         type: bool
         default: false
       valkey_settings:

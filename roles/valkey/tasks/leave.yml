@@ -13,7 +13,7 @@
     label: "{{ item.port }}"
   when: cluster_plan.valkey.mode == 'cluster'
 
-- name: leave | Switch over if this host runs the primary
+- name: leave | Switch over if this host is the primary
   holdfast.persistence.valkey_switchover:
     nodes: "{{ cluster_plan.valkey.members }}"
     balancers: "{{ cluster_plan.valkey.balancers }}"

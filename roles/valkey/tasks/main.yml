@@ -30,7 +30,7 @@
   run_once: true
   when: cluster_plan.valkey.mode == 'replication' and not ansible_check_mode and cluster_plan.down.valkey | length == 0
 
-- name: Plan the restarts of instances with pending settings
+- name: Determine which instances need a restart
   ansible.builtin.set_fact:
     __valkey_restart_steps: >-
       {{ __valkey_cluster.nodes | default(cluster_plan.valkey.nodes if __valkey_primary else []) | holdfast.persistence._valkey_restart_order(
@@ -41,7 +41,7 @@
     __valkey_primary: "{{ __valkey_sentinel.primary | default('') }}"
   run_once: true
 
-- name: Restart instances with pending settings
+- name: Restart instances to apply pending settings
   ansible.builtin.include_tasks: rolling_restart.yml
   when: __valkey_restart_steps | length > 0
 

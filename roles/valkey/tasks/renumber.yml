@@ -7,7 +7,7 @@
   ansible.builtin.import_tasks: service.yml
 
 # The cluster bus uses only IP addresses, so nodes cannot rediscover each other if they all move at the same time.
-- name: renumber | Reconnect the nodes at their new addresses
+- name: renumber | Reconnect the nodes using the new addresses
   holdfast.persistence.valkey_meet:
     nodes: "{{ cluster_plan.valkey.nodes }}"
   module_defaults:

@@ -1,6 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-- name: rotate_prove | Log in with the current password on every instance
+- name: rotate_prove | Log in to every instance with the current password
   holdfast.persistence.valkey_replication_check:
     nodes: "{{ cluster_plan.valkey.nodes }}"
     replicas: "{{ cluster_plan.valkey.replicas }}"

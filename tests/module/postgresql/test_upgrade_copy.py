@@ -124,7 +124,7 @@ def test_what_replication_does_not_carry_is_named_at_once(cluster: Cluster, kept
     assert len(found["problems"]) == 3
     assert "public.loose in shop has no primary key, and its columns value cannot be compared" in reported
     assert "shop has 1 large objects" in reported
-    assert "shop has the unlogged tables public.passing" in reported
+    assert "shop has unlogged tables (public.passing" in reported
     assert set(found["plan"]["keyless"]) == {"postgres: public.other", "shop: public.loose", "shop: public.notes"}
     cluster.ask(PRIMARY, "DROP TABLE loose, passing; SELECT lo_unlink(4711)", dbname="shop")
     kept["plan"] = found["plan"]

@@ -404,7 +404,8 @@ def test_a_restore_that_lost_the_cluster_says_what_it_keeps(
         kept = left(folder)
         assert (
             kept
-            and f"{', '.join(kept)} keep running for up to 6 h so that the restore can resume. To stop them, roll back with action=back"
+            and f"{', '.join(kept)} will keep running for up to 6 h so that the restore can resume. "
+            "To stop them, roll back with action=back"
             in str(failed.value)
         )
         for path in kept:

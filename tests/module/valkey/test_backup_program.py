@@ -132,4 +132,4 @@ def test_nothing_is_verified_without_a_backup(program: Program, tmp_path: Path) 
     finally:
         program._config = before
     assert status == 1
-    assert "has no Valkey backup" in text
+    assert "contains no Valkey backups" in text

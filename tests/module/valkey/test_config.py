@@ -223,7 +223,7 @@ def test_fewer_databases_than_hold_keys_are_refused_before_anything_changes(host
     host.settings["cluster-databases"] = "2"
     reported = fail_module("_valkey_config", host.arguments())
     assert (
-        "cluster-databases 2 is too low, because database 2 contains keys. Nothing was changed. Set it to 3 or more"
+        "cluster-databases 2 is too low, because database 2 contains keys. Nothing was changed. Set it to 3 or higher"
         in reported
     )
     assert host.config_file.read_text() == text

@@ -30,7 +30,7 @@ GOOD = [
     "*-*-* *:00/10:00 Europe/Berlin",
 ]
 BAD = [
-    ("", "not a calendar expression"),
+    ("", "not a valid calendar expression"),
     ("every day", "unexpected|not a day"),
     ("25:00", "hour '25' is not in 0..23"),
     ("*-13-01", "month '13'"),
@@ -44,8 +44,8 @@ BAD = [
     ("1:2:3:4", "not a time"),
     ("5..3:00", "ends before it starts"),
     ("03:3O", "not a valid minute"),
-    ("täglich", "not a calendar expression"),
-    ("daily\n[Service]", "not a calendar expression"),
+    ("täglich", "not a valid calendar expression"),
+    ("daily\n[Service]", "not a valid calendar expression"),
 ]
 PARTS = st.one_of(
     st.sampled_from(["*", "1", "07", "12", "0/15", "1..5", "5..1", "99", "", "1,2", "x", "*/2", "1..5/2", "60", "2027"])

@@ -106,13 +106,13 @@ def test_a_grandfather_a_father_and_sons():
 @pytest.mark.parametrize(
     ("entry", "word"),
     [
-        ("30 days", "not a rule"),
+        ("30 days", "not a valid rule"),
         ({"keep": 3}, "unknown key keep"),
         ({"count": -1}, "count is -1"),
         ({"days": "30"}, "days is '30'"),
         ({"days": True}, "days is True"),
-        ({"count": 0}, "keeps nothing"),
-        ({}, "keeps nothing"),
+        ({"count": 0}, "would retain no backups"),
+        ({}, "would retain no backups"),
     ],
 )
 def test_what_is_no_rule_is_refused(entry, word):

@@ -116,7 +116,7 @@ def test_a_playbook_without_its_hosts_is_refused() -> None:
     needs = CONTRACTS["restore_valkey"]
     assert list(names.missing_hosts(needs, ["a", "b"], groups)) == []
     assert list(names.missing_hosts(needs, ["a"], groups)) == [
-        "The backup group has no hosts within --limit and outside cluster_hosts_down, so restore_valkey.yml would do nothing"
+        "The backup group has no hosts included in --limit and not listed in cluster_hosts_down, so restore_valkey.yml would do nothing"
     ]
     assert list(names.missing_hosts(CONTRACTS["backup"], ["a"], {"valkey": ["a"]})) == [
         "The backup or postgresql group has no hosts, so backup.yml would do nothing"
@@ -137,7 +137,7 @@ def test_a_tag_without_its_hosts_is_refused() -> None:
     assert list(names.idle_tags(["etcd", "host", "all"], ["a"], groups)) == []
     assert list(names.idle_tags(["haproxy", "etcd", "valkey"], ["a"], groups)) == [
         "The balancer group has no hosts, so --tags haproxy would do nothing",
-        "The valkey group has no hosts within --limit and outside cluster_hosts_down, so --tags valkey would do nothing",
+        "The valkey group has no hosts included in --limit and not listed in cluster_hosts_down, so --tags valkey would do nothing",
     ]
 
 

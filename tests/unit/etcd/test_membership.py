@@ -99,7 +99,7 @@ def test_removal_keeps_what_is_asked_for(spare):
 
 
 def test_the_last_voter_stays():
-    with pytest.raises(Refusal, match="it is the last voter"):
+    with pytest.raises(Refusal, match="it is the last voting member"):
         plan(Cluster((member(1),)), desired(1, "absent", spare=0))
 
 

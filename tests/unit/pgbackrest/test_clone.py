@@ -36,7 +36,7 @@ def test_only_the_identifier_and_the_checksum_change(identifier):
 
 
 def test_control_file_with_a_wrong_checksum_gets_no_valid_one():
-    with pytest.raises(Refusal, match="no valid checksum"):
+    with pytest.raises(Refusal, match="an invalid checksum"):
         clone.with_identifier(bytes(8) + CONTROL[8:], 1)
 
 

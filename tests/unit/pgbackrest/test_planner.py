@@ -89,7 +89,7 @@ def test_backup_target_passes_no_timeline():
         (FAILOVER, {"kind": "time", "value": 700}, "outside the archive"),
         (FAILOVER, {"kind": "time", "value": 50}, "No backup ended before"),
         (FAILOVER, {"kind": "lsn", "value": "1/0"}, "outside the archive"),
-        (FAILOVER, {"version": "18"}, "needs PostgreSQL 17"),
+        (FAILOVER, {"version": "18"}, "requires PostgreSQL 17"),
         (
             FAILOVER,
             {"members": [Member("db1", SYSTEM, 3, primary=True)]},

@@ -68,7 +68,7 @@ def test_restore_host_that_missed_the_rollback_is_rolled_back_alone():
 def test_open_cluster_is_not_restored_again_by_a_rerun():
     hosts = [Host("b", replace(STATE, phase=steps.REBUILDING), 7, 3, primary=True, running=True)]
     assert steps.decide("restore", hosts, LATEST).steps_of("b") == ["start_replica", "serve", "converge", "finish"]
-    with pytest.raises(Refusal, match="is not finished"):
+    with pytest.raises(Refusal, match="is incomplete"):
         steps.decide("restore", hosts, {**LATEST, "timeline": 1})
 
 
@@ -92,9 +92,9 @@ def test_rollback_starts_nothing_on_empty_hosts():
     [
         ("back", cluster(steps.RESTORED, delta=True), "delta restore"),
         ("restore", cluster(steps.RESTORED, delta=True), "restore_delta=True"),
-        ("restore", cluster(steps.ROLLING_BACK), "rollback of restore one is not finished"),
+        ("restore", cluster(steps.ROLLING_BACK), "rollback of restore one is incomplete"),
         ("restore", cluster(steps.RESTORED)[1:], "which is down"),
-        ("cleanup", cluster(steps.RESTORED), "is not finished"),
+        ("cleanup", cluster(steps.RESTORED), "is incomplete"),
     ],
 )
 def test_unsafe_action_is_rejected(action, hosts, message):

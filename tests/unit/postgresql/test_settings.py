@@ -100,7 +100,7 @@ def test_what_the_server_takes(name, value):
         ("work_mem", ["16MB"], "but must be a single value"),
         ("block_size", 8192, "is fixed at build or initdb time"),
         ("listen_addresses", "*", "is managed by Patroni and would be ignored"),
-        ("wrok_mem", "16MB", "is not a setting in this PostgreSQL version (did you mean work_mem?)"),
+        ("wrok_mem", "16MB", "is not a valid setting in this PostgreSQL version (did you mean work_mem?)"),
         ("pg_stat_statements.max", 5000, "belongs to an extension that is not loaded"),
     ],
 )

@@ -61,7 +61,7 @@ def test_a_plain_debian_server_that_listens_can_be_adopted() -> None:
         (with_settings(password_encryption="md5"), "password_encryption is md5"),
         (with_settings(max_connections="500"), "max_connections is 500 on the server but only 200 in the cluster"),
         (with_settings(shared_preload_libraries="timescaledb, pg_cron"), "includes pg_cron, timescaledb"),
-        (replace(SERVER, replicator=""), "user replicator already exists"),
+        (replace(SERVER, replicator=""), "user named replicator already exists"),
         (replace(SERVER, unlogged={"shop": 2}), "empty after adoption: 2 in shop"),
         (replace(SERVER, altered=("work_mem",)), "ALTER SYSTEM has set work_mem"),
         (replace(SERVER, md5=("old",)), "The passwords for old use md5"),

@@ -26,5 +26,5 @@ def test_demotion_needs_the_same_system_and_another_timeline() -> None:
     check_demotion("east", Site("42", False, "0/4000000", "00000003"), PRIMARY)
     with pytest.raises(Refusal, match="system identifier 43, but this cluster has 42"):
         check_demotion("east", Site("43", True, "0/3000060"), PRIMARY)
-    with pytest.raises(Refusal, match="each on its own timeline 00000002"):
+    with pytest.raises(Refusal, match="have diverged on timeline 00000002"):
         check_demotion("east", PRIMARY, PRIMARY)

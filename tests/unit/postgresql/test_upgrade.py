@@ -52,7 +52,7 @@ def test_a_good_server_has_no_problems() -> None:
     [
         ({"version": 18}, "", "the target is 18"),
         ({"prepared": ["transfer"]}, "", "(transfer). Resolve each with COMMIT PREPARED"),
-        ({"tablespaces": ["fast"]}, "", "the tablespaces fast"),
+        ({"tablespaces": ["fast"]}, "", "uses tablespaces fast"),
         ({"databases": [{"name": "a", "open": False, "limit": -1}]}, "", "a do not allow connections"),
         ({"databases": [{"name": "a", "open": True, "limit": -2}]}, "", "partially dropped"),
         ({"version": 16, "slots": [SLOT]}, "slots", "cannot be migrated from PostgreSQL 16"),
@@ -197,7 +197,7 @@ def test_old_data_leads_back_only_where_it_is_whole(state: dict[str, Any]) -> No
 
 def test_an_upgrade_between_other_versions_is_refused_once_something_stopped() -> None:
     steps.refuse_another({"reached": steps.PREPARED, "old": "15", "new": "17"}, "15", "18")
-    with pytest.raises(Refusal, match="from PostgreSQL 15 to 17 is not finished"):
+    with pytest.raises(Refusal, match="from PostgreSQL 15 to 17 is incomplete"):
         steps.refuse_another({"reached": steps.STOPPING, "old": "15", "new": "17"}, "15", "18")
 
 

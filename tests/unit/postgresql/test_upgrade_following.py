@@ -47,7 +47,7 @@ def test_a_good_server_has_no_problems() -> None:
     ("means", "slots", "databases", "word", "text"),
     [
         ({}, [{"name": "feed"}], 1, "slots", "feed will not be migrated"),
-        ({}, [], 8, "", "needs 9 replication slots and WAL senders, but 8 are free"),
+        ({}, [], 8, "", "requires 9 replication slots and WAL senders, but only 8 are free"),
         ({"max_wal_senders": 2}, [], 1, "", "but 0 are free"),
         ({"statement_timeout": "30s"}, [], 1, "", "ALTER ROLE postgres SET statement_timeout = 0"),
     ],
@@ -69,7 +69,7 @@ def test_slots_of_the_copy_itself_are_no_problem() -> None:
     [
         ({"objects": 3}, "", "3 large objects"),
         ({"subscriptions": ["feed"]}, "slots", "has subscriptions (feed)"),
-        ({"tables": [{**TABLE, "logged": False}]}, "unlogged", "unlogged tables public.t, which will be empty"),
+        ({"tables": [{**TABLE, "logged": False}]}, "unlogged", "unlogged tables (public.t) that will be empty"),
         ({"tables": [{**TABLE, "computed": True}]}, "", "has a generated column, which is not replicated"),
         ({"tables": [{**TABLE, "key": False, "incomparable": ["j"]}]}, "", "its columns j cannot be compared"),
     ],

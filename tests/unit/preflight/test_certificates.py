@@ -19,10 +19,10 @@ def test_names_of_applications(sample, name):
 @pytest.mark.parametrize(
     ("name", "words"),
     [
-        ("../ca", "not limited to letters"),
-        ("order app", "not limited to letters"),
+        ("../ca", "characters other than letters"),
+        ("order app", "characters other than letters"),
         ("a" * 65, "longer than 64"),
-        ("", "not limited to letters"),
+        ("", "characters other than letters"),
         ("replicator", "reserved for a system user"),
         ("root", "reserved for a system user"),
         ("node1", "used by a host"),

@@ -101,8 +101,8 @@ def test_a_changed_source_is_checked_even_if_nothing_is_missing(wanted) -> None:
     [
         ("pgdb", "not a known source"),
         ({"uri": "https://apt.example.net"}, "unknown keys uri"),
-        ({"url": "https://user:secret@apt.example.net"}, "no valid url"),
-        ({"url": "https://apt.example.net", "key": "key.asc"}, "no valid key"),
+        ({"url": "https://user:secret@apt.example.net"}, "does not specify a valid url"),
+        ({"url": "https://apt.example.net", "key": "key.asc"}, "does not specify a valid key"),
     ],
 )
 def test_malformed_source(sample, source, expected) -> None:

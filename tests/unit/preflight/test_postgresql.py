@@ -145,7 +145,9 @@ SESSIONS = {"pgbouncer_session_pool_size": 10, "pgbouncer_session_max_connection
 
 def test_sessions_are_added_to_the_pools_of_their_database(sample):
     problem = sample.variables(**{**POOLS, **SESSIONS}).only("pool_size")
-    assert problem.found == "210 possible connections to a single database from 3 balancers, 30 of them for sessions"
+    assert (
+        problem.found == "210 possible connections to a single database from 3 balancers, 30 of them from session pools"
+    )
     assert "pgbouncer_session_max_connections" in problem.remedy
     assert (
         "pool_size" not in sample.variables(**{**POOLS, **SESSIONS, "pgbouncer_max_database_connections": 50}).rules()

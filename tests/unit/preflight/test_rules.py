@@ -654,7 +654,7 @@ class TestVerdict:
         ({"backup_jobs": [{"name": "a", "kind": "prune", "calendar": "daily"}] * 2}, "duplicate job name a"),
         ({"backup_retention": {"logical": {"keep": 3}}}, "unknown key keep"),
         ({"backup_retention": {"mysql": {"count": 3}}}, "a rule for unknown engine mysql"),
-        ({"backup_offsite": [{"name": "far", "retention": {"valkey": {"days": 0}}}]}, "keeps nothing"),
+        ({"backup_offsite": [{"name": "far", "retention": {"valkey": {"days": 0}}}]}, "would retain no backups"),
     ],
 )
 def test_backup_jobs_and_rules_that_cannot_be_understood(sample, variables, word):
@@ -850,7 +850,7 @@ class TestDataDirectory:
     def test_a_mount_point_is_refused_before_there_is_data_and_mentioned_afterwards(self, sample):
         fresh = PostgresqlDir(self.WANTED, "", "", empty=False, real="/srv/disk", mount=True)
         problem = sample.probe("node1", postgresql_dirs=(fresh,)).only("postgresql_data_dir_mount")
-        assert (problem.warning, problem.found) == (False, "a mount point (behind a symbolic link to /srv/disk)")
+        assert (problem.warning, problem.found) == (False, "a mount point (via a symbolic link to /srv/disk)")
         assert sample.probe("node1", postgresql_dirs=(fresh,)).rules() == ["postgresql_data_dir_mount"]
         lived_in = PostgresqlDir(self.WANTED, "17", "75", empty=False, real=self.WANTED, mount=True)
         assert self.running(sample, postgresql_dirs=(lived_in,)).only("postgresql_data_dir_mount").warning

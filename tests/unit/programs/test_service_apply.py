@@ -213,7 +213,7 @@ def test_what_is_not_ours_is_not_replaced(run: Run, library: Path) -> None:
     (library / "programs/example").mkdir(parents=True)
     with pytest.raises(
         Refusal,
-        match=r"example is not a symbolic link and must be moved out of the way. Nothing was changed.",
+        match=r"example is not a symbolic link and must be moved or deleted. Nothing was changed.",
     ):
         run(program("one"))
 

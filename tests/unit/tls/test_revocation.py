@@ -82,7 +82,7 @@ def test_what_is_no_serial_number_is_refused(text):
 
 def test_second_site_receives_certificates_but_no_ca_keys(tmp_path):
     first, second = tmp_path / "first", tmp_path / "second"
-    with pytest.raises(Refusals, match=r"has no ca\.crt"):
+    with pytest.raises(Refusals, match=r"does not contain ca\.crt"):
         provide(second, keys=str(first))
     provide(first)
     with pytest.raises(Refusals, match="do not match those in tls_keys_folder"):

@@ -360,7 +360,7 @@ def test_only_a_run_that_issues_needs_the_passphrase(tmp_path, monkeypatch):
         provide(tmp_path, LATER + datetime.timedelta(days=350))
     with pytest.raises(Refusals, match=f"ca.key is encrypted. Set {VARIABLE}"):
         rotate(tmp_path).take("begin")
-    for wrong, reported in ((PASSPHRASE.upper(), "cannot decrypt"), ("short", "has 5 characters")):
+    for wrong, reported in ((PASSPHRASE.upper(), "Cannot decrypt"), ("short", "has 5 characters")):
         monkeypatch.setenv(VARIABLE, wrong)
         with pytest.raises(Refusals, match=reported):
             provide(tmp_path)

@@ -47,12 +47,12 @@ def test_an_interrupted_host_goes_first_though_its_release_says_it_is_through() 
         (
             HOSTS,
             "",
-            "upgrade_to is missing. Rerun the playbook with -e upgrade_to=RELEASE, choosing from trixie, forky",
+            "upgrade_to is missing. Rerun the playbook with -e upgrade_to=RELEASE, where RELEASE is one of trixie, forky",
         ),
         (
             HOSTS,
             "bookworm",
-            "upgrade_to is 'bookworm'. Rerun the playbook with -e upgrade_to=RELEASE, choosing from trixie, forky",
+            "upgrade_to is 'bookworm'. Rerun the playbook with -e upgrade_to=RELEASE, where RELEASE is one of trixie, forky",
         ),
         (HOSTS, "forky", "node1 runs Debian bookworm, but upgrading to forky requires trixie"),
         (changed("node2", foreign=("vendor.list: bookworm-vendor",)), "trixie", "vendor.list: bookworm-vendor"),

@@ -39,7 +39,7 @@ class Space:
                 raise Refusal(
                     f"{os.path.dirname(self._folder)} has {free >> 20} MiB free, but this file needs {size >> 10} KiB, the other files need"
                     f" {self._left >> 10} KiB, and {SPARE_BYTES >> 20} MiB must remain free",
-                    "The incomplete backup was discarded. Free disk space, or change backup_dir",
+                    "The incomplete backup was discarded. Free up disk space, or change backup_dir",
                 )
             self._left += size
             self._total += size

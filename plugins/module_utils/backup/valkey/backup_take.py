@@ -106,7 +106,9 @@ def inspect(fleet: Fleet, nodes: Sequence[Endpoint]) -> tuple[View, Endpoint]:
         except UnreachableError as error:
             fleet.drop(endpoint)
             errors.append(str(error))
-    raise Refusal(f"No cluster node is reachable: {'; '.join(errors)}", "Repair a node, or specify different nodes")
+    raise Refusal(
+        f"No cluster node is reachable: {'; '.join(errors)}", "Recover at least one node, or specify different nodes"
+    )
 
 
 @dataclass

@@ -27,7 +27,7 @@ def drill(context: Context, _job: Job) -> list[Seen]:
     """Verify the newest backup, even if damaged, on this host and in each off-site target. Raises Refusal if this host has none."""
     known = store.labels(context.backup_dir, backup.ENGINE)
     if not known:
-        raise Refusal(f"{context.backup_dir} has no Valkey backup")
+        raise Refusal(f"{context.backup_dir} contains no Valkey backups")
     names = context.section("valkey").get("offsite", ())
     copies = [_drill_copy(context, target) for target in offsite.targets(context) if target.name in names]
     return [_load(store.inspect(context.backup_dir, backup.ENGINE, known[-1], deep=True), "local"), *copies]
@@ -41,7 +41,7 @@ def _drill_copy(context: Context, target: offsite.Target) -> Seen:
     try:
         label = max((found.label for found in target.read(backup.ENGINE)), default="")
         if not label:
-            raise Refusal("The target has no Valkey backup", "Run backup.yml, and check the upload job")
+            raise Refusal("The target contains no Valkey backups", "Run backup.yml, and check the upload job")
         target.get(backup.ENGINE, label, directory)
         return _load(store.inspect(directory, backup.ENGINE, label), target.name, time.monotonic() - started)
     except Refusal as error:

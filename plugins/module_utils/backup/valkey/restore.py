@@ -105,12 +105,12 @@ def versions_problem(snapshot: str, own: Sequence[int], targets: Mapping[str, Se
     """
     wanted = tuple(int(part) for part in snapshot.split("."))
     if tuple(own)[:2] < wanted[:2]:
-        return f"The backup was created by Valkey {snapshot}, but valkey-server on this host is {_text(own)}"
+        return f"The backup was created by Valkey {snapshot}, but valkey-server on this host is version {_text(own)}"
     for where, version in sorted(targets.items()):
         if tuple(version)[:2] < wanted[:2]:
             return f"The backup was created by Valkey {snapshot}, but {where} runs {_text(version)}"
         if backup.written_by(version) < backup.written_by(own):
-            return f"valkey-server on this host is {_text(own)} and writes a format that {where} ({_text(version)}) cannot read"
+            return f"valkey-server on this host is version {_text(own)} and writes a format that {where} ({_text(version)}) cannot read"
     return ""
 
 

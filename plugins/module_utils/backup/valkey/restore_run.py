@@ -107,7 +107,7 @@ class Target:
             view, _entry = backup_take.inspect(fleet, self._nodes)
             if view.unassigned:
                 raise Refusal(
-                    "Some slots have no owner", "Repair the cluster, then rerun the playbook to resume the restore"
+                    "Some slots are unassigned", "Repair the cluster, then rerun the playbook to resume the restore"
                 )
             return view
 
@@ -151,7 +151,7 @@ def find(folder: str, label: str, *, deep: bool) -> store.Found:
     if not label:
         good = [item for item in store.read(folder, backup.ENGINE) if not item.problems]
         if not good:
-            raise Refusal(f"{folder} has no valid Valkey backup", "Take a backup, or fetch an off-site copy")
+            raise Refusal(f"{folder} contains no valid Valkey backups", "Take a backup, or fetch an off-site copy")
         label = good[-1].label
     if label not in known:
         raise Refusal(
@@ -176,13 +176,13 @@ def require_memory(shards: tuple[Shard, ...], servers: Mapping[str, Server], *, 
         raise Refusal(
             f"The backup needs {wanted >> 20} MiB and {used >> 20} MiB is in use, but the total maxmemory of all"
             f" {len(servers)} primaries is {sum(bound) >> 20} MiB",
-            "Nothing was changed. Raise maxmemory or add shards",
+            "Nothing was changed. Increase maxmemory or add shards",
         )
     if not restore.at_once([shard.memory for shard in shards], available_memory(), 1):
         raise Refusal(
             f"The largest shard is {max(shard.memory for shard in shards) >> 20} MiB, but this host has only"
             f" {available_memory() >> 20} MiB of memory available",
-            "Nothing was changed. Restore from a host with more memory",
+            "Nothing was changed. Run the restore on a host with more memory",
         )
 
 
@@ -197,7 +197,7 @@ def leaving(folder: str) -> Iterator[None]:
             raise
         hours = restore_source.KEEP_SECONDS // 3600
         remedy = (
-            f"The temporary servers in {', '.join(left)} keep running for up to {hours} h so that the restore can resume. "
+            f"The temporary servers in {', '.join(left)} will keep running for up to {hours} h so that the restore can resume. "
             "To stop them, roll back with action=back"
         )
         raise Refusal(str(error).rstrip("."), remedy) from error
@@ -239,7 +239,7 @@ class Restoring:
             {view.by_id[node].endpoint: server.version for node, server in servers.items()},
         )
         if problem:
-            raise Refusal(problem, "Nothing was changed. Use servers with the same or a newer version")
+            raise Refusal(problem, "Nothing was changed. Restore to servers that run the same version or later")
         self.target.require_databases(found.path, restore.shards_of(found.manifest), view)
         if going_on and last is not None:
             return last, found.manifest, view
@@ -248,7 +248,7 @@ class Restoring:
         if keys and self.desired.existing == restore.REFUSE:
             raise Refusal(
                 f"The cluster already contains {keys} keys",
-                "Nothing was changed. Restore into an empty cluster, or set existing (restore_existing) to replace or flush",
+                "Nothing was changed. Restore into an empty cluster, or set the existing option (restore_existing) to replace or flush",
             )
         state = State(found.label, tuple(sorted(members)), self.desired.existing if keys else restore.REFUSE)
         return state, found.manifest, view
@@ -335,7 +335,9 @@ class Restoring:
         self._stop_sources(state.label)
         view = self.target.inspect()
         if not set(state.cluster).intersection(node.id for node in view.members):
-            raise Refusal(f"Backup {state.label} was restored into another cluster", "Specify a node of that cluster")
+            raise Refusal(
+                f"Backup {state.label} was restored into a different cluster", "Specify a node of that cluster"
+            )
         written = state.reached in (restore.READY, restore.DONE) or state.existing == restore.FLUSH
         if written and state.before:
             # The rollback runs as a regular restore of the previous data, so it can also be resumed.
@@ -420,7 +422,7 @@ class _Crew:
             if wrong:
                 source.stop()
                 raise Refusal(
-                    f"{len(wrong)} of {compared} keys from {shard.file} differ in the cluster, including {wrong[0]}",
+                    f"{len(wrong)} of {compared} keys from {shard.file} do not match the cluster, including {wrong[0]}",
                     "Find out what is writing to the cluster, then flush the cluster and rerun the restore",
                 )
         source.stop()

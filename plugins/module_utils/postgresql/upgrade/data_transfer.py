@@ -114,14 +114,16 @@ def _private(path: str, flags: int) -> int:
 def _next(tar: tarfile.TarFile, name: str) -> IO[bytes]:
     member = tar.next()
     if member is None or member.name != name:
-        raise Refusal("The archive from the primary is damaged", "Rerun the playbook")
+        raise Refusal("The archive from the primary is corrupt", "Rerun the playbook")
     return _content(tar, member)
 
 
 def _content(tar: tarfile.TarFile, member: tarfile.TarInfo) -> IO[bytes]:
     content = tar.extractfile(member) if member.isfile() else None
     if content is None:
-        raise Refusal(f"The archive from the primary contains {member.name}, which is not a file", "Rerun the playbook")
+        raise Refusal(
+            f"The archive from the primary contains {member.name}, which is not a regular file", "Rerun the playbook"
+        )
     return content
 
 

@@ -125,14 +125,14 @@ class Host:
             return [f"{old} contains no data. Run site.yml first"]
         found = []
         if not noted and os.path.exists(new) and os.listdir(new):
-            found.append(f"{new} contains unrelated data. Move it aside")
+            found.append(f"{new} contains unrelated data. Move or rename the directory")
         wal = wal_place.target(old)
         if wal and not wal_place.is_own_wal(wal, self.places.wal_dir):
             found.append(f"pg_wal in {old} points to {wal}. Set patroni_wal_dir to match")
         above = standing(new)
         if not copy and (os.path.ismount(old) or os.stat(old).st_dev != os.stat(above).st_dev):
             found.append(
-                f"{old} and {new} are on different file systems, which prevents hard links. Use one file system for both"
+                f"{old} and {new} are on different file systems, so hard links cannot be used. Place them on the same file system"
             )
         free = shutil.disk_usage(above).free
         needed = copy or prerequisites.room_needed(len(os.listdir(os.path.join(old, "base"))))

@@ -55,7 +55,7 @@ def jobs_of(params: Mapping[str, Any]) -> int:
 def host_of(params: Mapping[str, Any]) -> Iterator[Host]:
     """Yield the Host under an exclusive lock. Raises OSError or Refusal, for example if another upgrade is in progress."""
     if not (params["old"] and params["new"]):
-        raise Refusal(f"The options old and new are required for step={params['step']}")
+        raise Refusal(f"The 'old' and 'new' options are required for step={params['step']}")
     places, where = places_of(params), (params["user"], params["socket_dir"], params["port"])
     old, new = (
         Server(item["version"], item["data_dir"], item["bin_dir"], *where) for item in (params["old"], params["new"])

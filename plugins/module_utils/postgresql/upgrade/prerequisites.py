@@ -57,12 +57,12 @@ def of_any_way(old: Mapping[str, Any], new: Mapping[str, Any], version: int, fol
     if old["prepared"]:
         yield (
             "",
-            f"prepared transactions are open ({_list(old['prepared'])}). Resolve each with COMMIT PREPARED or ROLLBACK PREPARED",
+            f"there are pending prepared transactions ({_list(old['prepared'])}). Resolve each with COMMIT PREPARED or ROLLBACK PREPARED",
         )
     if old["tablespaces"]:
         yield (
             "",
-            f"the cluster has the tablespaces {_list(old['tablespaces'])}. Move their tables to pg_default and drop the tablespaces",
+            f"the cluster uses tablespaces {_list(old['tablespaces'])}. Move their tables to pg_default and drop the tablespaces",
         )
     yield from _databases(old["databases"])
     gone = sorted(set(old["set"]) - set(new["settings"]))
@@ -104,7 +104,10 @@ def _slots(slots: Sequence[Mapping[str, Any]], version: int) -> Iterator[tuple[s
         return
     lost = [slot["name"] for slot in slots if slot["lost"]]
     if lost:
-        yield "", f"the logical replication slots {_list(lost)} have been invalidated by WAL removal. Drop them"
+        yield (
+            "",
+            f"the logical replication slots {_list(lost)} have been invalidated because required WAL was removed. Drop them",
+        )
     idle = [slot["name"] for slot in slots if not slot["active"] and not slot["lost"]]
     if idle:
         yield (
@@ -151,7 +154,7 @@ def partitioned(items: Collection[Moved]) -> Iterator[tuple[str, str]]:
     if names:
         yield (
             "partitions",
-            f"{_list(names)} are range-partitioned on text, so a sort order change in the new version could leave rows in "
+            f"{_list(names)} are range-partitioned on text columns, so a sort order change in the new version could leave rows in "
             "the wrong partition. Compare the sort order first, or accept the risk (accept: partitions)",
         )
 
@@ -177,7 +180,7 @@ def rehearsed(errors: str, version: int) -> Iterator[tuple[str, str]]:
         yield (
             "schema",
             f"PostgreSQL {version} rejected part of the schema: {'; '.join(found[:5])}. Alter or drop the affected objects, "
-            "or accept that pg_upgrade may fail during the downtime (accept: schema)",
+            "or accept that pg_upgrade may fail after the cluster is stopped (accept: schema)",
         )
 
 

@@ -91,8 +91,8 @@ def refuse_another(state: Mapping[str, Any], old: str, new: str) -> None:
     """Raise Refusal if an upgrade between different versions is in progress."""
     if is_under_way(state) and (state["old"], state["new"]) != (old, new):
         raise Refusal(
-            f"An upgrade from PostgreSQL {state['old']} to {state['new']} is not finished (reached: {state['reached']})",
-            "Complete it, or roll back with upgrade_action=back",
+            f"An upgrade from PostgreSQL {state['old']} to {state['new']} is incomplete (last step: {state['reached']})",
+            "Complete the upgrade, or roll back with upgrade_action=back",
         )
 
 
@@ -104,7 +104,7 @@ def refuse_back(state: Mapping[str, Any], accepted: Collection[str] = ()) -> Non
         f"PostgreSQL {state['new']} is already accepting writes, which would be lost in a rollback",
         "To roll back anyway, accept the data loss (accept: writes)"
         if is_copy(state)
-        else "To return to the old version, set up hosts with that version and restore the last pre-upgrade backup on them",
+        else "To roll back to the old version, set up hosts with that version and restore the last pre-upgrade backup on them",
     )
 
 
@@ -112,6 +112,6 @@ def refuse_cleanup(state: Mapping[str, Any]) -> None:
     """Raise Refusal while the old data may still be needed."""
     if is_noted(state):
         raise Refusal(
-            f"The upgrade to PostgreSQL {state['new']} is not finished (reached: {state['reached']})",
-            "Rerun the playbook to complete it, or roll back with upgrade_action=back",
+            f"The upgrade to PostgreSQL {state['new']} is incomplete (last step: {state['reached']})",
+            "Rerun the playbook to complete the upgrade, or roll back with upgrade_action=back",
         )

@@ -88,6 +88,6 @@ def refuse_empty(me: Node, name: str) -> None:
     """Raise Refusal if a node that has lost its data still owns slots."""
     if me.slots:
         raise Refusal(
-            f"{name} owns slots {ranges.text(me.slots)} but has no data. If started, it would serve empty slots and wipe its replicas",
+            f"{name} owns slots {ranges.text(me.slots)} but has no data. Starting it would erase the data on its replicas",
             "Promote a replica (holdfast.persistence.valkey_failover in takeover mode) or restore the data, then rerun the playbook.",
         )

@@ -87,9 +87,9 @@ def unhealthy(view: View, places: Places) -> str:
     if present.difference(known):
         return "a declared instance is not a cluster member"
     if set(known).difference(present):
-        return "a member is undeclared or being removed"
+        return "a member is not in the inventory or is being removed"
     if view.unassigned:
-        return "slots have no owner"
+        return "some slots have no owner"
     return "slots are being moved" if view.myself.marks else ""
 
 

@@ -247,7 +247,7 @@ def _check_limits(port: int, changes: Mapping[str, str], server: Running) -> Non
         reject(
             "maxmemory" if lowered else "maxmemory-policy",
             f"writes would fail because the server already uses {used} bytes",
-            "Choose a higher maxmemory, or first delete keys or add a shard",
+            "Increase maxmemory, or reduce memory usage first by deleting keys or adding a shard",
         )
     clients, (old, new) = actual("connected_clients") + actual("cluster_connections"), limits("maxclients")
     if 0 < new < old and new <= clients:
@@ -272,7 +272,7 @@ def _check_databases(desired: DesiredState, server: Running) -> None:
     if number <= last:
         raise Refusal(
             f"valkey {desired.port}: {setting} {number} is too low, because database {last} contains keys",
-            f"Nothing was changed. Set it to {last + 1} or more in valkey_settings, or flush databases {number} and above.",
+            f"Nothing was changed. Set it to {last + 1} or higher in valkey_settings, or flush databases {number} and above.",
         )
 
 

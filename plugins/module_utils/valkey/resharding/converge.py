@@ -289,7 +289,7 @@ def _check_key_sizes(
     }
     if found:
         raise Refusal(
-            f"Migrating these keys could block their server long enough to trigger a failover: {', '.join(sorted(found)[:10])}",
+            f"Migrating these keys could block the source node long enough to trigger a failover: {', '.join(sorted(found)[:10])}",
             f"The limit is {params['max_key_mib']} MiB. Split the keys, pin their slots, or raise both max_key_mib"
             " (valkey_migration_max_key_mib) and the node timeout.",
         )

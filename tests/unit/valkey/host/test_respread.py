@@ -111,8 +111,8 @@ def test_nothing_happens_in_an_unhealthy_cluster() -> None:
         "a node is down": View((*rest[:-1], first, replace(rest[-1], flags=rest[-1].flags | {"fail?"}))),
         "nodes are joining": View((*view.nodes, replace(stranger, flags=frozenset({"handshake"})))),
         "a declared instance is not a cluster member": View(view.nodes[:-1]),
-        "a member is undeclared or being removed": View((*view.nodes, stranger)),
-        "slots have no owner": View(tuple(replace(n, slots=n.slots[1:]) for n in view.nodes)),
+        "a member is not in the inventory or is being removed": View((*view.nodes, stranger)),
+        "some slots have no owner": View(tuple(replace(n, slots=n.slots[1:]) for n in view.nodes)),
         "slots are being moved": View((replace(first, marks=(Mark(1, "importing", "y"),)), *rest)),
     }
     for reason, broken in cases.items():

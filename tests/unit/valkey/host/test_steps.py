@@ -196,7 +196,7 @@ def test_a_setting_that_no_server_has_is_refused_with_the_nearest_one():
         (
             {"cluster-databases": "2"},
             (0, 2),
-            "cluster-databases 2 is too low, because database 2 contains keys.*Set it to 3 or more",
+            "cluster-databases 2 is too low, because database 2 contains keys.*Set it to 3 or higher",
         ),
         ({}, (1,), "cluster-databases 1 is too low, because database 1 contains keys"),
         ({}, (0,), None),

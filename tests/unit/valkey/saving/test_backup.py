@@ -148,7 +148,7 @@ def test_each_key_goes_to_whom_its_slot_belongs(keys, number):
 
 def test_older_servers_are_refused():
     assert restore.versions_problem("8.1.1", (8, 1, 4), {"a": (8, 1, 1), "b": (9, 1, 2)}) == ""
-    assert "on this host is 8.1.1" in restore.versions_problem("9.1.2", (8, 1, 1), {"a": (9, 1, 2)})
+    assert "on this host is version 8.1.1" in restore.versions_problem("9.1.2", (8, 1, 1), {"a": (9, 1, 2)})
     assert "b runs 8.1.1" in restore.versions_problem("9.1.2", (9, 1, 2), {"a": (9, 1, 2), "b": (8, 1, 1)})
     assert "cannot read" in restore.versions_problem("8.1.1", (9, 1, 2), {"a": (8, 1, 1)})
 

@@ -44,7 +44,7 @@ def of_server(
     if free <= databases:
         yield (
             "",
-            f"copying {databases} databases needs {databases + 1} replication slots and WAL senders, but {max(0, free)} are free. "
+            f"copying {databases} databases requires {databases + 1} replication slots and WAL senders, but only {max(0, free)} are free. "
             "Increase max_replication_slots and max_wal_senders in patroni_parameters, then run site.yml and update.yml",
         )
     for setting in ("statement_timeout", "transaction_timeout"):
@@ -72,7 +72,10 @@ def of_database(name: str, contents: Mapping[str, Any]) -> Iterator[tuple[str, s
         )
     passing = [table["name"] for table in contents["tables"] if not table["logged"] and table["bytes"]]
     if passing:
-        yield "unlogged", f"{name} has the unlogged tables {_some(passing)}, which will be empty (accept: unlogged)"
+        yield (
+            "unlogged",
+            f"{name} has unlogged tables ({_some(passing)}) that will be empty after the upgrade (accept: unlogged)",
+        )
     for table in contents["tables"]:
         if table["logged"]:
             yield from _of_table(name, table)
@@ -83,7 +86,7 @@ def of_extensions(database: str, installed: Collection[str]) -> Iterator[tuple[s
     reasons = {"timescaledb": "new chunks are not replicated", "pg_cron": "jobs could run on both servers"}
     for name, reason in reasons.items():
         if name in installed:
-            yield "", f"{database} has the extension {name}, whose {reason}. Use upgrade_way=in_place"
+            yield "", f"{database} uses the extension {name}, whose {reason}. Use upgrade_way=in_place"
 
 
 def _of_table(database: str, table: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
