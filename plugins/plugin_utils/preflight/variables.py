@@ -69,8 +69,12 @@ _VALIDATOR_KEYS = (
 
 def nearest(name: str, known: Any, cutoff: float = 0.6) -> str:
     """Return the closest matching known name, or an empty string."""
-    close = difflib.get_close_matches(name, list(known), n=1, cutoff=cutoff)
-    return close[0] if close else ""
+    names = list(known)
+    # A high threshold lets difflib discard most names cheaply, and any match above it is also the best match overall.
+    for threshold in sorted({max(cutoff, 0.88), cutoff}, reverse=True):
+        if close := difflib.get_close_matches(name, names, n=1, cutoff=threshold):
+            return close[0]
+    return ""
 
 
 @rule("fixed_variable", "misspelt_variable", "unknown_variable")
