@@ -14,7 +14,7 @@ argument_specs:
       backup_jobs:
         description:
           - Backup jobs to schedule, in the format of M(holdfast.persistence.backup_schedule). Each host skips any job types that it cannot run.
-          - By default, a full physical backup runs on Sundays, a differential backup on all other days, and a restore drill on Saturdays. Daily jobs
+          - Defaults to a full physical backup on Sundays, a differential backup on all other days, and a restore drill on Saturdays. Daily jobs
             dump all databases and roles, back up Valkey and prune old backups. If O(backup_offsite) is set, the default schedule also includes uploads.
           - C(pgbackrest) jobs accept the options C(type) (full, diff, incr) and C(repositories) (names from C(pgbackrest_repositories)).
           - C(logical) jobs accept C(sections) (full, schema, data, globals), C(databases), C(parallel) and C(source) (replica, primary).
@@ -52,7 +52,7 @@ argument_specs:
             description: Whether to catch up on a missed run. Defaults to V(true).
             type: bool
           nice:
-            description: Nice value, from -20 to 19. Defaults to 10.
+            description: Nice value, as a number from -20 to 19. Defaults to 10.
             type: int
           io_class:
             description: I/O scheduling class. Defaults to V(best-effort).

@@ -128,7 +128,7 @@ def test_tables_are_carried_as_what_they_are_and_unknown_ones_refused_by_name():
     with pytest.raises(Refusal, match="unrecognized tables: mt_news"):
         require_known(shape, [])
     assert [item.name for item in require_known(shape, ["mt_news"])] == ["mt_news"]
-    with pytest.raises(Refusal, match="Remove mt_old from carry"):
+    with pytest.raises(Refusal, match="Remove mt_old from the carry option"):
         require_known(shape, ["mt_news", "mt_old"])
 
 

@@ -168,7 +168,7 @@ def test_password_change_restarts_pods() -> None:
         ),
         (
             replace(tier(kubernetes_bootstrap="replica"), postgresql=postgresql(users=postgresql().users[:1])),
-            "no streaming_replica with LOGIN and REPLICATION",
+            "no streaming_replica user with LOGIN and REPLICATION",
         ),
         (
             replace(tier(kubernetes_bootstrap="import"), postgresql=postgresql(application_networks=[])),
@@ -178,7 +178,7 @@ def test_password_change_restarts_pods() -> None:
             replace(tier(kubernetes_bootstrap="import"), postgresql=postgresql(databases=[])),
             "requires exactly one database",
         ),
-        (replace(tier(), valkey=valkey(instances=4)), "giving 2 primaries"),
+        (replace(tier(), valkey=valkey(instances=4)), "resulting in 2 primaries"),
         (replace(tier(), valkey=None, postgresql=None), "nothing to render"),
     ],
 )

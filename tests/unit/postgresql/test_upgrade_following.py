@@ -48,7 +48,7 @@ def test_a_good_server_has_no_problems() -> None:
     [
         ({}, [{"name": "feed"}], 1, "slots", "feed will not be migrated"),
         ({}, [], 8, "", "requires 9 replication slots and WAL senders, but only 8 are free"),
-        ({"max_wal_senders": 2}, [], 1, "", "but 0 are free"),
+        ({"max_wal_senders": 2}, [], 1, "", "but only 0 are free"),
         ({"statement_timeout": "30s"}, [], 1, "", "ALTER ROLE postgres SET statement_timeout = 0"),
     ],
 )

@@ -100,7 +100,7 @@ def test_a_changed_source_is_checked_even_if_nothing_is_missing(wanted) -> None:
     ("source", "expected"),
     [
         ("pgdb", "not a known source"),
-        ({"uri": "https://apt.example.net"}, "unknown keys uri"),
+        ({"uri": "https://apt.example.net"}, "unknown keys: uri"),
         ({"url": "https://user:secret@apt.example.net"}, "does not specify a valid url"),
         ({"url": "https://apt.example.net", "key": "key.asc"}, "does not specify a valid key"),
     ],
