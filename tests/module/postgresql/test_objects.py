@@ -81,7 +81,7 @@ def test_drift_is_reported_and_repaired(cluster, options) -> None:
     ("role", "message"),
     [
         ({"member_of": ["nobody at all"]}, 'role "nobody at all" does not exist'),
-        ({"flags": ["FLY"]}, "unknown flag FLY"),
+        ({"flags": ["FLY"]}, "unknown flag: FLY"),
     ],
 )
 def test_bad_role_creates_none(cluster, options, role: dict[str, Any], message: str) -> None:
