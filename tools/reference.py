@@ -19,7 +19,12 @@ import yaml
 from ansible_collections.holdfast.persistence.plugins.module_utils.metrics.families import FAMILIES
 from ansible_collections.holdfast.persistence.plugins.module_utils.monitoring.rules import ELSEWHERE
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.contract import model
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.monitoring.alerts import alerts, timing_of
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.monitoring.alerts import (
+    FOUND,
+    Alert,
+    alerts,
+    timing_of,
+)
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.report import runbooks
 from antsibull_docs_parser.md import to_md
 from antsibull_docs_parser.parser import Context, parse
@@ -140,6 +145,15 @@ def check_rules() -> Iterator[str]:
         yield table(("Rule", "Severity", "Expected state"), rows)
 
 
+def alert_summary(alert: Alert) -> str:
+    """Return an alert's summary with placeholders for its labels, or the check rules that trigger it."""
+    if alert.summary == FOUND and (rules := re.search(r'rule=~"([^"]+)"', alert.expression)):
+        return "A [health check](check_rules.md) is failing: " + " or ".join(
+            f"`{rule}`" for rule in rules[1].split("|")
+        )
+    return re.sub(r"\{\{ *\$(?:labels\.)?(\w+).*?\}\}", lambda label: f"*{label[1].upper()}*", alert.summary)
+
+
 def alert_table() -> Iterator[str]:
     """List the alerts, with the delays of the `fast` timing profile and a scrape interval of 15 seconds."""
     rows = (
@@ -147,7 +161,7 @@ def alert_table() -> Iterator[str]:
             f"[{alert.name}](runbooks/{alert.page}.md)",
             alert.severity,
             f"{alert.seconds}&nbsp;s",
-            re.sub(r"\{\{ *\$(?:labels\.)?(\w+).*?\}\}", r"*\1*", alert.summary),
+            alert_summary(alert),
         )
         for alert in alerts(timing_of(load(ROOT / "roles/cluster/vars/main.yml")["cluster_timings"]["fast"], 15))
     )
