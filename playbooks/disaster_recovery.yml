@@ -200,7 +200,9 @@
           postgresql: "{{ __recovery.record.postgresql.point }}"
           valkey: "{{ __recovery.record.valkey | default('not restored') }}"
           warnings: "{{ __recovery.record.valkey_backup.warnings | default([]) }}"
-          applications: "Passwords and the CA are in {{ cluster_plan.secrets_dir }}. If that directory was lost, they are new."
+          applications: >-
+            Passwords and certificates are in {{ cluster_plan.secrets_dir }}. If you recovered without that directory, they have been
+            regenerated. Run endpoints.yml and update your applications.
       run_once: true
       when: not ansible_check_mode
 

@@ -19,7 +19,7 @@
   any_errors_fatal: true
   tags: [always]
   tasks:
-    - name: Warn that a switchover empties unlogged tables
+    - name: Check for unlogged tables
       holdfast.persistence._status:
         query: member
         warn: unlogged_tables

@@ -15,7 +15,7 @@
       holdfast.persistence._status:
       register: __status
 
-    - name: Retry the queries on a reachable host
+    - name: Gather any missing cluster status
       holdfast.persistence._status:
         retry: true
       register: __status_again

@@ -22,7 +22,7 @@
         quiet: true
       run_once: true
 
-    - name: Warn that a switchover empties unlogged tables
+    - name: Check for unlogged tables
       holdfast.persistence._status:
         query: member
         warn: unlogged_tables

@@ -227,7 +227,7 @@ recovery_point:
   description: WAL position at which recovery ended.
   type: str
   returned: for V(serve), on the restore host
-  sample: LSN 0/9000000, last commit at 2026-01-31 12:00:00+00
+  sample: LSN 0/9000000, last commit at 2026-01-31 12:00:00+00 (backup 20260131-013000F)
 host:
   description: State of the data directory and the most recent restore on this host.
   type: dict

@@ -238,8 +238,9 @@ class Trial:
                 self._start(placeholders, state.plan["end"] - state.plan["start"])
             self._wait(state)
             # Only the server that performed the recovery can report where it ended.
-            point = read_text(self._point) or self._server.query(_REPLAYED) or f"see {self._log}"
-            replace_file(self._point, point, mode=0o600)
+            if not read_text(self._point):
+                point = self._server.query(_REPLAYED) or f"the position in {self._log}"
+                replace_file(self._point, f"{point} (backup {state.plan['backup']})", mode=0o600)
             _set_passwords(self._server, self._settings)
             if self._settings.clone:
                 _detach(self._server, self._settings.clone)

@@ -252,7 +252,10 @@ def _backup(answers: Sequence[Model]) -> list[str]:
             header = ("engine", "good", "last good", "size", "repository", "last verified", "restore time")
             lines += table(header, map(_engine, answer["summary"]))
         windows = [summary["window"] for summary in answer["summary"] if summary.get("window")]
-        lines += [f"  PostgreSQL can be restored to any time from {start} to {end}" for start, end in windows]
+        lines += [
+            f"  PostgreSQL can be restored to any time from {start} to {end} (end of the WAL archive)"
+            for start, end in windows
+        ]
         if answer["jobs"]:
             lines += table(("job", "last run", "result", "next run"), (job(item) for item in answer["jobs"]))
         lines += [f"  ! {name}: {one_line(text)}" for name, text in sorted(answer["repositories"].items()) if text]
