@@ -22,6 +22,7 @@ NAMESPACE, NAME = "holdfast", "persistence"
 # Parts of a checkout that the installed collection does not carry.
 DEVELOPMENT = (
     "Makefile",
+    "mkdocs.yml",
     "ansible.cfg",
     "changelogs/fragments/",
     "findings/",
@@ -155,10 +156,12 @@ def test_version_added_is_the_release_that_brought_a_plugin_or_the_next() -> Non
     versions = released()
     major, minor, _patch = max(map(ordered, versions.values()))
     coming = {f"{major}.{minor + 1}.0", f"{major + 1}.0.0"}
+    # The changelog does not announce private plugins.
+    known = coming | set(versions.values())
     wrong = {
         name: said
         for name, said in said_versions().items()
-        if (said != versions[name] if name in versions else said not in coming)
+        if (said != versions[name] if name in versions else said not in (known if "/_" in name else coming))
     }
     assert not wrong, f"what the changelog does not name yet says one of {sorted(coming)}"
 
