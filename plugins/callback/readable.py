@@ -52,6 +52,7 @@ class CallbackModule(DefaultCallback):
 
     def v2_runner_on_failed(self, result: Any, ignore_errors: bool = False) -> None:
         """Report a failed task. The items of a loop have already been reported."""
+        # ignore_errors is part of the callback API. The default callback prints such a failure and marks it as ignored.
         if ignore_errors or not self._is_plain(result):
             super().v2_runner_on_failed(result, ignore_errors)
         elif not (result.task.loop and "results" in result.result):
