@@ -1356,6 +1356,9 @@ releases:
         - ansible-core 2.19 or later is required. ``requirements.txt`` no longer installs
           ``jmespath``, ``psycopg`` or ``valkey``.
       bugfixes:
+        - Event stores - an Akka.NET import with ``on_conflict=skip`` skipped only the
+          first 1,000 conflicting actors and appended events to the others. Check mode
+          now detects ``ordering`` values that are in use.
         - Backups - one failing repository, dump or host no longer blocks the others.
         - Boot - do not start services without their data mounts, and tolerate IP
           addresses that are assigned late.

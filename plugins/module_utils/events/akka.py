@@ -319,5 +319,5 @@ def lost_query(journal: Journal) -> str:
         f"SELECT s.persistence_id FROM (SELECT persistence_id, max({names.number}) AS n "
         f"FROM {journal.qualified(journal.snapshots.name)} GROUP BY 1) s "
         f"LEFT JOIN (SELECT persistence_id, max(n) AS n FROM ({' UNION ALL '.join(known)}) k GROUP BY 1) j USING (persistence_id) "
-        "WHERE j.n IS NULL OR j.n < s.n ORDER BY 1 LIMIT 1000"
+        "WHERE j.n IS NULL OR j.n < s.n ORDER BY 1"
     )

@@ -162,7 +162,7 @@ class _Stage:
 
     def resolve(self, outcome: Outcome) -> None:
         for reason, query in akka.conflict_queries(self.journal).items():
-            found = [row[0] for row in self.session.rows(f"SELECT * FROM ({query}) q ORDER BY 1 LIMIT 1000")]
+            found = [row[0] for row in self.session.rows(f"SELECT * FROM ({query}) q ORDER BY 1")]
             if not found:
                 continue
             if self.desired.on_conflict == REFUSE:
@@ -225,10 +225,10 @@ def _run(staged: _Stage, check: bool) -> Outcome:
     outcome.snapshots = staged.lacking("snapshots")
     outcome.metadata = staged.lacking("metadata")
     outcome.moved = staged.place()
-    if check:
-        return outcome
     if staged.desired.ordering == akka.KEEP:
         _require_free(staged)
+    if check:
+        return outcome
     for first in range(1, outcome.inserted + 1, staged.desired.batch):
         _batch(staged, first)
     session.ask("BEGIN")

@@ -53,7 +53,7 @@ def resolve(target: Target, outcome: Outcome, append: bool) -> None:
     """Skip conflicting streams or raise Refusal, depending on on_conflict."""
     session, shape = target.session, target.shape
     for reason, query in marten.conflict_queries(shape, append, bool(target.archive.of("cuts"))).items():
-        found = [" ".join(row) for row in session.rows(f"SELECT * FROM ({query}) q ORDER BY 1 LIMIT 1000")]
+        found = [" ".join(row) for row in session.rows(f"SELECT * FROM ({query}) q ORDER BY 1")]
         if not found:
             continue
         if target.desired.on_conflict == REFUSE:

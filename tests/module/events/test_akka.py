@@ -112,6 +112,34 @@ def test_an_actor_that_went_its_own_way_is_refused_or_left_out(server, tmp_path)
     assert server.tables("target") == before
 
 
+def test_all_of_many_conflicting_actors_are_skipped(server, tmp_path):
+    journal, actors = "akka-sql-1.5.73/default-plain", 1200
+    for name, events in (("source", 2), ("target", 1)):
+        server.make(name, journal, rows=False)
+        server.run(
+            name,
+            "INSERT INTO journal (created, deleted, persistence_id, sequence_number, message) "
+            f"SELECT 0, false, 'actor-' || a, n, '{name}' FROM generate_series(1, {actors}) a, generate_series(1, {events}) n",
+        )
+    run(server, "akka_export", "source", tmp_path, journal)
+    before = server.tables("target")
+    done = run(server, "akka_import", "target", tmp_path, journal, on_conflict="skip")
+    assert done["inserted"] == 0
+    assert len(done["skipped"]) == actors
+    assert server.tables("target") == before
+
+
+@pytest.mark.parametrize("check", [False, True], ids=["run", "check-mode"])
+def test_ordering_values_in_use_are_rejected(server, tmp_path, check):
+    journal = "akka-sql-1.5.73/postgresql-plain"
+    server.make("source", journal)
+    server.make("target", journal)
+    run(server, "akka_export", "source", tmp_path, journal)
+    server.run("target", "UPDATE akka_journal.event_journal SET persistence_id = 'other-' || persistence_id")
+    options = server.arguments("target", tmp_path, "a", mapping="postgresql", ordering="keep")
+    assert "already uses ordering values" in fail_module("akka_import", options, check=check)
+
+
 def test_deleted_events_do_not_come_back(server, tmp_path):
     journal = "akka-sql-1.5.73/default-plain"
     server.make("source", journal)
