@@ -1332,6 +1332,8 @@ releases:
   0.3.0:
     changes:
       breaking_changes:
+        - Event store imports return ``conflicts`` instead of ``skipped``, and
+          ``valkey_meet`` returns ``unreachable_nodes`` instead of ``unreachable``.
         - A restore cannot be rolled back after clients have been admitted. Complete
           any restore before upgrading.
         - Backup jobs, rather than ``pgbackrest backup``, now expire backups.
@@ -1344,7 +1346,7 @@ releases:
         - In-place major upgrades require a recent successful rehearsal.
         - Internal modules, filters and derived variables are now private or have
           been removed.
-        - Messages, task names and text output have been reworded. JSON keys, rule
+        - Messages, task names and text output have been reworded. Rule
           IDs and metric names are unchanged.
         - Playbooks that make changes fail if an unlisted host is unreachable. Cluster-wide
           operations reject ``--limit``.

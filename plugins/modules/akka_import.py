@@ -98,7 +98,7 @@ metadata:
   type: int
   returned: success
   sample: 0
-skipped:
+conflicts:
   description: Persistence IDs that were skipped, and the reason for skipping each one.
   type: list
   elements: str

@@ -99,7 +99,7 @@ streams:
   type: int
   returned: success
   sample: 21
-skipped:
+conflicts:
   description: Streams and C(carry) tables that were skipped, and the reason for skipping each one.
   type: list
   elements: str

@@ -22,7 +22,7 @@ description:
     keeps advertising its old address to clients.
 options:
   nodes:
-    description: The servers in the cluster. Servers that cannot be resolved or reached are skipped and returned in RV(unreachable).
+    description: The servers in the cluster. Servers that cannot be resolved or reached are skipped and returned in RV(unreachable_nodes).
     type: list
     elements: dict
     required: true
@@ -105,7 +105,7 @@ strangers:
   elements: str
   returned: success
   sample: ["10.244.3.4:6379"]
-unreachable:
+unreachable_nodes:
   description: An error message for each skipped server.
   type: list
   elements: str
@@ -197,7 +197,7 @@ def run(module: AnsibleModule) -> dict[str, Any]:
         "changed": bool(planned.others),
         "met": [str(other) for other in planned.others],
         "strangers": [str(stranger) for stranger in planned.strangers],
-        "unreachable": silent,
+        "unreachable_nodes": silent,
         "diff": {"before": "".join(f"{line}\n" for line in lost), "after": ""},
     }
 

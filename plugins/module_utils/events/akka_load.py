@@ -61,7 +61,7 @@ class Outcome:
     present: int = 0
     snapshots: int = 0
     metadata: int = 0
-    skipped: list[str] = field(default_factory=list)
+    conflicts: list[str] = field(default_factory=list)
     moved: bool = False
     holes: int = 0
     lost: list[str] = field(default_factory=list)
@@ -175,7 +175,7 @@ class _Stage:
             staged = {_stage_of(part) for part in self.archive.of("metadata", "snapshots", *follow.TABLES)}
             for name in (akka.FRESH, *sorted(staged)):
                 self.session.ask(f"DELETE FROM {name} WHERE persistence_id IN ({', '.join(map(literal, found))})")
-            outcome.skipped += [f"{name}: {reason}" for name in found]
+            outcome.conflicts += [f"{name}: {reason}" for name in found]
 
     def lacking(self, role: str) -> int:
         return sum(

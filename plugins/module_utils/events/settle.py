@@ -93,7 +93,7 @@ def _unfit_store(target: Target, outcome: Outcome) -> str:
             return f"the store already has documents ({table.name})"
     if reported := target.progress():
         return f"the store already has projection progress ({reported})"
-    if outcome.skipped:
+    if outcome.conflicts:
         return "streams were skipped"
     if session.count(f"SELECT count(*) FROM {shape.qualified(shape.events.name)}") > outcome.present:
         return "the store has events that are not in the archive"

@@ -63,7 +63,7 @@ def resolve(target: Target, outcome: Outcome, append: bool) -> None:
                 "Nothing was written. Set on_conflict=skip to leave these streams unchanged."
             )
         session.ask(marten.drop_streams(shape, query))
-        outcome.skipped += [f"{name}: {reason}" for name in found]
+        outcome.conflicts += [f"{name}: {reason}" for name in found]
     taken = [] if append else session.rows(marten.taken_query(shape))
     if taken:
         reported = ", ".join(row[0] for row in taken)
@@ -81,7 +81,7 @@ def rests(target: Target, outcome: Outcome, append: bool) -> list[Rest]:
         if table.name not in columns:
             continue
         if reason := _conflict(target, table, append):
-            outcome.skipped.append(f"{table.name}: {reason}")
+            outcome.conflicts.append(f"{table.name}: {reason}")
         else:
             found.append(rest.of_carried(shape, table, columns[table.name]))
     return [each for each in found if _finds(target, each.query)]

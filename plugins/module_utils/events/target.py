@@ -61,7 +61,7 @@ class Outcome:
     inserted: int = 0
     present: int = 0
     streams: int = 0
-    skipped: list[str] = field(default_factory=list)
+    conflicts: list[str] = field(default_factory=list)
     completed: list[str] = field(default_factory=list)
     rebuild: list[str] = field(default_factory=list)
     documents: str = "none in the archive"

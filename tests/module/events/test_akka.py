@@ -108,7 +108,7 @@ def test_an_actor_that_went_its_own_way_is_refused_or_left_out(server, tmp_path)
         in fail_module("akka_import", options)
     )
     done = run(server, "akka_import", "target", tmp_path, journal, on_conflict="skip")
-    assert [text.partition(":")[0] for text in done["skipped"]] == ["account-0000"]
+    assert [text.partition(":")[0] for text in done["conflicts"]] == ["account-0000"]
     assert server.tables("target") == before
 
 
@@ -125,7 +125,7 @@ def test_all_of_many_conflicting_actors_are_skipped(server, tmp_path):
     before = server.tables("target")
     done = run(server, "akka_import", "target", tmp_path, journal, on_conflict="skip")
     assert done["inserted"] == 0
-    assert len(done["skipped"]) == actors
+    assert len(done["conflicts"]) == actors
     assert server.tables("target") == before
 
 

@@ -161,7 +161,7 @@ def test_a_run_that_died_after_its_import_is_followed_by_others(move):
     move.load()
     move.account.table = [row for row in move.account.table if row.partition != "account-0003" or row.key > f"{4:019}"]
     _found, done = move.run()
-    assert (done["inserted"], done["deleted"], done["skipped"]) == (0, 4, [])
+    assert (done["inserted"], done["deleted"], done["conflicts"]) == (0, 4, [])
     assert [row[1] for row in move.events() if row[0] == "account-0003"] == list(range(5, 9))
     move.read()
     move.load()

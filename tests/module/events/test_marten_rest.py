@@ -127,7 +127,7 @@ def test_a_carried_table_gets_the_rows_that_it_lacks_or_is_refused_by_name(serve
     with pytest.raises(Refusal, match="table mt_news: the store has different rows with the same keys"):
         store.load("target", mode=mode)
     assert server.tables("target") == before
-    assert store.load("target", mode=mode, on_conflict="skip").skipped[0].startswith("mt_news: ")
+    assert store.load("target", mode=mode, on_conflict="skip").conflicts[0].startswith("mt_news: ")
     assert server.tables("target")["events.mt_news"] == before["events.mt_news"]
     server.run("target", "UPDATE events.mt_news SET body = '[1]'")
     assert store.load("target", mode=mode).changed

@@ -36,7 +36,7 @@ def test_two_time_ranges_restore_all_events_and_the_second_requires_the_first(se
         store.load("target", "second")
     store.load("target", "first")
     done = store.load("target", "second")
-    assert (done.inserted, done.skipped) == (second.archive.totals["events"], [])
+    assert (done.inserted, done.conflicts) == (second.archive.totals["events"], [])
     assert store.events("target") == store.events("source")
     for table in ("mt_streams", "mt_event_tag_sku", "mt_event_tag_customer", "mt_streams_identity"):
         key = f"events.{table}"
@@ -67,7 +67,7 @@ def test_a_cut_stream_in_a_store_that_has_others_is_refused_or_skipped(server, s
         store.load("target", "second")
     assert server.tables("target") == before
     done = store.load("target", "second", on_conflict="skip")
-    assert [text.split(":")[0] for text in done.skipped] == [str(stream)]
+    assert [text.split(":")[0] for text in done.conflicts] == [str(stream)]
     assert done.inserted < second.archive.totals["events"]
     assert server.query("target", f"SELECT count(*) FROM events.mt_events WHERE stream_id = '{stream}'") == [(0,)]
 
@@ -105,7 +105,7 @@ def test_another_event_under_the_same_version_is_refused_or_left_out(server, sto
     with pytest.raises(Refusal, match=r"the store has a different event with the same version\. Affected streams"):
         store.load("target")
     done = store.load("target", on_conflict="skip")
-    assert len(done.skipped) == 1
+    assert len(done.conflicts) == 1
     assert server.tables("target") == before
 
 

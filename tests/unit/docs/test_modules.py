@@ -84,6 +84,12 @@ def test_a_module_shows_what_each_value_looks_like(path: Path) -> None:
     assert wrong == {}
 
 
+@pytest.mark.parametrize("path", MODULES, ids=lambda path: path.stem)
+def test_return_values_do_not_override_the_task_status(path: Path) -> None:
+    """ansible-core 2.19 treats any nonempty value under one of these keys as the status of the task, even if `changed` is true."""
+    assert documentation(path, "RETURN").keys() & {"failed", "skipped", "unreachable"} == set()
+
+
 @pytest.mark.parametrize(
     ("task", "module", "arguments"), [pytest.param(*call[1:], id=f"{call[0]}: {call[1]}") for call in calls()]
 )
