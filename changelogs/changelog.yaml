@@ -1358,6 +1358,7 @@ releases:
         - ansible-core 2.19 or later is required. ``requirements.txt`` no longer installs
           ``jmespath``, ``psycopg`` or ``valkey``.
       bugfixes:
+        - Backups - a scheduled event archive can cover more than 64 days.
         - Event stores - an Akka.NET import with ``on_conflict=skip`` skipped only the
           first 1,000 conflicting actors and appended events to the others. Check mode
           now detects ``ordering`` values that are in use.

@@ -43,10 +43,11 @@ SANDBOX = (
     "SystemCallFilter=@system-service",
     "SystemCallErrorNumber=EPERM",
 )
+_WORKERS = range(1, 65)
 # Supported options by job kind. Kinds that are not listed validate their own options.
 _OPTIONS: dict[str, dict[str, Any]] = {
     "pgbackrest": {"type": ("full", "diff", "incr"), "repositories": list},
-    "logical": {"sections": SECTIONS, "databases": list, "parallel": int, "source": ("replica", "primary")},
+    "logical": {"sections": SECTIONS, "databases": list, "parallel": _WORKERS, "source": ("replica", "primary")},
     "valkey": {"type": ("rdb", "aof"), "source": ("auto", "primary", "replica")},
     "events": {
         "kind": ("marten", "akka"),
@@ -55,12 +56,12 @@ _OPTIONS: dict[str, dict[str, Any]] = {
         "snapshot_schema": str,
         "mapping": ("default", "postgresql"),
         "archive": str,
-        "days": int,
+        "days": range(1, 36_501),
         "tenants": list,
         "types": list,
         "carry": list,
         "recipients": list,
-        "parallel": int,
+        "parallel": _WORKERS,
         "source": ("replica", "primary"),
     },
     "drill": {"engines": ("postgresql", "valkey", "events"), "probes": dict},
@@ -208,9 +209,9 @@ def _option(where: str, value: object, wanted: Any, many: bool) -> None:
     elif wanted is str:
         if not isinstance(value, str) or not value:
             raise Refusal(f"{where} is {value!r}; expected a non-empty string")
-    elif wanted is int:
-        if isinstance(value, bool) or not isinstance(value, int) or not 1 <= value <= 64:
-            raise Refusal(f"{where} is {value!r}; expected an integer from 1 to 64")
+    elif isinstance(wanted, range):
+        if isinstance(value, bool) or not isinstance(value, int) or value not in wanted:
+            raise Refusal(f"{where} is {value!r}; expected an integer from {wanted[0]} to {wanted[-1]}")
     elif value not in wanted:
         raise Refusal(f"{where} is {value!r}; expected one of {', '.join(wanted)}")
 

@@ -60,6 +60,11 @@ def test_what_is_no_job_is_refused(change, word):
         jobs.parse([{**FULL, **change}])
 
 
+def test_event_archive_can_cover_a_year():
+    (job,) = jobs.parse([{**FULL, "kind": "events", "options": {"database": "orderdb", "days": 366}}])
+    assert job.options["days"] == 366
+
+
 def test_two_jobs_of_one_name_are_refused():
     with pytest.raises(Refusal, match="duplicate job name full"):
         jobs.parse([FULL, {**FULL, "calendar": "daily"}])
