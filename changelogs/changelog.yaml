@@ -1358,6 +1358,8 @@ releases:
         - ansible-core 2.19 or later is required. ``requirements.txt`` no longer installs
           ``jmespath``, ``psycopg`` or ``valkey``.
       bugfixes:
+        - Backups - preflight rejects incomplete or duplicate ``backup_offsite``
+          targets.
         - Backups - a scheduled event archive can cover more than 64 days.
         - Event stores - an Akka.NET import with ``on_conflict=skip`` skipped only the
           first 1,000 conflicting actors and appended events to the others. Check mode

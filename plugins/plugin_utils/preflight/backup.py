@@ -88,6 +88,43 @@ def entry_faults(entry: Mapping[str, Any], inventory: Inventory) -> Iterator[tup
         )
 
 
+@rule("backup_target")
+def offsite_targets(inventory: Inventory) -> Iterator[Problem]:
+    """Reject off-site targets with duplicate names or missing keys, which would otherwise go unnoticed until the first upload."""
+    for host in _schedulers(inventory):
+        declared = host.value("backup_offsite")
+        for subject, found, allowed, remedy in _target_faults(declared if isinstance(declared, list) else []):
+            yield Problem(
+                rule="backup_target", hosts=(host.name,), subject=subject, found=found, allowed=allowed, remedy=remedy
+            )
+
+
+def _target_faults(targets: Sequence[Any]) -> Iterator[tuple[str, str, str, str]]:
+    names: set[str] = set()
+    for index, target in enumerate(targets):
+        if not isinstance(target, Mapping):
+            continue
+        subject, name = f"backup_offsite[{index}]", str(target.get("name"))
+        if name in names:
+            yield f"{subject}.name", f"duplicate name {name!r}", "unique names", "Rename the target."
+        names.add(name)
+        for key, condition in _required_keys(target):
+            if not target.get(key):
+                yield f"{subject}.{key}", "not set", f"a value (required {condition})", f"Set {key}."
+
+
+def _required_keys(target: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
+    if target.get("type") == "s3":
+        yield "bucket", "for s3 targets"
+        if target.get("key"):
+            yield "key_secret", "when key is set"
+    elif target.get("type") == "azure":
+        yield from ((key, "for azure targets") for key in _NEEDS["azure"])
+        # Path-style access uses a SAS token, which is signed with the account key.
+        if target.get("endpoint") and target.get("uri_style") == "path":
+            yield "key", "when uri_style is path"
+
+
 @rule("backup_unlocked", reads=("pgbackrest_repositories",))
 def locks(inventory: Inventory) -> Iterator[Problem]:
     """Warn about object stores in which a compromised host could delete every backup."""

@@ -137,7 +137,7 @@ argument_specs:
             type: str
             no_log: true
           uri_style:
-            description: Whether the bucket or account name appears in the URL path or in the host name. Defaults to V(path).
+            description: Whether the bucket or account name appears in the URL path or in the host name. Defaults to V(path) for S3 and V(host) for Azure.
             type: str
             choices: [path, host]
           ca_file:

@@ -661,6 +661,30 @@ def test_backup_jobs_and_rules_that_cannot_be_understood(sample, variables, word
     assert word in sample.variables(**variables).only("backup_schedule").found
 
 
+S3_TARGET = {"name": "far", "type": "s3", "bucket": "b"}
+AZURE_TARGET = {"name": "blob", "type": "azure", "account": "a", "container": "c"}
+
+
+@pytest.mark.parametrize(
+    ("targets", "expected"),
+    [
+        ([S3_TARGET, AZURE_TARGET], []),
+        ([S3_TARGET, S3_TARGET], ["[1].name"]),
+        ([{"name": "far", "type": "s3"}], ["[0].bucket"]),
+        ([{"name": "blob", "type": "azure"}], ["[0].account", "[0].container"]),
+        ([{**S3_TARGET, "key": "k"}], ["[0].key_secret"]),
+        ([{**S3_TARGET, "key": "k", "key_secret": "s"}], []),
+        ([{**AZURE_TARGET, "endpoint": "store.example.net"}], []),
+        ([{**AZURE_TARGET, "endpoint": "store.example.net", "uri_style": "path"}], ["[0].key"]),
+    ],
+)
+def test_incomplete_or_duplicate_offsite_target_is_rejected(sample, targets, expected):
+    problems = sample.variables(backup_offsite=targets).verdict().problems
+    assert [
+        item.subject.removeprefix("backup_offsite") for item in problems if item.rule == "backup_target"
+    ] == expected
+
+
 @pytest.mark.parametrize("locked", [None, False, True])
 def test_an_object_store_that_forgets_is_warned_of(sample, locked):
     place = {"name": "far", "type": "s3", "bucket": "b", "locked": locked}
