@@ -16,6 +16,7 @@ from ansible.plugins.action import ActionBase
 from ansible.release import __version__
 
 from ..module_utils.apt.availability import Unavailable
+from ..module_utils.figures import quantity
 from ..module_utils.tls.ca import digests
 from ..modules._preflight import DOCUMENTATION
 from ..plugin_utils.applications.declare import declare
@@ -234,8 +235,8 @@ def _message(inventory, verdict):
     """Format the validation result for display."""
     accepted = f" {len(verdict.accepted)} accepted by preflight_skip_rules." if verdict.accepted else ""
     if not verdict.problems:
-        hosts = f"{len(inventory.stack)} host{'' if len(inventory.stack) == 1 else 's'}"
+        hosts = quantity(len(inventory.stack), "host")
         return f"No problems found on {hosts}.{accepted}"
     count = len(verdict.problems)
-    head = f"{count} problem{'' if count == 1 else 's'} found; no host was changed.{accepted}"
+    head = f"{quantity(count, 'problem')} found; no host was changed.{accepted}"
     return f"{head}\n{validation.render(verdict.problems)}"

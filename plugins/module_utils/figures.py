@@ -1,9 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Human-readable sizes and durations. No I/O."""
+"""Human-readable counts, sizes and durations. No I/O."""
 
 from __future__ import annotations
 
 MINUTE, HOUR, DAY = 60, 3600, 86_400
+
+
+def quantity(count: int, singular: str, plural: str = "") -> str:
+    """Format a count with its noun, such as 1 key or 2,000 keys. `plural` is needed only if it is not formed by adding an s."""
+    return f"{count:,} {singular if count == 1 else plural or singular + 's'}"
 
 
 def size(count: float | None) -> str:

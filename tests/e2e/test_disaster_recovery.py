@@ -78,7 +78,7 @@ def recover(lab: Lab, options: dict[str, Any]) -> Run:
     print(f"recovered in {time.monotonic() - started:.0f} s: {done.summary}")
     print(*(f"{one['play']['duration']['start']} {one['play']['name']}" for one in done.report["plays"]), sep="\n")
     assert "last commit at" in done.summary["postgresql"] and "(backup " in done.summary["postgresql"]
-    assert done.summary["valkey"].startswith(f"{KEYS + 5} keys")
+    assert done.summary["valkey"].startswith(f"{KEYS + 5:,} keys")
     lab.play("molecule/default/connection.yml")
     with pytest.raises(psycopg.OperationalError, match="authentication failed"):
         lab.connect(password=old_password)

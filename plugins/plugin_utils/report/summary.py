@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
-from ...module_utils.figures import size, span
+from ...module_utils.figures import quantity, size, span
 from ...module_utils.findings import Finding
 from .drawing import moment
 from .leadership import reigns
@@ -25,7 +25,7 @@ def headline(findings: Sequence[Finding]) -> str:
     """Summarize cluster health in a few words."""
     words = {"critical": "critical finding", "warning": "warning", "info": "hint"}
     counts = {severity: sum(finding.severity == severity for finding in findings) for severity in words}
-    reported = [f"{count} {words[name]}{'s' if count > 1 else ''}" for name, count in counts.items() if count]
+    reported = [quantity(count, words[name]) for name, count in counts.items() if count]
     return ", ".join(reported) or "All checks passed"
 
 
@@ -69,7 +69,7 @@ def _postgresql(model: Model) -> Iterator[Fact]:
     behind = (
         f"{size(max(known))} behind" if known and len(known) == len(lags) else "lag unknown" if lags else "no replica"
     )
-    count = f"{len(followers)} replica{'s' if len(followers) != 1 else ''}, " if followers else ""
+    count = f"{quantity(len(followers), 'replica')}, " if followers else ""
     yield Fact("PostgreSQL", f"{patroni['leader']}, leader{since}", f"{count}{behind}")
 
 
@@ -80,13 +80,14 @@ def _valkey(model: Model) -> Iterator[Fact]:
     if not valkey["nodes"]:
         yield Fact("Valkey", "no response", "", False)
         return
+    keys = quantity(valkey["keys"], "key")
     if "sentinels" in valkey:
         available = valkey["state"] == "ok"
-        details = f"{valkey['replicas']} replicas, {valkey['sentinels']} Sentinels, {valkey['keys']:,} keys"
+        details = f"{quantity(valkey['replicas'], 'replica')}, {quantity(valkey['sentinels'], 'Sentinel')}, {keys}"
         yield Fact("Valkey", "primary available" if available else "no primary", details, available)
         return
     whole = valkey["state"] == "ok" and valkey["slots_ok"] == 16384
-    more = f"{valkey['primaries']} primaries, {valkey['replicas']} replicas, {valkey['keys']:,} keys"
+    more = f"{quantity(valkey['primaries'], 'primary', 'primaries')}, {quantity(valkey['replicas'], 'replica')}, {keys}"
     yield Fact("Valkey", "all slots served" if whole else f"{valkey['slots_ok']:,} of 16,384 slots served", more, whole)
 
 

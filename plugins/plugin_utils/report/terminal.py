@@ -8,7 +8,7 @@ import re
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
-from ...module_utils.figures import size
+from ...module_utils.figures import quantity, size
 from ...module_utils.status.model import one_line
 from . import performance
 
@@ -307,7 +307,8 @@ def _valkey(valkey: Model | None) -> list[str]:
     agree = "" if valkey["agree"] else ", NODES DISAGREE"
     title = (
         f"VALKEY  {valkey['state']}, {valkey['slots_ok']} of 16384 slots, "
-        f"{valkey['primaries']} primaries, {valkey['replicas']} replicas, {valkey['keys']} keys{agree}"
+        f"{quantity(valkey['primaries'], 'primary', 'primaries')}, "
+        f"{quantity(valkey['replicas'], 'replica')}, {quantity(valkey['keys'], 'key')}{agree}"
     )
     names = {node["id"]: f"{node['host']}:{node['port']}" for node in valkey["nodes"]}
     rows = [_node(node, names) for node in valkey["nodes"]]
@@ -315,7 +316,7 @@ def _valkey(valkey: Model | None) -> list[str]:
     if "sentinels" in valkey:
         state = "ok" if valkey["state"] == "ok" else "NO PRIMARY"
         title = f"VALKEY  {state}, {valkey['sentinels']} of {len(rows)} Sentinels, "
-        title += f"{valkey['replicas']} replicas, {valkey['keys']} keys{agree}"
+        title += f"{quantity(valkey['replicas'], 'replica')}, {quantity(valkey['keys'], 'key')}{agree}"
         lines = table(("node", "role", "lag", "keys", "memory", "note"), [(*row[:2], *row[3:]) for row in rows])
     else:
         lines = table(("node", "role", "slots", "lag", "keys", "memory", "note"), rows)

@@ -168,7 +168,7 @@ def test_a_healthy_cluster():
           node1     orderdb         orderuser  8 (1 waiting)  6 (2 idle)         0.2 s
           node2     no connections
 
-        VALKEY  ok, 16384 of 16384 slots, 1 primaries, 1 replicas, 12 keys
+        VALKEY  ok, 16384 of 16384 slots, 1 primary, 1 replica, 12 keys
           node        role                   slots    lag  keys  memory          note
           node1:7001  primary                0-16383         12  3 MiB of 1 GiB
           node2:7002  replica of node1:7001           0 B    12  3 MiB of 1 GiB
@@ -229,7 +229,7 @@ def test_a_cluster_in_trouble():
           node2     NO RESPONSE
           ! node2: refused
 
-        VALKEY  fail, 0 of 16384 slots, 1 primaries, 1 replicas, 12 keys, NODES DISAGREE
+        VALKEY  fail, 0 of 16384 slots, 1 primary, 1 replica, 12 keys, NODES DISAGREE
           node        role                   slots    lag  keys  memory          note
           node1:7001  primary                0-16383         12  3 MiB of 1 GiB
           node2:7002  replica of node1:7001           -       -  -               NO RESPONSE, LINK DOWN
