@@ -1358,6 +1358,8 @@ releases:
         - ansible-core 2.19 or later is required. ``requirements.txt`` no longer installs
           ``jmespath``, ``psycopg`` or ``valkey``.
       bugfixes:
+        - Power failures - etcd now starts after its package installation was
+          interrupted.
         - Backups - preflight rejects incomplete or duplicate ``backup_offsite``
           targets.
         - Backups - a scheduled event archive can cover more than 64 days.

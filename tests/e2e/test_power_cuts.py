@@ -274,6 +274,8 @@ def test_cut_during_reshard(lab: Lab) -> None:
 @pytest.mark.snapshot(replace(BARE, disks=("/etc", "/var", "/usr")))
 def test_cuts_during_installation(lab: Lab) -> None:
     generator = seeded_random()
+    # The state after a cut that interrupts adduser before it creates the home directory. Random cuts rarely hit that window.
+    lab.hosts["node2"].check_output("useradd --system --user-group --no-create-home --home-dir /var/lib/etcd etcd")
     for host in lab.all_hosts.values():
         # The lab's image turns off dpkg's own calls to fsync.
         host.check_output("sed -i /force-unsafe-io/d /etc/dpkg/dpkg.cfg.d/* && sync --file-system /etc")

@@ -12,6 +12,9 @@
       # Only a member without data reads this file, so adding a member restarts none of the others.
       - {path: "{{ __etcd_bootstrap }}", template: bootstrap.env.j2}
       - {path: "{{ __etcd_drop_in }}", template: drop-in.conf.j2}
+      # The postinst script of etcd-server 3.5.16-4 sets the owner only when it creates the user, so an interrupted installation
+      # can leave this directory accessible only to root. The trailing slash allows it to be a symbolic link.
+      - {path: /var/lib/etcd/, owner: etcd, mode: "0700"}
       - {path: "{{ cluster_plan.etcd.data_dir }}", owner: etcd, mode: "0700"}
     units:
       - name: etcd.service
