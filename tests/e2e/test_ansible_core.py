@@ -123,17 +123,31 @@ def test_release(venv: Path, part: str) -> None:
     run_part(venv, part, PARTS[part])
 
 
+@pytest.fixture
+def ubuntu_hosts(lab: Lab) -> None:
+    for host in lab.all_hosts.values():
+        host.check_output(IMITATE_UBUNTU)
+
+
 @pytest.mark.snapshot(SSH_HOSTS)
+@pytest.mark.usefixtures("ubuntu_hosts")
+@pytest.mark.parametrize("venv", RELEASES[-1:], indirect=True, ids=lambda release: release.core)
+def test_ubuntu_requires_the_latest_release_and_an_opt_in(
+    venv: Path, lab: Lab, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    refused(lab, "use ansible-core 2.22", "site")
+    monkeypatch.setattr(playbook, "BIN", venv / "bin")
+    refused(lab, "Set host_allow_untested_os to true", "preflight")
+
+
+@pytest.mark.snapshot(SSH_HOSTS)
+@pytest.mark.usefixtures("ubuntu_hosts")
 @pytest.mark.parametrize("venv", RELEASES[-1:], indirect=True, ids=lambda release: release.core)
 def test_molecule_scenario_and_restore_over_ssh_leak_no_secret(
     venv: Path, lab: Lab, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
     """The scenario's steps run without Molecule itself, because its Docker driver sets the connection of each host."""
-    for host in lab.all_hosts.values():
-        host.check_output(IMITATE_UBUNTU)
-    refused(lab, "use ansible-core 2.22", "site")
     monkeypatch.setattr(playbook, "BIN", venv / "bin")
-    refused(lab, "Set host_allow_untested_os to true", "preflight")
     inventory = tmp_path / "ubuntu.yml"
     inventory.write_text(
         "all: {vars: {host_allow_untested_os: true, cluster_postgresql_version: 17, ansible_ssh_use_tty: false}}"
