@@ -1358,7 +1358,7 @@ releases:
         - ansible-core 2.19 or later is required. ``requirements.txt`` no longer installs
           ``jmespath``, ``psycopg`` or ``valkey``.
       bugfixes:
-        - Power failures - etcd now starts after its package installation was
+        - Power failures - etcd and PostgreSQL now start after a package installation was
           interrupted.
         - Backups - preflight rejects incomplete or duplicate ``backup_offsite``
           targets.

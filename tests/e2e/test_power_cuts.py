@@ -274,7 +274,11 @@ def test_cut_during_reshard(lab: Lab) -> None:
 @pytest.mark.snapshot(replace(BARE, disks=("/etc", "/var", "/usr")))
 def test_cuts_during_installation(lab: Lab) -> None:
     generator = seeded_random()
-    # The state after a cut that interrupts adduser before it creates the home directory. Random cuts rarely hit that window.
+    # Two states that random cuts produce only occasionally: a file that ucf has not flushed, and a user without its home directory.
+    lab.hosts["node1"].check_output(
+        "apt-get -qq update && DEBIAN_FRONTEND=noninteractive apt-get -qq install --no-install-recommends postgresql-common"
+        " && truncate --size=0 /etc/postgresql-common/createcluster.conf"
+    )
     lab.hosts["node2"].check_output("useradd --system --user-group --no-create-home --home-dir /var/lib/etcd etcd")
     for host in lab.all_hosts.values():
         # The lab's image turns off dpkg's own calls to fsync.
@@ -284,3 +288,5 @@ def test_cuts_during_installation(lab: Lab) -> None:
         blackout(lab)
     lab.play("molecule/default/converge.yml")
     assert_files_are_intact(lab)
+    for host in lab.all_hosts.values():
+        assert host.check_output("find /etc/postgresql -name main") == ""

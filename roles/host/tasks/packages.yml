@@ -1,5 +1,20 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
+# ucf installs this file without flushing it to disk, so a power cut can leave it empty. Debian would then ignore createcluster.d
+# and create a default PostgreSQL cluster on port 5432.
+- name: packages | Check whether createcluster.conf is empty
+  ansible.builtin.stat:
+    path: /etc/postgresql-common/createcluster.conf
+  register: __host_createcluster
+
+- name: packages | Restore the default createcluster.conf
+  ansible.builtin.copy:
+    src: /usr/share/postgresql-common/createcluster.conf
+    dest: /etc/postgresql-common/createcluster.conf
+    remote_src: true
+    mode: "0644"
+  when: __host_createcluster.stat.exists and __host_createcluster.stat.size == 0
+
 - name: packages | Finish an interrupted installation
   ansible.builtin.include_tasks: repair.yml
   when: cluster_plan.host.dpkg_interrupted and not ansible_check_mode
