@@ -90,8 +90,12 @@ class Upgrade(Run):
         return "logical" if self.action == "copy" or (self.copies and way == "auto") else way
 
     def reported(self, name: str, key: str = "problems") -> list[str]:
-        """Return the problems that the hosts have reported in a result."""
-        return [f"{host}: {problem}" for host in self.results for problem in self.of(host, name).get(key, ())]
+        """Return the problems that the hosts have reported in a result, without final periods so that they can be joined."""
+        return [
+            f"{host}: {problem.removesuffix('.')}"
+            for host in self.results
+            for problem in self.of(host, name).get(key, ())
+        ]
 
     @property
     def method(self) -> str:

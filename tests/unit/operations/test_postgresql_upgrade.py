@@ -56,6 +56,7 @@ def record(reached: str, **more: Any) -> dict[str, Any]:
         ("in_place", ["a"], [], None, ["db2: a"]),
         ("logical", [], [], "switch", []),
         ("logical", [], ["b"], None, ["db2: b"]),
+        ("logical", [], ["A sentence."], None, ["db2: A sentence"]),
     ],
 )
 def test_method_and_problems(
