@@ -1393,6 +1393,8 @@ releases:
       deprecated_features:
         - The variables ``site_all_tiers`` and ``site_all_tiers_after`` have no effect.
       known_issues:
+        - If a logical upgrade is interrupted while it restarts the primary, clients are
+          paused and reruns are rejected until ``upgrade_hold`` expires.
         - The Kubernetes manifests are experimental and have never run on a cluster.
           Ubuntu and the PGDG repository are untested.
       major_changes:
